@@ -525,3 +525,17 @@ def test_a_worktree_is_its_makers_before_anything_is_in_it(box: Box, repo: Path)
     agent.say("SessionEnd", "end")
     Agent(box, repo).say("SessionStart", "start")
     assert agent.edit(f"{linked}/new.txt") == FREE
+
+
+def test_a_commit_that_another_has_overtaken_is_to_be_repeated(box: Box, repo: Path) -> None:
+    """It seems to undo the other one. Its author is not told to add files that it has nothing to do with."""
+    agent = Agent(box, repo)
+    assert agent.edit("src/b.py") == FREE
+    box.write("src/a.py", cwd=repo)
+    box.done("git", "add", "src/a.py", cwd=repo)
+    other = box.done("sh", "-c", "git commit-tree -p HEAD -m other $(git write-tree)", cwd=repo)
+    box.write(".git/hooks/pre-commit", f'#!/bin/sh\nrm "$0"; git update-ref HEAD {other}', cwd=repo).chmod(0o755)
+    with pytest.raises(AssertionError, match="Run the same command again"):
+        agent.run("git commit -qm own -- src/b.py")
+    assert agent.run("git commit -qm own -- src/b.py") == FREE
+    assert box.done("git", "log", "--format=%s", "-2", cwd=repo) == "own\nother\n"

@@ -65,10 +65,8 @@ class Worker(threading.Thread):
             self._mine.clear()
             self.commits += 1
         else:
-            # Beside another's commit: Git finds HEAD locked or moved, or the guard finds what it brought in undone.
-            held = "".join(line for line in ended.err.splitlines() if " held by " in line)
-            passed_by = held and not any(path in held for path in self._mine)
-            assert "index.lock" in ended.err or "HEAD" in ended.err or passed_by, ended.text
+            # Beside another's commit the index is locked, or HEAD has moved.
+            assert "index.lock" in ended.err or "HEAD" in ended.err, ended.text
 
     def _look(self) -> None:
         for path, text in self._mine.items():

@@ -9,7 +9,7 @@ import os
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from synapse_git import checkout, git, repo_paths
+from synapse_git import checkout, git, repo_paths, uncommitted
 from synapse_git.checkout import Checkout
 from synapse_git.errors import CheckoutError
 
@@ -61,6 +61,19 @@ def staged(env: Mapping[str, str], merged: Sequence[str]) -> Changed:
         return Changed(paths, paths)
     known = [frozenset(found) for found in others]
     return Changed(paths, [path for path in paths if all(path in found for found in known)])
+
+
+def overtaken(env: Mapping[str, str], root: str, paths: Sequence[str]) -> bool:
+    """Has another commit come in since this ``git commit FILE`` began? Then it seems to undo that one, and would fail.
+
+    Git reads ``HEAD`` before it locks the index, and builds the commit on what it read. ``paths``: what is `staged`.
+    """
+    if "/next-index-" not in env.get("GIT_INDEX_FILE", ""):
+        return False
+    again = set(paths).intersection(committed(env, ["--max-count=1", "HEAD"]))
+    # A file that the commit names goes in as it is on the disk.
+    asked = ["-C", root, "ls-files", "-z", "--modified", "--others", "--", *uncommitted.specs(again)]
+    return bool(again) and not again.isdisjoint(_split(git.ask(asked, env)[1]))
 
 
 def empty_tree(env: Mapping[str, str]) -> str:

@@ -155,9 +155,10 @@ class GitHooks:
             unjudged = f"synapse.guard.ownerDown = warn, and {problem['reason']}"
             self._judge.record_override(change, unjudged)
             return [f"{problem['detail']}. Nobody judged this change. It goes in, and that is recorded"]
-        git_dir = change.here.git_dir
+        if changed_paths.overtaken(call.git_env(), change.here.root, change.changed.paths):
+            raise _No("somebody else committed at the same moment, so HEAD has moved. Run the same command again")
         refused = Refused(
-            git_operation.under_way(git_dir, call.name, call.pid),
+            git_operation.under_way(change.here.git_dir, call.name, call.pid),
             change.changed.paths,
             in_tree(change.changed.paths, change.here),
             index,
