@@ -55,13 +55,18 @@ class Question:
 
     def finish(self) -> tuple[int, bytes, str]:
         """Exit status, output, complaints."""
-        output, errors = self._child.communicate()
-        return self._child.returncode, output or b"", errors.decode("utf-8", "replace").strip()
+        printed, errors = self._child.communicate()
+        return self._child.returncode, printed or b"", errors.decode("utf-8", "replace").strip()
 
 
 def ask(arguments: Sequence[str], env: Mapping[str, str]) -> tuple[int, bytes, str]:
     """`Question` and `finish` in one."""
     return Question(arguments, env).finish()
+
+
+def output(directory: str, *arguments: str) -> str:
+    """What Git prints in ``directory``, without the last newline. Whether it failed is not told."""
+    return os.fsdecode(ask(["-C", directory, *arguments], scrubbed(os.environ))[1]).removesuffix("\n")
 
 
 def question(env: Mapping[str, str], *where: str) -> Question:
@@ -72,10 +77,10 @@ def question(env: Mapping[str, str], *where: str) -> Question:
     return Question([*where, "config", "-z", "--get-regexp", KEYS], env)
 
 
-def parsed(output: bytes) -> dict[str, str]:
+def parsed(listed: bytes) -> dict[str, str]:
     """The last value of each key, keys in lower case; one without ``=`` is true."""
     found = {}
-    for entry in output.split(b"\0")[:-1]:
+    for entry in listed.split(b"\0")[:-1]:
         key, given, value = os.fsdecode(entry).partition("\n")
         found[key] = value if given else "true"
     return found

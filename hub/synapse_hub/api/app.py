@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import Any
@@ -99,8 +98,6 @@ ROUTES: Rows = (
 SESSION = "/v2/session"
 # What a hub answers that stands by.
 _OF_ITSELF = (monitoring.health, monitoring.metrics, monitoring.ping, team.status)
-
-log = logging.getLogger("synapse_hub")
 
 
 def make_app(services: Services) -> Starlette:

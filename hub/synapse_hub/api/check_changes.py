@@ -237,7 +237,7 @@ def _keyed(command: RecordOverride, principal: str, key: str) -> Command:
 
 
 def ingest(directory: str, transact: Callable[[Command], Answered]) -> None:
-    """RecordEvent the overrides that hooks left in ``directory`` while no hub could be asked, oldest first.
+    """Record the overrides that hooks left in ``directory`` while no hub could be asked, oldest first.
 
     A file goes when it is on record, never before. Each goes by its name as it would by an idempotency key: what the
     hub was told as well is not recorded again. A file that cannot be understood is kept as ``….rejected``.

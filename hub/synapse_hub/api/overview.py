@@ -28,7 +28,6 @@ from synapse_git.constants import HUB_AGENT, NOTICE_COALESCE_SECONDS
 from synapse_git.repo_paths import WirePath, covers, from_wire, show, upwards
 from synapse_hub.api import responses
 from synapse_hub.api.requests import filters
-from synapse_hub.core import path_index
 from synapse_hub.core.claim import Claim, TaskKey
 from synapse_hub.core.edit_history import trim
 from synapse_hub.core.events import (
@@ -263,8 +262,7 @@ class Overview:
     def _worktrees(self, only: str = "") -> Iterator[dict[str, Any]]:
         state, now = self._services.hub.state, self._services.hub.now()
         if only:
-            found = (state.live(key, now) for key in path_index.keys(state.tree(("", only))))
-            claims = [claim for claim in found if claim]
+            claims = state.live_in(("", only), now)
         else:
             elsewhere = (claim for _, claim in self._services.leases.own(now))
             claims = [claim for claim in chain(state.claims.values(), elsewhere) if claim.live(now)]

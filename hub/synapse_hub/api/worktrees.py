@@ -15,7 +15,6 @@ from synapse_git.repo_paths import WirePath, from_wire, normalise, paths_to_wire
 from synapse_hub.api import requests, responses
 from synapse_hub.api.services import Services
 from synapse_hub.checkout_memory import WatchState
-from synapse_hub.core import path_index
 from synapse_hub.core.claim import Claim, TaskKey, tree_key
 from synapse_hub.core.commands import (
     Body,
@@ -58,10 +57,10 @@ def _document(services: Services, state: State, worktree: str, now: float) -> di
     entry = state.worktrees[worktree]
     told = {name: getattr(entry, name) for name in ("worktree", "root", "repository", "namespace", "branch")}
     watch = services.checkouts.watched(worktree)
-    claims = (state.live(key, now) for key in path_index.keys(state.tree(("", worktree))))
+    claims = state.live_in(("", worktree), now)
     return told | {
         "layers": [*entry.layers, *([WATCHER] if watch.state != "off" else [])],
-        "agents": sorted({claim.owner for claim in claims if claim} | _present(services, worktree)),
+        "agents": sorted({claim.owner for claim in claims} | _present(services, worktree)),
         "watch": {
             "state": watch.state,
             "reason": watch.reason or _why_off(services, entry, watch.state),

@@ -57,6 +57,10 @@ class State(msgspec.Struct, frozen=True):
         claim = self.claims.get(key)
         return claim if claim is not None and claim.live(now) else None
 
+    def live_in(self, tree: TreeKey, now: float) -> list[Claim]:
+        """The live claims in a tree, in the order of their keys."""
+        return [claim for key in sorted(path_index.keys(self.tree(tree))) if (claim := self.live(key, now))]
+
     def owned(self, agent: str, now: float) -> Iterator[Claim]:
         """The live claims of ``agent``, but for those that were taken away."""
         for key in self.by_owner.get(agent, Map()):

@@ -29,6 +29,7 @@ from synapse_hub.core import path_index
 from synapse_hub.core.claim import comparable, tree_key
 from synapse_hub.core.commands import EndFinished, RecordEvent, ReleaseClaim
 from synapse_hub.core.edit_history import EditHistory
+from synapse_hub.core.events import made_from
 from synapse_hub.core.verdict import Question
 from synapse_hub.questions.git_operation import in_steps
 from synapse_hub.questions.judge import Author, Judge, in_own_thread
@@ -132,12 +133,8 @@ class AfterCommit:
 
     def _end_all(self, tree: str) -> None:
         """What is claimed in a worktree is gone with it."""
-        state, now = self._services.hub.state, self._services.hub.now()
-        for key in path_index.keys(state.tree(("", tree))):
-            if claim := state.live(key, now):
-                self._services.hub.transact(
-                    ReleaseClaim(agent=claim.owner, namespace=claim.namespace, task_id=claim.task_id)
-                )
+        for claim in self._services.hub.claims_in(tree):
+            self._services.hub.transact(made_from(claim, ReleaseClaim, agent=claim.owner, epoch=None))
 
     def look(self, here: Checkout) -> bool:
         """Has ``HEAD`` moved since the last look? Then what follows from it is done."""
@@ -258,9 +255,8 @@ class AfterCommit:
             state, now, ended = self._services.hub.state, self._services.hub.now(), []
             for tree in trees:
                 done, left = (Paths(comparable(tree[1], sorted(paths))) for paths in (committed, unfinished))
-                for key in path_index.keys(state.tree(tree)):
-                    claim = state.live(key, now)
-                    if not claim or policy.release_on(claim.task_id) != when:
+                for claim in state.live_in(tree, now):
+                    if policy.release_on(claim.task_id) != when:
                         continue
                     # Who commits has written what it commits, even if no hook has said so.
                     again = Paths(history.edited_since(claim.owner, since, pending=claim.owner != by))

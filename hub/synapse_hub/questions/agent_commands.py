@@ -17,7 +17,6 @@ from synapse_git.checkout import Checkout
 from synapse_git.errors import EXIT_REFUSED, Refused
 from synapse_git.repo_paths import from_wire
 from synapse_hub.checkouts import changed_paths
-from synapse_hub.core import path_index
 from synapse_hub.questions import work_owners
 from synapse_hub.questions.after_commit import AfterCommit
 from synapse_hub.questions.git_command import GitEffect, effect
@@ -264,9 +263,8 @@ class AgentCommands:
         owners = self._work.of_others(author.name, here, changed)
         lately = [path for path in work_owners.at_work(here, owners) if owners[path] or changed[path]]
         names = {owners[path] or _PERSON for path in lately}
-        state, now = self._services.hub.state, self._services.hub.now()
-        claims = (state.live(key, now) for key in path_index.keys(state.tree(("", here.tree()))))
-        holders = {claim.owner for claim in claims if claim and not agent_names.related(claim.owner, author.name)}
+        claims = self._services.hub.claims_in(here.tree())
+        holders = {claim.owner for claim in claims if not agent_names.related(claim.owner, author.name)}
         return agent_names.at_work(sorted(names | holders), self._sessions.env)
 
     def _check_head(self, author: Author, here: Checkout, found: GitEffect) -> None:
@@ -284,7 +282,7 @@ class AgentCommands:
         """
         asked = ["-C", here.root, "rev-list", tip, "--not", *kept]
         status, output, _ = git.ask(asked, git.scrubbed(os.environ))
-        dropped = output.decode("ascii").split() if status == 0 else [_head(here)]
+        dropped = output.decode("ascii").split() if status == 0 else [git.output(here.root, "rev-parse", "HEAD")]
         committers = (self._after_commit.committer(commit, author.name if known else "") for commit in dropped)
         return any(committer != author.name for committer in committers)
 
@@ -305,8 +303,7 @@ class AgentCommands:
             self._judge.check_edit(author, there, changed_paths.in_tree(paths, there))
         if found.name in ("git stash pop", "git stash drop", "git stash clear"):
             which = ["refs/stash"] if found.name == "git stash clear" else ["--max-count=1", found.takes_stash]
-            asked = ["-C", here.root, "log", "--walk-reflogs", "--format=%H", *which, "--"]
-            entries = git.ask(asked, git.scrubbed(os.environ))[1].decode("ascii").split()
+            entries = git.output(here.root, "log", "--walk-reflogs", "--format=%H", *which, "--").split()
             if not all(agent_names.related(author.name, self._sessions.stashed_by(entry)) for entry in entries):
                 raise Objection(
                     f"{found.name} would take what somebody else has put aside. Leave it there. If you were asked to "
@@ -392,7 +389,3 @@ def _older(path: str, since: float) -> bool:
         return os.path.isfile(path) and os.stat(path).st_mtime < since
     except OSError:
         return False
-
-
-def _head(here: Checkout) -> str:
-    return git.ask(["-C", here.root, "rev-parse", "HEAD"], git.scrubbed(os.environ))[1].decode("ascii").strip()

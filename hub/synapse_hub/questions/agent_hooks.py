@@ -25,7 +25,6 @@ from synapse_git.errors import EXIT_REFUSED, AnotherHub, Refused, SynapseError
 from synapse_git.repo_paths import from_wire
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.checkouts.changed_paths import Paths
-from synapse_hub.core import path_index
 from synapse_hub.core.claim import Claim
 from synapse_hub.core.commands import EndFinished
 from synapse_hub.core.edit_history import EditHistory
@@ -190,7 +189,7 @@ class AgentHooks:
         """A session begins: what others work on there."""
         self._judge.enter(author, home)
         others = defaultdict[str, list[Claim]](list)
-        for claim in self._claims(home):
+        for claim in self._services.hub.claims_in(home.tree()):
             if not agent_names.related(claim.owner, author.name):
                 others[claim.owner].append(claim)
         if not others:
@@ -266,15 +265,10 @@ class AgentHooks:
             return []
         return [f"{len(waiting)} message{'s wait' if len(waiting) > 1 else ' waits'} for you: synapse-git inbox"]
 
-    def _claims(self, here: Checkout) -> list[Claim]:
-        state, now = self._services.hub.state, self._services.hub.now()
-        found = (state.live(key, now) for key in sorted(path_index.keys(state.tree(("", here.tree())))))
-        return [claim for claim in found if claim]
-
     def _end_finished(self, author: Author, here: Checkout) -> None:
         """End the agent's claims that have nothing unfinished in them: its turn is over, or it has thrown work away."""
         dirty = Paths(changed_paths.in_tree(list(work_owners.changed(here)), here))
-        for claim in self._claims(here):
+        for claim in self._services.hub.claims_in(here.tree()):
             if claim.owner == author.name and claim.task_id.startswith(AUTOMATIC):
                 clean = tuple(path for path in claim.scope() if not dirty.touch(path))
                 if clean:

@@ -146,7 +146,7 @@ def _clean(found: GitEffect, asked: _Asked) -> GitEffect | None:
 def _cleaned(directory: str, *options: str) -> tuple[str, ...]:
     """What `git clean` would remove with these options, by its own word."""
     loud = [re.sub("^-[a-z]+$", lambda found: found[0].replace("q", "d"), option, flags=re.I) for option in options]
-    said = _said(["-C", directory, "-c", "core.quotePath=false", "clean", "-d", "--dry-run", *loud])
+    said = git.output(directory, "-c", "core.quotePath=false", "clean", "-d", "--dry-run", *loud)
     return tuple(line.removeprefix("Would remove ").strip('"') for line in said.splitlines())
 
 
@@ -243,21 +243,15 @@ _VERBS: dict[str, Callable[[GitEffect, _Asked], GitEffect | None]] = {
 }
 
 
-def _said(arguments: list[str]) -> str:
-    """What Git answers, '' if that is an error."""
-    return os.fsdecode(git.ask(arguments, git.scrubbed(os.environ))[1]).rstrip("\n")
-
-
 def _branch(directory: str) -> str:
-    return _said(["-C", directory, "branch", "--show-current"])
+    return git.output(directory, "branch", "--show-current")
 
 
 def _is_commit(directory: str, word: str) -> bool:
     if os.path.lexists(os.path.join(directory, word)):
         return False
-    asked = ["-C", directory, "rev-parse", "--quiet", "--verify", f"{word}^{{commit}}"]
-    return word == "-" or git.ask(asked, git.scrubbed(os.environ))[0] == 0
+    return word == "-" or bool(git.output(directory, "rev-parse", "--quiet", "--verify", f"{word}^{{commit}}"))
 
 
 def _configured(directory: str, key: str) -> bool:
-    return _said(["-C", directory, "config", "--type=bool", "--get", key]) == "true"
+    return git.output(directory, "config", "--type=bool", "--get", key) == "true"

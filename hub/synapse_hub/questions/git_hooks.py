@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 import os
 from collections import OrderedDict
 from collections.abc import Sequence
@@ -21,8 +20,6 @@ from synapse_hub.questions.work_owners import WorkOwners
 
 # Operations of which it is remembered what was let through in spite of the guard.
 _MOST_OVERRIDDEN = 256
-
-log = logging.getLogger("synapse_hub")
 
 
 class GitHooks:

@@ -96,8 +96,6 @@ _OLDEST_S = 30.0
 # How long a hub that ends goes on answering.
 _LAST_ANSWERS_S = 2.0
 
-log = logging.getLogger("synapse_hub")
-
 
 class HookPipes:
     """``answer``: from what a hook says to what it is told, each call in a thread of its own."""

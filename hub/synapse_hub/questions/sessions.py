@@ -17,7 +17,6 @@ from synapse_git.agent_names import OVER, AgentSession
 from synapse_git.checkout import Checkout
 from synapse_git.constants import AUTOMATIC, COMMAND, NAMES_TREE
 from synapse_hub.api.services import Services
-from synapse_hub.core import path_index
 from synapse_hub.core.claim import peer_of
 from synapse_hub.core.commands import Acknowledge, HandOff, ReleaseClaim, YieldClaims
 
@@ -124,8 +123,8 @@ class Sessions:
     def _end_commands(self) -> None:
         """Give back the names that commands had which were killed together with their `synapse-git with`."""
         state, now = self._services.hub.state, self._services.hub.now()
-        held = [key for tree in state.trees if tree[1] == NAMES_TREE for key in path_index.keys(state.tree(tree))]
-        for claim in filter(None, (state.live(key, now) for key in held if key[1].startswith(COMMAND))):
+        held = [claim for tree in state.trees if tree[1] == NAMES_TREE for claim in state.live_in(tree, now)]
+        for claim in (claim for claim in held if claim.task_id.startswith(COMMAND)):
             pid, _, start = claim.task_id.removeprefix(COMMAND).partition(":")
             own = pid.isdigit() and not peer_of(claim.principal)
             if own and agent_names.is_over(AgentSession("", pid=int(pid), start=start)):

@@ -174,6 +174,5 @@ def _differs(root: str, path: str) -> bool:
     except KeyError:
         return False  # it is not there yet
     except (pygit2.GitError, ValueError):
-        asked = ["-C", root, "--literal-pathspecs", "status", "--porcelain", "--", path]
-        return bool(git.ask(asked, git.scrubbed(os.environ))[1])
+        return bool(git.output(root, "--literal-pathspecs", "status", "--porcelain", "--", path))
     return status not in (pygit2.enums.FileStatus.CURRENT, pygit2.enums.FileStatus.IGNORED)
