@@ -175,7 +175,7 @@ def test_every_refusal_is_in_the_log(box: Box, repo: Path) -> None:
     assert "docs/guide.md" in agent.asks("git stash")
     assert "is at work" in agent.asks("git switch side")
     assert box.run("bash", "-c", "git add -A && git commit -m all", cwd=repo, env=agent.env).code == 1
-    refusals = [line for line in box.synapse("log").out.splitlines() if " was refused: " in line][-3:]
+    refusals = [line for line in box.synapse("log", cwd=repo).out.splitlines() if " was refused: " in line][-3:]
     assert "git stash would take away unfinished work: docs/guide.md" in refusals[0]
     assert "git switch would change for all" in refusals[1]
     assert "not yours: docs/guide.md" in refusals[2]
@@ -539,3 +539,16 @@ def test_a_commit_that_another_has_overtaken_is_to_be_repeated(box: Box, repo: P
         agent.run("git commit -qm own -- src/b.py")
     assert agent.run("git commit -qm own -- src/b.py") == FREE
     assert box.done("git", "log", "--format=%s", "-2", cwd=repo) == "own\nother\n"
+
+
+@pytest.mark.parametrize("command", ["git merge -m both side", "git cherry-pick side", "git revert --no-edit side"])
+def test_a_conflict_is_not_left_in_the_way_of_others(box: Box, repo: Path, command: str) -> None:
+    """Git lets nobody commit until it is resolved. The way that the refusal names works, and so does a clean merge."""
+    agent, other, linked = Agent(box, repo), Agent(box, repo), f"{repo}-resolved"
+    _diverge(box, repo)
+    assert agent.asks(command) == other.edit("src/b.py") == FREE
+    assert "would stop at a conflict in src/a.py" in agent.asks(command)
+    assert agent.asks("git merge -X theirs side") == agent.asks("git revert HEAD") == FREE
+    assert agent.run(f"git worktree add -q {linked} -b resolved") == agent.run(f"cd {linked}; ! {command}") == FREE
+    assert agent.edit(f"{linked}/src/a.py", "both\n") == agent.run(f"git -C {linked} commit -qam both") == FREE
+    assert agent.run("git merge -q --ff-only resolved") == other.run("git commit -qam other") == FREE

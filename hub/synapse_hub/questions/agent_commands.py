@@ -271,6 +271,12 @@ class AgentCommands:
         """While others work here, ``HEAD`` stays where it is, and their commits as they are."""
         if found.moves_head:
             self._check_alone(found.name, here, self._others_at_work(author, here))
+        if found.conflicts and (others := self._others_at_work(author, here)):
+            raise Objection(
+                f"{found.name} would stop at a conflict in {texts.few([*map(repo_paths.show, found.conflicts)])}, and "
+                f"{' and '.join(others)} could not commit here until it is resolved.\n{_WORKTREE}\n"
+                "Resolve it there, then bring it here:  git merge --ff-only BRANCH"
+            )
         drops = found.drops_to and self._drops_others(author, here, "HEAD", found.drops_to)
         if drops and self._others_at_work(author, here):
             raise Objection(f"{found.name} would change a commit that is not yours. Make a new one instead")

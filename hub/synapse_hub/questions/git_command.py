@@ -7,6 +7,8 @@ import re
 from collections.abc import Callable
 from typing import NamedTuple
 
+import pygit2
+
 from synapse_git import git
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.questions.shell_command import Command, arguments, joined
@@ -24,6 +26,7 @@ _VALUED = {
     "clean": "e exclude",
     "worktree": "b B reason",
     "rebase": "s X x C onto exec strategy strategy-option",
+    "merge": "m F s X message file strategy strategy-option",
     "pull": "s X j strategy strategy-option depth",
 }
 
@@ -37,7 +40,7 @@ class GitEffect(NamedTuple):
     commits above that one; ``deletes``: branches; ``named``: files that are to be committed, each by its name;
     ``stages``: what `git add` would be told to put into the index as it does; ``commits``: it makes a commit, and
     ``only`` of that; ``removes``: a worktree; ``takes_stash``: which entry of the stash it takes or drops;
-    ``past_guard``: it has Git look for hooks elsewhere.
+    ``past_guard``: it has Git look for hooks elsewhere; ``conflicts``: the files at which it would stop half way.
     """
 
     directory: str
@@ -56,6 +59,7 @@ class GitEffect(NamedTuple):
     removes: str = ""
     takes_stash: str = ""
     past_guard: bool = False
+    conflicts: tuple[str, ...] = ()
 
 
 def effect(command: Command) -> GitEffect | None:
@@ -176,10 +180,27 @@ def _pull(found: GitEffect, asked: _Asked) -> GitEffect | None:
 
 
 def _merge(found: GitEffect, asked: _Asked) -> GitEffect | None:
-    if asked.has("abort"):
+    if not asked.words:
         return _give_up(found, asked)
-    stashes = asked.has("autostash") or _configured(found.directory, "merge.autoStash")
-    return found._replace(discards=[]) if stashes and asked.words else None
+    stashes = asked.verb == "merge" and (asked.has("autostash") or _configured(found.directory, "merge.autoStash"))
+    usual = not asked.has("s", "X", "strategy", "strategy-option", "ff-only")
+    conflicts = _conflicts(found.directory, asked.verb, asked.words[0]) if usual else ()
+    return found._replace(discards=[] if stashes else None, conflicts=conflicts)
+
+
+def _conflicts(directory: str, verb: str, revision: str) -> tuple[str, ...]:
+    """The files that conflict if ``revision`` is merged, picked or reverted; none where that cannot be told."""
+    try:
+        repository = pygit2.Repository(directory)
+        ours, theirs = (repository.revparse_single(name).peel(pygit2.Commit) for name in ("HEAD", revision))
+        if verb == "merge":
+            merged = repository.merge_commits(ours, theirs)
+        else:
+            old, new = (theirs, theirs.parents[0]) if verb == "revert" else (theirs.parents[0], theirs)
+            merged = repository.merge_trees(old.tree, ours.tree, new.tree)
+        return tuple(sorted({side.path for sides in merged.conflicts or () for side in sides if side}))
+    except (pygit2.GitError, LookupError, ValueError):
+        return ()
 
 
 def _branch_command(found: GitEffect, asked: _Asked) -> GitEffect | None:
@@ -231,8 +252,8 @@ _VERBS: dict[str, Callable[[GitEffect, _Asked], GitEffect | None]] = {
     "pull": _pull,
     "rebase": _pull,
     "merge": _merge,
-    "cherry-pick": _give_up,
-    "revert": _give_up,
+    "cherry-pick": _merge,
+    "revert": _merge,
     "am": _give_up,
     "branch": _branch_command,
     "commit": _commit,
