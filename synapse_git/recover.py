@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import time
 from collections.abc import Iterator
 from contextlib import suppress
@@ -15,6 +16,9 @@ from synapse_git import backups, checkout, repo_paths, uncommitted
 from synapse_git.backups import Copies, File, Stored
 from synapse_git.checkout import Checkout
 from synapse_git.errors import CheckoutError
+
+# What Claude Code, Vim, Emacs and JetBrains' editors make for a moment, while they save a file.
+_TEMPORARY = re.compile(r".+\.tmp\.\d+\.\w+|\..+\.sw[a-px]|4913|\.#.+|.+___jb_(tmp|old)___")
 
 
 class Version(NamedTuple):
@@ -57,7 +61,7 @@ def find_lost(here: Checkout) -> list[Version]:
         if root := _root(one):
             last = [version for version in last if uncommitted.blob_at(_full(root, version.path)) != version.file.blob]
             last = [version for version in last if not _in_head(root, version)]
-        found += last
+        found += [version for version in last if not _TEMPORARY.fullmatch(os.path.basename(version.path))]
     committed = _committed(here.root, found)
     lost = [version for version in found if (version.path, version.file.blob) not in committed]
     return sorted(lost, key=lambda version: (-version.until, version.path))

@@ -104,6 +104,9 @@ def status(context: Context, which: tuple[str, ...], place: str | None) -> None:
     """
     places = [place] if place else ["checkout", "user"] if context.checkout_if_any else ["user"]
     found = [one for each in places for one in act("status", which, each, context.directory, context.env)]
+    # That hooks are missing in one place says nothing where they are in the other.
+    there = {one["name"] for one in found if one["state"] != "missing"}
+    shown = [one for one in found if one["state"] != "missing" or one["name"] not in there]
     rows = [
         (
             one["name"],
@@ -112,7 +115,7 @@ def status(context: Context, which: tuple[str, ...], place: str | None) -> None:
             one["state"] + (f": {one['detail']}" if one["detail"] else ""),
             one["file"],
         )
-        for one in found
+        for one in sorted(shown, key=lambda one: NAMES.index(one["name"]))
     ]
     if context.json:
         output.structure({"agents": found})

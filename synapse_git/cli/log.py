@@ -6,6 +6,7 @@ import json
 import sys
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from functools import cache
 from typing import Any
 
 import click
@@ -31,8 +32,9 @@ _QUOTED = 200
 @command()
 @click.option("--limit", metavar="N", type=click.IntRange(0), help="The newest N only. [50 on a terminal, else all]")
 @click.option("-f", "--follow", "following", is_flag=True, help="Go on as things happen, until interrupted.")
-def log(context: Context, limit: int | None, following: bool) -> None:
-    """Show what happened lately.
+@click.option("--all", "everywhere", is_flag=True, help="Of all repositories on this machine, as --json always is.")
+def log(context: Context, limit: int | None, following: bool, everywhere: bool) -> None:
+    """Show what happened lately in this repository.
 
     Claims, releases, refusals, overrides and messages, one a line; the newest stands last.
 
@@ -42,33 +44,54 @@ def log(context: Context, limit: int | None, following: bool) -> None:
       synapse-git log --follow         # and go on as things happen
       synapse-git log --json --follow  # one document a line, for programs
     """
-    _show(context, limit, following=following)
+    _show(context, limit, following=following, everywhere=everywhere)
 
 
-def _show(context: Context, limit: int | None, *, following: bool) -> None:
+def _show(context: Context, limit: int | None, *, following: bool, everywhere: bool = False) -> None:
+    words = in_words if context.json else _by_repository(context, everywhere)
     if limit is None and not context.json and output.on_terminal(sys.stdout, context.env):
         limit = _SCREEN
     after = ""
     if limit is not None:
-        newest, after = _newest(context, limit, (lambda _: True) if context.json else in_words)
-        _print(context, newest, following)
+        newest, after = _newest(context, limit, (lambda _: True) if context.json else words)
+        _print(context, newest, following, words)
     elif not following:
-        _print(context, _events(context, "", following=False), following)
+        _print(context, _events(context, "", following=False), following, words)
     if following:
         output.flush()
         for event in follow(context, after):
-            _print(context, (event,), following)
+            _print(context, (event,), following, words)
             output.flush()
 
 
-def _print(context: Context, events: Iterable[Event], following: bool) -> None:
+def _by_repository(context: Context, everywhere: bool) -> Callable[[Event], str]:
+    """`in_words`, with nothing for the events of other repositories; or ``everywhere``, with the repository of each."""
+    here = None if everywhere else context.checkout_if_any
+
+    @cache
+    def repositories(namespace: str) -> set[str]:
+        known = context.query("/v2/worktrees").document["worktrees"] if namespace else ()
+        return {one["repository"] for one in known if one["namespace"] == namespace}
+
+    def words(event: Event) -> str:
+        line, namespace = in_words(event), (event.get("claim") or event).get("namespace", "")
+        if not line or not (found := repositories(namespace)):
+            return line
+        if here:
+            return line if here.outer.common_dir in found or namespace == here.namespace() else ""
+        return f"{line}  [{output.place(min(found).removesuffix('/.git'), context.env)}]"
+
+    return words
+
+
+def _print(context: Context, events: Iterable[Event], following: bool, words: Callable[[Event], str]) -> None:
     if context.json and not following:
         output.structure({"events": list(events)})
         return
     for event in events:
         if context.json:
             output.structure(event)
-        elif line := in_words(event):
+        elif line := words(event):
             output.result(line)
 
 

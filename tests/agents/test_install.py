@@ -86,3 +86,11 @@ def test_a_plugin_for_claude_code_has_the_same_hooks(box: Box, repo: Path) -> No
     box.done("synapse-git", "agents", "install", "claude")
     box.done("synapse-git", "agents", "uninstall", "claude")
     assert (box.home / ".local/share/synapse-git/agent-hook").exists()
+
+
+def test_hooks_for_all_projects_are_not_missing_in_one(box: Box, repo: Path) -> None:
+    """`agents status` names the place where they are."""
+    assert "missing" in box.done("synapse-git", "agents", "status", "claude").split()
+    box.done("synapse-git", "agents", "install", "claude", "--user")
+    said = box.done("synapse-git", "agents", "status", "claude").split()
+    assert "installed" in said and "missing" not in said

@@ -133,3 +133,14 @@ def test_following_goes_on_without_a_gap_over_a_restart(busy: Box, way: str) -> 
         busy.done("synapse-git", "release", "-t", "login", agent="ana")
         numbers = until_release(process)
         assert numbers == list(range(present + 1, present + 1 + len(numbers)))
+
+
+def test_the_log_is_about_this_repository(box: Box) -> None:
+    """With --all, and outside of any, each line says which one it is about."""
+    shop, blog = box.init("shop"), box.init("blog")
+    box.done("synapse-git", "claim", "src", agent="ana", cwd=shop)
+    box.done("synapse-git", "claim", "docs", agent="ben", cwd=blog)
+    here = box.done("synapse-git", "log", cwd=shop)
+    assert "ana claimed src" in here and "ben claimed" not in here
+    for said in (box.done("synapse-git", "log", "--all", cwd=shop), box.done("synapse-git", "log")):
+        assert [line.split()[-1] for line in said.splitlines() if " claimed " in line] == [f"[{shop}]", f"[{blog}]"]

@@ -194,3 +194,14 @@ def test_a_copy_that_is_the_only_one_left_is_never_replaced(
     monkeypatch.setattr("synapse_git.backups.Copies._store", lambda *_: "the disk is full")
     assert "notes is left as it is, since no copy of it can be kept: the disk is full" in refused("notes")
     assert (place / "notes").read_text() == "somebody else's\n"
+
+
+def test_what_editors_make_while_they_save_is_not_lost_work(box: Box, place: Path) -> None:
+    """It is not listed. Called by its name, it comes back all the same."""
+    names = ["src/a.py.tmp.4711.1766620000000", "src/.a.py.swp", "src/notes.tmp.md"]
+    made = [box.write(name) for name in names]
+    keep(place)
+    for file in made:
+        file.unlink()
+    assert lost() == ["src/notes.tmp.md"]
+    assert "is back" in done("src/.a.py.swp")
