@@ -552,3 +552,12 @@ def test_a_conflict_is_not_left_in_the_way_of_others(box: Box, repo: Path, comma
     assert agent.run(f"git worktree add -q {linked} -b resolved") == agent.run(f"cd {linked}; ! {command}") == FREE
     assert agent.edit(f"{linked}/src/a.py", "both\n") == agent.run(f"git -C {linked} commit -qam both") == FREE
     assert agent.run("git merge -q --ff-only resolved") == other.run("git commit -qam other") == FREE
+
+
+def test_a_claim_ends_though_somebody_asked_in_the_middle_of_the_commit(box: Box, repo: Path) -> None:
+    """Git moves HEAD first, and the index after it."""
+    agent, other = Agent(box, repo), Agent(box, repo)
+    assert agent.edit("src/a.py") == FREE
+    pause = '#!/bin/sh\n[ "$1" != committed ] || [ ! -f .git/index.lock ] || sleep 0.5\n'
+    box.write(".git/hooks/reference-transaction", pause, cwd=repo).chmod(0o755)
+    assert agent.run("git commit -qm done src/a.py") == other.edit("src/a.py") == FREE

@@ -128,6 +128,8 @@ class Trial:
         if not isinstance(answered.outcome, Decided):
             return responses.of(answered)
         answer = dict(answered.outcome.answer)
+        for path in paths[:_MOST_EDITED] if answer["verdict"] == "refuse" else ():
+            services.checkouts.history(tree_key(question.namespace, question.worktree)).refused(path, question.agent)
         if "claim" in answer:
             answer["claim"] |= {"hub_id": hub_id}
         headers = {"Synapse-Hub": hub_id, "Synapse-Verdict": answer["verdict"]}

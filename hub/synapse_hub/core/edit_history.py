@@ -99,6 +99,12 @@ class EditHistory(msgspec.Struct):
         _append(self._file(path).edits, Act(agent, at, at + EDIT_INTENT_SECONDS, ended=False))
         self.enter(agent, at)
 
+    def refused(self, path: str, agent: str) -> None:
+        """The edit that `editing` told of is not made after all: another agent was quicker."""
+        edits = self._file(path).edits
+        if begun := next((one for one in reversed(edits) if one.agent == agent and not one.ended), None):
+            edits.remove(begun)
+
     def wrote(self, path: str, agent: str, at: float) -> None:
         edits = self._file(path).edits
         if begun := next((one for one in edits if one.agent == agent and not one.ended and at < one.end), None):

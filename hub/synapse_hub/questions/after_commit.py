@@ -31,7 +31,7 @@ from synapse_hub.core.commands import EndFinished, RecordEvent, ReleaseClaim
 from synapse_hub.core.edit_history import EditHistory
 from synapse_hub.core.events import made_from
 from synapse_hub.core.verdict import Question
-from synapse_hub.questions.git_operation import in_steps
+from synapse_hub.questions.git_operation import in_steps, index_lags
 from synapse_hub.questions.judge import Author, Judge, in_own_thread
 from synapse_hub.questions.sessions import Sessions
 from synapse_hub.questions.work_owners import WorkOwners, changed, changed_at
@@ -139,8 +139,8 @@ class AfterCommit:
     def look(self, here: Checkout) -> bool:
         """Has ``HEAD`` moved since the last look? Then what follows from it is done."""
         with self._turns[here.git_dir]:
-            if in_steps(here.git_dir):
-                return False  # more commits follow, which may need the claims
+            if in_steps(here.git_dir) or index_lags(here.git_dir):
+                return False  # Git is not done, and more commits may need the claims
             moves = self._heads.look(here.git_dir)
             if not moves:
                 return False

@@ -65,6 +65,13 @@ def in_steps(git_dir: str) -> bool:
     return any(os.path.lexists(f"{git_dir}/{name}") for name in ("rebase-merge", "rebase-apply", "sequencer"))
 
 
+def index_lags(git_dir: str) -> bool:
+    """Has a commit moved ``HEAD``, and not put its index in place yet? Until then its files look unfinished."""
+    with suppress(OSError):
+        return os.stat(git_dir + "/index.lock").st_mtime < os.stat(git_dir + "/logs/HEAD").st_mtime
+    return False
+
+
 def merged_heads(git_dir: str) -> list[str]:
     """The other parents of a merge that is about to be committed; none where there is no merge."""
     with suppress(OSError), open(git_dir + "/MERGE_HEAD", encoding="ascii") as file:

@@ -1,0 +1,28 @@
+"""Two agents ask for the same free file in the same instant."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from pathlib import Path
+
+from synapse_hub.api.check_changes import Trial
+from synapse_hub.api.services import Services
+from synapse_hub.core.verdict import Question
+from tests.hub.services import running
+
+
+def test_the_file_is_the_work_of_the_one_that_got_it(tmp_path: Path) -> None:
+    """Both saw it free. The other one wrote nothing, so the first may commit it."""
+
+    async def ask(services: Services) -> list[str]:
+        questions = [Question(agent, "", "wt:1", "edit") for agent in ("claude-1", "claude-2")]
+        trials = [Trial(services, question, principal="uid:1", claims=True) for question in questions]
+        for trial in trials:
+            trial.judge(["a.py"])
+        return [(await trial.finish()).headers["synapse-verdict"] for trial in trials]
+
+    with running(tmp_path) as rig:
+        services = Services(rig.hub)
+        assert asyncio.run(ask(services)) == ["allow", "refuse"]
+    assert services.checkouts.history(("", "wt:1")).makers("a.py", time.time()) == {"claude-1"}
