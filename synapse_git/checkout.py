@@ -182,10 +182,10 @@ class Checkout:
     def fold(self, path: str) -> str:
         return repo_paths.fold(path, case=self._is("core.ignorecase"), compose=self._is("core.precomposeunicode"))
 
-    def guarded(self) -> bool:
-        """Does Git find here that hook of ours which every commit passes? A look at a file; `doctor` proves it."""
+    def guarded(self, hook: str = "prepare-commit-msg") -> bool:
+        """Does Git find our hook here, by default the one that every commit passes? `doctor` proves it."""
         hooks = self.settings.get("core.hookspath") or self.common_dir + "/hooks"
-        return is_ours(os.path.join(self.root, os.path.expanduser(hooks), "prepare-commit-msg"))
+        return is_ours(os.path.join(self.root, os.path.expanduser(hooks), hook))
 
     def installed(self) -> bool:
         """Was the guard put in here, wherever Git is led by now, and whoever has displaced some of it?"""
@@ -193,7 +193,7 @@ class Checkout:
 
     def displaced(self) -> str:
         """What keeps Git from a guard that was put in here, in words; '' if nothing does, or there is none."""
-        if self.guarded() or not self.installed():
+        if (self.guarded() and self.guarded("pre-push")) or not self.installed():
             return ""
         hooks = self.settings.get("core.hookspath", "")
         return f"core.hooksPath leads to {hooks}, past the guard" if hooks else "hooks of the guard were displaced here"
@@ -319,7 +319,7 @@ def beside(here: Checkout, git_dir: str, env: Mapping[str, str]) -> Checkout:
 
 def _placed(checkout: Checkout, env: Mapping[str, str]) -> Checkout:
     """``checkout``, in the superproject that it is a submodule of, if it is one."""
-    if _nested(checkout.root):
+    if root_around(os.path.dirname(checkout.root)):
         asked = ["-C", checkout.root, "rev-parse", "--show-superproject-working-tree"]
         if superproject := os.fsdecode(git.ask(asked, git.scrubbed(env))[1].removesuffix(b"\n")):
             checkout.inside(find(superproject, env))
@@ -337,10 +337,11 @@ def work_tree(git_dir: str, env: Mapping[str, str]) -> str:
     return found if os.path.isdir(found) else git_dir
 
 
-def _nested(root: str) -> bool:
-    """Does any directory above ``root`` hold a repository? Costs a few stats, asking Git costs a process."""
-    while (parent := os.path.dirname(root)) != root:
-        root = parent
-        if os.path.lexists(root + "/.git"):
-            return True
-    return False
+def root_around(directory: str) -> str:
+    """The top of the checkout around ``directory``, which need not be there yet; '' where there is none."""
+    while not os.path.lexists(directory + "/.git"):
+        parent = os.path.dirname(directory)
+        if parent == directory:
+            return ""
+        directory = parent
+    return directory

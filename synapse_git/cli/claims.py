@@ -185,15 +185,8 @@ def _consequences(context: Context, granted: Claim) -> list[str]:
 
 def _doubts(context: Context, here: Checkout, wanted: Sequence[str]) -> list[str]:
     root, remarks = here.outer.root, []
-    if displaced := here.displaced():
-        from synapse_hooks.git import install as git_hooks
-
-        try:
-            git_hooks.install(root, context.env)
-            remarks.append(f"{displaced}. It is back now")
-        except SynapseError as error:
-            remarks.append(f"{displaced}, and cannot be put back: {error}")
-    elif not here.installed():
+    register_worktree.restore_guard(context, here)
+    if not here.installed():
         remarks.append("nothing stops others' commits yet, since the hooks are not installed: synapse-git install")
     if not here.folds():
         missing = [one for one in wanted if not os.path.lexists(f"{root}/{one}")]

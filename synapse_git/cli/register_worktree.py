@@ -63,6 +63,18 @@ def hooks_of(roots: Iterable[str], env: Mapping[str, str]) -> dict[str, Hooks]:
     return {root: hooks(root, env) for root in roots}
 
 
+def restore_guard(context: Context, here: Checkout) -> None:
+    """Put the hooks back where another tool has displaced them, and say so."""
+    if displaced := here.displaced():
+        from synapse_hooks.git import install
+
+        try:
+            install.install(here.outer.root, context.env)
+            output.message(f"note: {displaced}. It is back now")
+        except SynapseError as error:
+            output.message(f"note: {displaced}, and cannot be put back: {error}")
+
+
 # ---- what the hub is told ----
 
 

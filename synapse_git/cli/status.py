@@ -81,6 +81,8 @@ def _show(context: Context, everywhere: bool, all_hosts: bool) -> int:
     except CheckoutError as error:  # what is claimed is shown all the same
         output.message(f"note: {error}")
         here = None
+    if here and "core.hookspath" not in here.settings:  # whoever set that may have meant it
+        register_worktree.restore_guard(context, here)
     if around and tree:
         register_worktree.ensure_listed(context, around)
     reply = context.query("/v2/worktrees").document
@@ -89,6 +91,8 @@ def _show(context: Context, everywhere: bool, all_hosts: bool) -> int:
         known = [item for item in known if item["worktree"] in ids]
         shared = [(namespace, ""), (namespace, NAMES_TREE)]
         claims = [one for one in claims if one["worktree"] in ids or (one["namespace"], one["worktree"]) in shared]
+    deleted = {item["worktree"] for item in known if _is_deleted(item)}
+    claims = [one for one in claims if one["worktree"] not in deleted]
     machines = team.other_machines(context) if all_hosts else None
     found = Overview(claims, _as_they_stand(context, known), machines, tree, namespace, reply["now"], reply["seq"])
     if context.json:
@@ -173,13 +177,11 @@ def _as_they_stand(context: Context, known: Sequence[dict[str, Any]]) -> list[di
     coding agents that ask before they edit.
     """
     env = context.env
-    roots = {item["worktree"]: _standing(item) for item in known}
-    found = register_worktree.hooks_of(filter(None, roots.values()), env)
     updated = []
     for item in known:
-        root = roots[item["worktree"]]
+        root = _standing(item)
         layers = [layer for layer in item["layers"] if layer not in (register_worktree.GUARD, TOOLS)]
-        now = found.get(root, register_worktree.Hooks(False, ""))
+        now = register_worktree.hooks(root, env) if root else register_worktree.Hooks(False, "")
         displaced = now.wrong if root and not now.active and register_worktree.GUARD in item["layers"] else ""
         # Without our hooks no edit is judged, whoever asks.
         asking = agents.asking(root, env) if now.active or displaced else []
@@ -196,6 +198,11 @@ def _as_they_stand(context: Context, known: Sequence[dict[str, Any]]) -> list[di
             }
         )
     return updated
+
+
+def _is_deleted(item: Worktree) -> bool:
+    """Is it gone from a repository that is still there? Then the hub is about to end its claims."""
+    return os.path.isdir(item["repository"]) and not os.path.lexists(repo_paths.from_wire(item["root"]))
 
 
 def _standing(item: Worktree) -> str:

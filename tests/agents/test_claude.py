@@ -247,6 +247,7 @@ def test_an_edit_that_touches_several_checkouts_is_all_or_nothing(box: Box, proj
     box.done("git", "worktree", "add", "-q", "-b", "side", str(linked), cwd=project)
     claim(box, "ana", "src/a.py", cwd=linked)
     session = Session(box, "claude", "s1", project)
+    session.say("PreToolUse", "shell", command=f"cd {linked}")
     assert "ana" in session.say("PreToolUse", "shell", command=f"echo | tee src/b.py {linked}/src/a.py")
     assert held(box) == {}
 

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import json
 import os
 import shutil
+import time
 from collections.abc import Iterator
 from itertools import count
 from pathlib import Path
@@ -91,6 +93,7 @@ LOSING = [
     *("rm src/a.py docs/guide.md", "rm -rf src docs", "rm -r .", "mv docs /tmp/elsewhere"),
     *("cd docs && rm *", "bash -c 'git stash'", "true && (cd docs; git checkout -- guide.md)", "sudo -n git stash"),
     *("for f in docs/*; do rm $f; done", "F=docs/guide.md; rm -f $F", "eval 'git stash'", "env -u X git stash"),
+    *('cd src; cd "$(git rev-parse --show-toplevel)" && git restore docs', 'rm -r "$PWD/docs"', "rm -r $(pwd)/docs"),
     *("git ls-files -m | xargs git checkout --", "for f in $(git diff --name-only); do git checkout -- $f; done"),
 ]  # fmt: skip
 
@@ -561,3 +564,96 @@ def test_a_claim_ends_though_somebody_asked_in_the_middle_of_the_commit(box: Box
     pause = '#!/bin/sh\n[ "$1" != committed ] || [ ! -f .git/index.lock ] || sleep 0.5\n'
     box.write(".git/hooks/reference-transaction", pause, cwd=repo).chmod(0o755)
     assert agent.run("git commit -qm done src/a.py") == other.edit("src/a.py") == FREE
+
+
+def test_a_command_that_was_declined_has_written_nothing(box: Box, repo: Path) -> None:
+    """Nobody reports its end. What a person writes until the agent's next call is the person's."""
+    agent = Agent(box, repo)
+    assert agent.say("PreToolUse", "shell", command="npm run deploy") == FREE
+    time.sleep(0.02)
+    box.write("docs/guide.md", cwd=repo)
+    assert "docs/guide.md (not yours)" in agent.asks("git reset --hard")
+
+
+def test_a_command_writes_nothing_while_it_waits_for_permission(box: Box, repo: Path) -> None:
+    """Claude Code says for how long it ran in the end."""
+    agent = Agent(box, repo)
+    assert agent.say("PreToolUse", "shell", command="make") == FREE
+    time.sleep(0.02)
+    box.write("docs/guide.md", cwd=repo)
+    time.sleep(2.1)
+    box.write("src/a.py", cwd=repo)
+    ended = json.dumps({"session_id": agent.name, "cwd": str(repo), "duration_ms": 10}).encode()
+    box.done(box.home / ".local/share/synapse-git/agent-hook", "claude", "PostToolUse", stdin=ended)
+    assert "unfinished work: docs/guide.md (not yours)\n" in agent.asks("git reset --hard")
+
+
+def test_new_files_are_not_staged_and_then_thrown_away(box: Box, repo: Path) -> None:
+    """By itself neither command would take them."""
+    agent = Agent(box, repo)
+    box.write("notes.txt", cwd=repo)
+    for command in ("git reset --hard", "git stash"):
+        assert "notes.txt (not yours)" in agent.asks(f"git add -A && {command}")
+        assert agent.asks(f"git add -u && {command}") == agent.asks(f"git add src && {command}") == FREE
+
+
+def test_a_rebase_is_not_given_up_over_a_persons_edit(box: Box, repo: Path) -> None:
+    """Unlike a merge that is given up, it resets every file."""
+    agent = Agent(box, repo)
+    _diverge(box, repo)
+    assert agent.run("! git rebase side") == agent.asks("git rebase --abort") == FREE
+    box.write("docs/guide.md", cwd=repo)
+    assert "docs/guide.md (not yours)" in agent.asks("git rebase --abort")
+
+
+def test_a_command_does_not_write_into_the_worktree_of_others(box: Box, repo: Path) -> None:
+    """An agent in the main checkout may prepare one that nobody uses yet."""
+    linked = Path(f"{repo}-other")
+    box.done("git", "worktree", "add", "-q", linked, cwd=repo)
+    assert Agent(box, repo).asks(f"cp src/a.py {linked}/.env") == FREE
+    assert f"edit {linked}/src/a.py instead" in Agent(box, linked).asks(f"cd {repo} && sed -i s/a/b/ src/a.py")
+    assert "is in another worktree" in Agent(box, repo).asks(f"echo >{linked}/src/a.py")
+
+
+def test_an_agent_commits_a_persons_file_and_pulls(box: Box, repo: Path) -> None:
+    """By the time of the pull nobody has unfinished work, unless a file was left out."""
+    agent, line = Agent(box, repo), "git add docs/guide.md && git commit -m asked && git pull --rebase"
+    box.write("docs/guide.md", cwd=repo)
+    assert agent.asks(line) == FREE
+    box.write("src/a.py", cwd=repo)
+    assert "is at work" in agent.asks(line)
+
+
+def test_a_command_takes_over_what_a_session_left_behind(box: Box, repo: Path) -> None:
+    """As an edit tool does."""
+    gone, agent = Agent(box, repo), Agent(box, repo)
+    assert gone.edit("src/a.py") == gone.say("SessionEnd", "end") == FREE
+    assert agent.run("sed -i s/mine/ours/ src/a.py") == agent.run("git commit -qam finished") == FREE
+
+
+def test_an_ignored_file_is_free_with_the_commit_of_the_rest(box: Box, repo: Path) -> None:
+    """No commit will ever contain it."""
+    agent, other = Agent(box, repo), Agent(box, repo)
+    assert agent.edit(".env") == agent.edit("src/a.py") == FREE
+    assert "is working on" in other.edit(".env")
+    assert agent.run("git commit -qam done") == other.asks("git switch side") == other.edit(".env") == FREE
+
+
+def test_an_agent_hears_of_a_commit_past_the_hooks(box: Box, repo: Path) -> None:
+    """As an editor's own Git makes it."""
+    agent = Agent(box, repo)
+    assert agent.edit("src/a.py") == FREE
+    box.done("git", "-c", "core.hooksPath=/dev/null", "commit", "-qam", "unasked", cwd=repo)
+    assert "Somebody has committed src/a.py" in agent.say("PostToolUse", "after", path="none")
+
+
+@pytest.mark.parametrize("new", [1, 60])
+@pytest.mark.parametrize(("advice", "left"), [("Commit only your own", " M docs/guide.md\n"), ("If you were", "")])
+def test_the_commands_in_a_refusal_work(box: Box, repo: Path, new: int, advice: str, left: str) -> None:
+    """In a subdirectory, with a renamed file, and with new ones that the refused `git add` has not staged."""
+    agent = Agent(box, repo / "src")
+    box.write("docs/guide.md", cwd=repo)
+    assert agent.run(f'git mv b.py c.py; for n in $(seq {new}); do echo >"new $n"; done') == FREE
+    (line,) = [line for line in agent.asks("git add -A && git commit -m all").splitlines() if line.startswith(advice)]
+    assert agent.run(f"export GIT_EDITOR='echo own >'; {line.partition(':')[2]}") == FREE
+    assert box.done("git", "status", "--porcelain", cwd=repo) == left

@@ -18,5 +18,7 @@ def test_what_an_agent_sends_is_understood(one: dict[str, Any]) -> None:
     """Whose session it is, which files its tool edits, and what its shell runs."""
     harness, event = one["hook"].split()
     found = dialect_of(harness, one["says"]).read(one["says"], event)._asdict()
+    declined = found["harness"] == "claude" and found["moment"] in ("before", "end")
+    assert (found.pop("ran_s") == 0) == declined
     assert found.pop("directory") == one["says"]["cwd"]
     assert {name: list(value) if name == "edits" else value for name, value in found.items() if value} == one["means"]

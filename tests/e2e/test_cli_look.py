@@ -119,7 +119,7 @@ def test_log_is_the_audit_trail(held: Box) -> None:
     held.synapse("release", "-t", "login", agent="ana")
     out = held.synapse("log").out
     said = [line.partition("  ")[2] for line in out.splitlines()]
-    assert 'ana claimed src (task login, epoch 1): "new flow"' in said
+    assert said[-3].startswith("ana claimed src (task login, epoch ") and said[-3].endswith('): "new flow"')
     assert "ben was refused src (SCOPE_CONFLICT), held by ana (task login)" in said
     assert said[-1] == "ana released task login"
 
@@ -127,7 +127,7 @@ def test_log_is_the_audit_trail(held: Box) -> None:
 def test_log_json_is_one_document(held: Box) -> None:
     """Every event with its identity, kind and time."""
     events = held.synapse("log", "--json").json()["events"]
-    granted = next(event for event in events if event["kind"] == "claim_granted")
+    granted = next(event for event in reversed(events) if event["kind"] == "claim_granted")
     assert granted["claim"]["task_id"] == "login"
     assert granted["id"].count(":") == 1
     assert granted["at"] > 0

@@ -37,16 +37,12 @@ def test_a_displaced_guard_is_said_plainly(repo: Path, box: Box) -> None:
     assert "nothing: displaced" not in box.synapse("status").out
 
 
-@pytest.mark.parametrize("hurt", ["remove", "replace", "close", "path", "uninstall"])
+@pytest.mark.parametrize("hurt", ["close", "path", "uninstall"])
 def test_hooks_that_do_not_run_are_seen_at_once(repo: Path, box: Box, hurt: str) -> None:
-    """A hook that is gone, another's, or not executable; another directory; none at all: each is seen at once."""
+    """A hook that is not executable; another directory; none at all: each is seen at once."""
     assert _layers(box) == ["guard"]
     hook = repo / ".git/hooks/prepare-commit-msg"
     match hurt:
-        case "remove":
-            hook.unlink()
-        case "replace":
-            hook.write_text("#!/bin/sh\n")
         case "close":
             hook.chmod(0o644)
         case "path":
@@ -66,3 +62,20 @@ def test_a_worktree_that_is_gone_is_no_trouble(repo: Path, box: Box) -> None:
     assert "(gone)" in ended.out and "synapse-git release -t TASK" in ended.out and "nothing: " not in ended.out
     box.done("synapse-git", "release", "-t", "t", "--agent", "ana", cwd=box.home)
     assert "(gone)" not in box.synapse("status", cwd=box.home).out
+
+
+@pytest.mark.parametrize("name", ["prepare-commit-msg", "pre-push"])
+def test_a_hook_that_was_overwritten_comes_back(repo: Path, box: Box, name: str) -> None:
+    """As by `git lfs update --force`. Seen from elsewhere, it is only told."""
+    hook = box.write(f".git/hooks/{name}", "#!/bin/sh\n")
+    assert "It is back now" not in box.synapse("status", cwd=box.home).err
+    assert "It is back now" in box.synapse("status").err
+    assert "# synapse-git hook" in hook.read_text() and _layers(box) == ["guard"]
+
+
+def test_claims_go_with_a_deleted_worktree(repo: Path, box: Box) -> None:
+    """At once, for whoever looks."""
+    box.done("git", "worktree", "add", "-q", "../side")
+    box.done("synapse-git", "claim", "src", agent="ana", cwd=repo.parent / "side")
+    shutil.rmtree(repo.parent / "side")
+    assert box.synapse("status", "--json").json()["claims"] == []

@@ -251,7 +251,7 @@ def test_many_who_install_at_once_agree(box: Box, hooks: Path) -> None:
     """Racing installations leave one guard and one chained hook."""
     script(hooks / "prepare-commit-msg", "echo first >>$HOME/log")
     with ThreadPoolExecutor(6) as pool:
-        assert all(ended.code == 0 for ended in pool.map(lambda _: run(box, "install"), range(6)))
+        assert all(ended.code == 0 for ended in pool.map(lambda _: box.synapse("install"), range(6)))
     box.done("git", "commit", "-q", "--allow-empty", "-m", "x")
     assert log(box) == ["first"]
     assert (hooks.parent / KEPT).read_text().endswith("first >>$HOME/log\n")

@@ -318,6 +318,18 @@ def test_a_person_alone_with_an_agent_is_refused_nothing(box: Box, place: Path) 
         agent.end()
 
 
+def test_a_persons_commit_ends_what_its_agent_claimed_by_name(box: Box, place: Path) -> None:
+    """The file, that is; a directory stays claimed. The agent hears of both."""
+    agent = Agent(box, "by name", place)
+    try:
+        assert agent.call("Bash", "synapse-git claim src notes.txt && echo | tee src/a.py notes.txt")["status"] == 0
+        box.done("git", "commit", "-qam", "reviewed", cwd=place)
+        assert "has committed notes.txt, src/a.py" in agent.call("Bash", "true")["said"]
+        assert [one["paths"] for one in box.synapse("status", "--json", cwd=place).json()["claims"]] == [["src"]]
+    finally:
+        agent.end()
+
+
 def test_the_oracle_sees_a_guard_that_allows_everything(box: Box, place: Path) -> None:
     """Without the guard somebody's work is lost, or ends in another's commit, within a day."""
     box.done("synapse-git", "uninstall", cwd=place)

@@ -152,9 +152,10 @@ class EditHistory(msgspec.Struct):
         if end is not None:
             self.command_ended(agent, end)
 
-    def command_ended(self, agent: str, at: float, by_hand: Iterable[str] = ()) -> None:
-        """``by_hand``: what a person has changed meanwhile."""
-        self.owners = dict.fromkeys(by_hand, PERSON) | self.owners
+    def command_ended(self, agent: str, at: float, untouched: Mapping[str, float] = {}) -> None:
+        """``untouched``: what has changed meanwhile, and when, but not by this command."""
+        for path, changed_at in untouched.items():
+            self.owners.setdefault(path, min(self.makers(path, changed_at) - {agent}, default=PERSON))
         for act in self.commands:
             if act.agent == agent:
                 act.finish(at)

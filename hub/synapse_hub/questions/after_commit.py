@@ -16,8 +16,9 @@ from contextlib import suppress
 from itertools import groupby
 from typing import NamedTuple
 
-from synapse_git import checkout, checkout_ids, git, guard_settings, repo_paths, texts
+from synapse_git import agent_names, checkout, checkout_ids, git, guard_settings, repo_paths, texts
 from synapse_git.checkout import Checkout
+from synapse_git.constants import AUTOMATIC
 from synapse_git.errors import SynapseError
 from synapse_git.repo_paths import from_wire
 from synapse_hub.api.check_changes import Trial
@@ -26,7 +27,7 @@ from synapse_hub.checkouts import changed_paths
 from synapse_hub.checkouts.changed_paths import Paths
 from synapse_hub.checkouts.head_moves import HeadMoves, Move
 from synapse_hub.core import path_index
-from synapse_hub.core.claim import comparable, tree_key
+from synapse_hub.core.claim import Claim, comparable, tree_key
 from synapse_hub.core.commands import EndFinished, RecordEvent, ReleaseClaim
 from synapse_hub.core.edit_history import EditHistory
 from synapse_hub.core.events import made_from
@@ -249,6 +250,8 @@ class AfterCommit:
         """
         policy, by = guard_settings.of(here), author.name if author else ""
         trees = {tree_key("", here.tree()), tree_key(here.namespace(), "")}
+        outranks = author and author.has_agents and policy.release_on(AUTOMATIC) == when
+        ignored = self._ignored(here, {*committed, *unfinished})
 
         def end(history: EditHistory, _: float) -> list[asyncio.Future[Answered]]:
             """On the event loop, where no edit is allowed meanwhile."""
@@ -256,21 +259,37 @@ class AfterCommit:
             for tree in trees:
                 done, left = (Paths(comparable(tree[1], sorted(paths))) for paths in (committed, unfinished))
                 for claim in state.live_in(tree, now):
-                    if policy.release_on(claim.task_id) != when:
+                    if not (touched := [path for path in claim.scope() if done.touch(path)]):
+                        continue
+                    if when == "commit" and claim.owner != by:
+                        self._tell_committed(claim, by, committed)
+                    if policy.release_on(claim.task_id) == when:
+                        touched += ignored.intersection(claim.scope())  # no commit will ever contain them
+                    elif outranks and agent_names.is_session(claim.owner):
+                        touched = [path for path in touched if path in committed]  # a directory stays claimed
+                    else:
                         continue
                     # Who commits has written what it commits, even if no hook has said so.
                     again = Paths(history.edited_since(claim.owner, since, pending=claim.owner != by))
-                    finished = (path for path in claim.scope() if done.touch(path) and not left.touch(path))
-                    if ending := tuple(path for path in finished if not again.touch(path)):
+                    if ending := tuple(path for path in touched if not left.touch(path) and not again.touch(path)):
                         ended.append(self._services.transact(EndFinished(task=claim.key, paths=ending)))
-                        if by and claim.owner != by:
-                            theirs = [repo_paths.show(path) for path in sorted(committed) if Paths(ending).touch(path)]
-                            text = f"{by} has committed {texts.few(theirs)}, which you were working on."
-                            self._sessions.notices.add(claim.owner, text)
             return ended
 
         for answered in self._judge.recall(here, end, create=False):
             self._judge.wait(answered)
+
+    def _ignored(self, here: Checkout, besides: Collection[str]) -> set[str]:
+        """What edits have claimed in ``here`` of the files that Git ignores."""
+        claims = [claim for claim in self._services.hub.claims_in(here.tree()) if claim.task_id.startswith(AUTOMATIC)]
+        paths = [path for claim in claims for path in claim.scope() if path not in besides]
+        asked = ["-c", "core.quotePath=false", "check-ignore", "--", *paths]
+        return set(git.output(here.outer.root, *asked).splitlines() if paths else ())
+
+    def _tell_committed(self, claim: Claim, by: str, committed: Collection[str]) -> None:
+        theirs = [*map(repo_paths.show, filter(Paths(claim.scope()).touch, sorted(committed)))]
+        if theirs and (by or not self._work.runs(claim.owner)):
+            text = f"{by or 'Somebody'} has committed {texts.few(theirs)}, which you were working on."
+            self._sessions.notices.add(claim.owner, text)
 
     def _tell(self, here: Checkout, action: str, paths: Collection[str]) -> None:
         """Tell those who work on ``paths`` that somebody changed them under their hands, and put it on record."""

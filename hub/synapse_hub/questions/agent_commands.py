@@ -19,7 +19,7 @@ from synapse_git.repo_paths import from_wire
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.questions import work_owners
 from synapse_hub.questions.after_commit import AfterCommit
-from synapse_hub.questions.git_command import GitEffect, effect
+from synapse_hub.questions.git_command import GitEffect, effect, losses
 from synapse_hub.questions.git_hooks import GitHooks
 from synapse_hub.questions.hook_call import HookCall
 from synapse_hub.questions.judge import Author, Judge, guarded, worktrees
@@ -115,17 +115,18 @@ class AgentCommands:
         it is about.
         """
         endangered = {}
-        for here, paths in [*guarded(self._judge, writes), *guarded(self._judge, removes, follows=False)]:
-            places[here.root] = here
-            self._judge.check_edit(author, here, paths)
         for path in writes:
             for here, _ in guarded(self._judge, [path]):
                 self.check_place(author, home, here, path)
                 if os.path.isfile(path):
                     endangered[here.root] = "an overwritten file"
+        for here, paths in [*guarded(self._judge, writes), *guarded(self._judge, removes, follows=False)]:
+            places[here.root] = here
+            self._judge.check_edit(author, here, paths)
         if home and any(_is_hook(home, path) for path in (*writes, *removes)):
             raise _past_guard(command.program, "its hooks as they are")
-        if home and command.program in _WRITERS and None in command.words:  # which files, only the shell knows
+        unknown = not command.directory or (command.program in _WRITERS and None in command.words)
+        if home and unknown and command.program in ("git", *_WRITERS):  # which files, only the shell knows
             endangered[home.root] = command.program
         replaced = [path for path in writes if command.program in _REPLACING and os.path.isfile(path)]
         found = self._check_removed(author, home, command.program, [*removes, *replaced])
@@ -134,11 +135,12 @@ class AgentCommands:
     def check_place(self, author: Author, home: Checkout | None, here: Checkout, path: str) -> None:
         """An agent works where it was started, in worktrees that it made, and where it has worked before.
 
-        Raises: Objection.
+        From the main checkout also in worktrees that nobody uses. Raises: Objection.
         """
         if not home or here.common_dir != home.common_dir or self._sessions.may_work(author.name, here.root):
             return
-        if not self._judge.recall(here, lambda history, _: author.name in history.active):
+        known = self._judge.recall(here, lambda history, _: author.name in history.active)
+        if not known and (home.git_dir != home.common_dir or self._others_there(author, here)):
             same = os.path.join(home.root, os.path.relpath(path, here.root))
             raise Objection(
                 f"{path} is in another worktree. You work in {home.root}: edit {same} instead. "
@@ -159,12 +161,12 @@ class AgentCommands:
         folders = [os.path.join(found.directory, path[:-1]) for path in found.ignored if path.endswith("/")]
         if found.removes or folders:
             self._check_removed(author, here, found.name, [here.root] if found.removes else folders)
-        if found.discards is not None or found.ignored:
-            self._check_lost(author, here, found)
+        for loss in losses(found, before):
+            self._check_lost(author, here, loss)
         if (lost := _agents_hooks(here, folders)) and self._others_at_work(author, here):
             why = f"{found.name} would take away {lost}, by which agents ask before they edit"
             raise Objection(f"{why}. Leave it out:  -e {os.path.basename(os.path.dirname(lost))}")
-        self._check_head(author, here, found)
+        self._check_head(author, here, found, before)
         for branch in found.deletes:
             kept = [f"--exclude=refs/heads/{branch}", "--all"]
             if self._drops_others(author, here, branch, *kept, known=True):
@@ -199,10 +201,7 @@ class AgentCommands:
                 lost = GitEffect(here.root, name, discards=some, untracked=True, ignored=_ignored(here, some))
                 self._check_lost(author, here, lost)
             if not within:
-                there = [
-                    one for one in self._sessions.in_checkout(here.root) if not agent_names.related(one, author.name)
-                ]
-                self._check_alone(name, here, [*self._others_at_work(author, here), *there])
+                self._check_alone(name, here, self._others_there(author, here))
         return [*found]
 
     def _checkouts_in(self, folders: Sequence[str], home: Checkout | None) -> list[str]:
@@ -257,20 +256,27 @@ class AgentCommands:
                 f"{who} {verb} at work in {here.root}, which {name} would change for all.\n{_WORKTREE}{asked}"
             )
 
-    def _others_at_work(self, author: Author, here: Checkout) -> list[str]:
+    def _others_there(self, author: Author, here: Checkout) -> list[str]:
+        """Who else is at work in ``here``, or has a session open there."""
+        sessions = [one for one in self._sessions.in_checkout(here.root) if not agent_names.related(one, author.name)]
+        return [*self._others_at_work(author, here), *sessions]
+
+    def _others_at_work(self, author: Author, here: Checkout, committed: Sequence[str] = ()) -> list[str]:
         """Who else has unfinished work in ``here`` or claims something. New files of a person may just lie about."""
         changed = work_owners.changed(here)
-        owners = self._work.of_others(author.name, here, changed)
+        owners = self._work.of_others(author.name, here, [path for path in changed if path not in committed])
         lately = [path for path in work_owners.at_work(here, owners) if owners[path] or changed[path]]
         names = {owners[path] or _PERSON for path in lately}
         claims = self._services.hub.claims_in(here.tree())
         holders = {claim.owner for claim in claims if not agent_names.related(claim.owner, author.name)}
         return agent_names.at_work(sorted(names | holders), self._sessions.env)
 
-    def _check_head(self, author: Author, here: Checkout, found: GitEffect) -> None:
+    def _check_head(self, author: Author, here: Checkout, found: GitEffect, before: Sequence[GitEffect]) -> None:
         """While others work here, ``HEAD`` stays where it is, and their commits as they are."""
         if found.moves_head:
-            self._check_alone(found.name, here, self._others_at_work(author, here))
+            named = [os.path.relpath(path, here.root) for one in before for path in one.named]
+            committed = named if any(one.commits for one in before) else []
+            self._check_alone(found.name, here, self._others_at_work(author, here, committed))
         if found.conflicts and (others := self._others_at_work(author, here)):
             raise Objection(
                 f"{found.name} would stop at a conflict in {texts.few([*map(repo_paths.show, found.conflicts)])}, and "
@@ -319,7 +325,7 @@ class AgentCommands:
     def _check_commit(self, author: Author, here: Checkout, commands: Sequence[GitEffect]) -> None:
         """Ask what Git's hook would ask, with an index as the commands will have made it."""
         commit = commands[-1]
-        kind = "next-index-0.lock" if commit.only else "index.lock" if commit.stages else "index"
+        kind = "next-index-0.lock" if commit.only else "index.lock" if any(one.stages for one in commands) else "index"
         with tempfile.TemporaryDirectory(prefix="synapse-git-") as folder:
             env = git.scrubbed(os.environ) | {"GIT_INDEX_FILE": f"{folder}/{kind}"}
             if commit.only:
@@ -331,6 +337,7 @@ class AgentCommands:
                 if command.stages:
                     git.ask(["-C", command.directory, "add", *command.stages], env)
             known = {"SYNAPSE_AGENT": author.name, "CLAUDECODE": "1", "GIT_INDEX_FILE": env["GIT_INDEX_FILE"]}
+            known["GIT_PREFIX"] = commit.directory.removeprefix(here.root)
             answer = self._git_hooks.answer(HookCall("prepare-commit-msg", (), os.getpid(), here.root, known, b""))
         if answer.startswith("no"):
             raise Objection(answer.removeprefix("no\n").removeprefix("synapse-git: "))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import os
 from collections.abc import Mapping
 from typing import Any, ClassVar, Literal, NamedTuple
@@ -21,7 +22,7 @@ class AgentEvent(NamedTuple):
     """``harness``: whose session it is; ``session``, ``subagent``: ids as it has them, '' where it gives none.
 
     ``directory``: where its tools run; ``edits``: files that its tool changes, or has changed; ``command``: what its
-    shell runs.
+    shell runs; ``ran_s``: for how long its last command can have run at most.
     """
 
     harness: str
@@ -31,6 +32,7 @@ class AgentEvent(NamedTuple):
     subagent: str = ""
     edits: tuple[str, ...] = ()
     command: str = ""
+    ran_s: float = math.inf
 
 
 class Dialect:

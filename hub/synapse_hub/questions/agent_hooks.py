@@ -93,6 +93,8 @@ class AgentHooks:
             with self._sessions.turn:
                 author = self._author(found, call, home)
                 self._sessions.seen(author.name, call.pid, home.root if home else "")
+            if found.moment == "after" or not found.ran_s:
+                self._after_command(author, found.ran_s)
             if found.moment == "before" and found.edits:
                 self._before_edit(author, home, found)
             elif found.moment == "before" and found.command:
@@ -138,6 +140,15 @@ class AgentHooks:
                 self._sessions.begins_command(author.name, home)
             self._work.begins(author.name, places, only_tests=only_tests(commands))
 
+    def _after_command(self, author: Author, ran_s: float) -> None:
+        self._work.ended(author.name, ran_s)
+        if ran_s:
+            for root in self._sessions.ended_command(author.name):
+                self._go_to(author, root)
+        else:
+            self._sessions.forget_command(author.name)
+            self._written.pop(author.name, None)
+
     def _go_to(self, author: Author, directory: str) -> None:
         """``author`` may work there from now on."""
         for there, _ in guarded(self._judge, [directory + "/."]):
@@ -169,9 +180,6 @@ class AgentHooks:
         if found.moment not in ("start", "after"):
             return []
         if found.moment == "after":
-            for root in self._sessions.ended_command(author.name):
-                self._go_to(author, root)
-            self._work.ended(author.name)
             self._after_edit(author, home, found)
             written, undoes = self._written.pop(author.name, ([], False))
             self._claim_written(author, home, written)
@@ -249,13 +257,12 @@ class AgentHooks:
         """A file that a command has written is claimed as if a tool had, unless somebody else was quicker."""
         for here, _ in guarded(self._judge, paths, home) if paths else ():
             with suppress(SynapseError):
-                changed = work_owners.changed(
-                    here, pathspecs=[f":(literal){path}" for path in _below(here.root, paths)]
-                )
-                if found := changed_paths.in_tree(
-                    [path for path in changed if os.path.isfile(f"{here.root}/{path}")], here
-                ):
+                named = [f":(literal){path}" for path in _below(here.root, paths)]
+                files = [path for path in work_owners.changed(here, "", named) if os.path.isfile(f"{here.root}/{path}")]
+                if found := changed_paths.in_tree(files, here):
+                    since = time.time()
                     self._judge.check_edit(author, here, found, claims=True)
+                    self._work.edits(author.name, here, files, since)
                     self._judge.recall(here, partial(_wrote, found, author.name))
 
     def _waiting(self, author: Author) -> list[str]:

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Sequence
+from itertools import takewhile
 from typing import NamedTuple
 
 import pygit2
@@ -80,6 +81,17 @@ def effect(command: Command) -> GitEffect | None:
     found, asked = GitEffect(directory, f"git {words[0]}", past_guard=past_guard), _Asked(command, directory, words)
     judge = _VERBS.get(words[0])
     return (judge(found, asked) if judge and asked.known else None) or (found if past_guard else None)
+
+
+def losses(found: GitEffect, before: Sequence[GitEffect]) -> Iterator[GitEffect]:
+    """What a command takes away: by itself, and of the new files that those ``before`` it will have staged."""
+    if found.discards is not None or found.ignored:
+        yield found
+    for earlier in takewhile(lambda one: not one.commits, reversed(before)):
+        added = arguments(earlier.stages, "")
+        if found.discards == [] and earlier.stages and added.options.isdisjoint(("u", "update")):
+            paths = [path for path in added.operands if path]
+            yield GitEffect(earlier.directory, found.name, discards=paths, tracked=False, untracked=True)
 
 
 class _Asked:
@@ -167,6 +179,8 @@ def _give_up(found: GitEffect, asked: _Asked) -> GitEffect | None:
     """Whatever was resolved until now is gone."""
     if not asked.has("abort", "skip"):
         return None
+    if asked.verb == "rebase":  # it resets all files, not only those that it has changed
+        return found._replace(discards=[])
     conflicts = changed_paths.conflicted(git.scrubbed(os.environ), found.directory)
     return found._replace(discards=[f":(top,literal){path}" for path in conflicts]) if conflicts else None
 

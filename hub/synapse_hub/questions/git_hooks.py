@@ -163,6 +163,7 @@ class GitHooks:
             root=root,
             by_agent=not change.author.person,
             others=others,
+            new=set(git.output(change.here.root, "ls-files", "-z", "--others", "--exclude-standard").split("\0")),
         )
         told = refusal_text.text(problem, refused)
         if not problem:

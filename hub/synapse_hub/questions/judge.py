@@ -346,7 +346,7 @@ def guarded(
     found: dict[str, tuple[Checkout, list[str]] | None] = {known.root: (known, [])} if known else {}
     for path in paths:
         for name in dict.fromkeys((path, os.path.realpath(path) if follows else path)):
-            root = _root(os.path.realpath(os.path.dirname(name)))
+            root = checkout.root_around(os.path.realpath(os.path.dirname(name)))
             if root and root not in found:
                 here = judge.opened(checkout.around_hook(root, git.scrubbed(os.environ)))
                 # Whoever displaces hooks of Git's does not mean these.
@@ -370,13 +370,3 @@ def locate(here: Checkout, path: str) -> str | None:
         return here.locate(path, "/")
     except CheckoutError:
         return None
-
-
-def _root(directory: str) -> str:
-    """The top of the checkout around ``directory``, which need not be there yet; '' where there is none."""
-    while not os.path.lexists(directory + "/.git"):
-        parent = os.path.dirname(directory)
-        if parent == directory:
-            return ""
-        directory = parent
-    return directory

@@ -22,7 +22,7 @@ class Refused(NamedTuple):
     ``listed``, ``spelled``: its paths as Git and as claims call them, in the same order; ``index_file``: what holds
     them, '' if none does; ``unborn``: it would be the first commit; ``root``: where to run Git, '' for right here;
     ``by_agent``: no person wants to make it; ``others``: those of ``listed`` with unfinished work that is not its
-    author's.
+    author's; ``new``: files that Git does not track yet.
     """
 
     operation: Operation
@@ -33,6 +33,7 @@ class Refused(NamedTuple):
     root: str = ""
     by_agent: bool = False
     others: Sequence[str] = ()
+    new: Collection[str] = ()
 
 
 def text(problem: Mapping[str, Any], change: Refused) -> str:
@@ -57,7 +58,9 @@ def text(problem: Mapping[str, Any], change: Refused) -> str:
             lines.append(f"A {change.operation.name} is under way: leave it to whoever began it.")
             lines.append(f"If you were asked to finish it, resolve its conflicts, and name what is to go in:  {named}")
         else:
-            lines.append(f"If you were asked to commit it too, name it:  {named}")
+            free = [path for path in change.listed if path not in held]
+            every = _commit(free, change) if len(free) <= _MOST_FOR_AGENTS else named
+            lines.append(f"If you were asked to commit it too, name it:  {every}")
     if holders := list(dict.fromkeys(str(item["owner"]) for item in conflicts)):
         lines.append(f"Ask {texts.said(holders[0])}:  synapse-git send --to {texts.shell(holders[0])} TEXT")
     if not change.by_agent:
@@ -75,8 +78,18 @@ def _only_own(left_out: Sequence[str], change: Refused) -> list[str]:
     if not own:
         return []
     if len(own) > _MOST >= len(left_out):
-        return [f"Commit only your own:  {_git(change)} commit -- :/ {' '.join(map(_excluded, left_out))}"]
-    return [f"Commit only your own:  {_git(change, own)} commit -- {typed(own, _MOST_FOR_AGENTS)}"]
+        rest = f"-- :/ {' '.join(map(_excluded, left_out))}"
+        new = [path for path in own if path in change.new]
+        return [f"Commit only your own:  {f'git add {rest} && ' if new else ''}git commit {rest}"]
+    return [f"Commit only your own:  {_commit(own, change)}"]
+
+
+def _commit(paths: Sequence[str], change: Refused) -> str:
+    """The command that commits these files and no others."""
+    most = _MOST_FOR_AGENTS if change.by_agent else _MOST
+    git, new = _git(change, paths[:most]), [path for path in paths if path in change.new]
+    add = f"{git} add -- {typed(new, most)} && " if new else ""
+    return f"{add}{git} commit -- {typed(paths, most) or 'PATH…'}"
 
 
 def _excluded(path: str) -> str:
@@ -119,7 +132,7 @@ def _without_them(held: Collection[str], problem: Mapping[str, Any], change: Ref
         if len(held) == len(change.listed):
             return "Every file in this commit is claimed by someone else."
         free = [name for name in change.listed if name not in held] if len(held) >= total else []
-        return f"Commit the rest:  {_git(change, free[:_MOST])} commit -- {typed(free) or 'PATH…'}"
+        return f"Commit the rest:  {_commit(free, change)}"
     alone = "Nothing else is staged.\n" if len(held) == len(change.listed) else ""
     more = f"\n{total - len(held)} more are claimed: commit again to see them." if len(held) < total else ""
     return f"{alone}Leave it out:  {_unstage(held, problem['conflicts'], change)}{more}"

@@ -56,6 +56,9 @@ class Sessions:
         """``agent`` is about to run a command in ``here``, which may make worktrees, and put something aside."""
         self._before[agent] = here.common_dir, frozenset(checkout.every(here.common_dir)), _stash(here.common_dir)
 
+    def forget_command(self, agent: str) -> None:
+        self._before.pop(agent, None)
+
     def ended_command(self, agent: str) -> list[str]:
         """The worktrees that are there since are the agent's, and so is what was put aside. Returns the former."""
         common_dir, before, stash = self._before.pop(agent, ("", frozenset(), frozenset()))

@@ -17,6 +17,8 @@ from typing import NamedTuple
 import tree_sitter_bash
 from tree_sitter import Language, Node, Parser
 
+from synapse_git import checkout
+
 _LANGUAGE = Language(tree_sitter_bash.language())
 _LONGEST = 100_000
 _DEEPEST = 4
@@ -89,6 +91,7 @@ def read(line: str, directory: str, depth: int = 0) -> list[Command]:
     if len(line) > _LONGEST or depth > _DEEPEST:
         return []
     variables = {"HOME": os.path.expanduser("~")}
+    line = line.replace("$(pwd)", "${PWD}").replace("$(git rev-parse --show-toplevel)", "${GIT_TOPLEVEL}")
     root = Parser(_LANGUAGE).parse(line.encode("utf-8", "replace")).root_node
     return list(_Reading(directory, depth, variables).commands(root))
 
@@ -276,6 +279,11 @@ class _Reading:
             if body:
                 yield from self.commands(body)
 
+    def _variable(self, name: str) -> str | None:
+        if name in ("PWD", "GIT_TOPLEVEL") and self._directory:
+            return self._directory if name == "PWD" else checkout.root_around(self._directory) or None
+        return self._variables.get(name)
+
     def _full(self, path: str) -> str:
         return joined(self._directory, path) if path and (self._directory or path.startswith("/")) else ""
 
@@ -307,7 +315,7 @@ class _Reading:
             case "ansi_c_string":
                 return codecs.decode(raw[2:-1], "unicode_escape")
             case "simple_expansion" | "expansion" if re.fullmatch(r"\$\{?\w+\}?", raw):
-                return self._variables.get(raw.strip("${}"))
+                return self._variable(raw.strip("${}"))
             case "string":
                 return self._quoted(raw[1:-1])
             case "concatenation":
@@ -320,7 +328,7 @@ class _Reading:
         """What stands between double quotes. The parser has its own ideas of blanks there."""
         parts: list[str | None] = []
         for escaped, name, substituted, text in _QUOTED.findall(inner):
-            value = self._variables.get(name.strip("{}")) if name else None if substituted else escaped + text
+            value = self._variable(name.strip("{}")) if name else None if substituted else escaped + text
             parts.append(value if value != "\n" or not escaped else "")
         return None if None in parts else "".join(filter(None, parts))
 

@@ -25,6 +25,8 @@ _STATUS = ("status", "--porcelain=v1", "-z", "--no-renames", "--ignore-submodule
 # Older edits lie around, and nobody is at work on them.
 _AT_WORK_S = 86_400.0
 _RECENT_EDITS = 100
+# The clock that stamps files is up to one tick behind. What is written right after a command must not look older.
+_FILE_CLOCK_S = 0.005
 
 
 class WorkOwners:
@@ -61,13 +63,18 @@ class WorkOwners:
         unfinished = _times(here, changed(here))
         self._judge.recall(here, lambda history, now: history.begin_command(agent, unfinished, now))
 
-    def ended(self, agent: str) -> None:
-        began, places = self._running.pop(agent, (0.0, []))
+    def ended(self, agent: str, ran_s: float = math.inf) -> None:
+        """The command of ``agent`` is over. Before its last ``ran_s`` it waited for permission, and wrote nothing."""
+        asked, places = self._running.pop(agent, (0.0, []))
+        began, tests = time.time() - ran_s, agent in self._testing
         for here in places:
             if not os.path.isdir(here.git_dir):
                 continue  # it was a worktree, and has removed it
-            changes = _times(here, changed(here, untracked=False)) if agent in self._testing else {}
-            self._judge.recall(here, _ended(agent, [path for path, at in changes.items() if at >= began]))
+            found = changed(here) if tests or asked < began else {}
+            times = zip(_times(here, found).items(), found.values(), strict=False)
+            others = {path: at for (path, at), tracked in times if asked <= at and (at < began or (tests and tracked))}
+            self._judge.recall(here, _ended(agent, others))
+            time.sleep(_FILE_CLOCK_S)
 
     def runs(self, agent: str) -> bool:
         return agent in self._running
@@ -119,8 +126,8 @@ class WorkOwners:
                 yield self.of_others("", there, [path]).get(path, PERSON), checkout.branch(git_dir)
 
 
-def _ended(agent: str, by_hand: Collection[str]) -> Callable[[EditHistory, float], None]:
-    return lambda history, now: history.command_ended(agent, now, by_hand)
+def _ended(agent: str, others: dict[str, float]) -> Callable[[EditHistory, float], None]:
+    return lambda history, now: history.command_ended(agent, now, others)
 
 
 def _times(here: Checkout, paths: Collection[str]) -> dict[str, float]:

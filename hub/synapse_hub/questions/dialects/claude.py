@@ -7,6 +7,9 @@ from typing import Any, ClassVar
 
 from synapse_hub.questions.agent_event import AgentEvent, Dialect, Moment, text
 
+# How long after a tool its hook may reach us.
+_LATE_S = 2.0
+
 
 class Claude(Dialect):
     name = "claude"
@@ -30,7 +33,11 @@ class Claude(Dialect):
         found = super().read(payload, event)
         if "cursor_version" in payload:
             return found._replace(harness="cursor", session=text(payload, "conversation_id", "session_id"))
-        return found
+        if self.name == "claude" and found.moment in ("before", "end"):
+            # It runs one writing tool at a time, and says no more of a command that its user declined or interrupted.
+            return found._replace(ran_s=0.0)
+        took_ms = payload.get("duration_ms")
+        return found._replace(ran_s=took_ms / 1000 + _LATE_S) if isinstance(took_ms, int) else found
 
     def deny(self, reason: str) -> dict[str, Any]:
         decision = {"permissionDecision": "deny", "permissionDecisionReason": reason}
