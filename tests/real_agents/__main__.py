@@ -9,6 +9,7 @@ import json
 import math
 import re
 import shutil
+import statistics
 import subprocess
 import sys
 import tempfile
@@ -23,6 +24,7 @@ from tests.real_agents.model import Call, Model
 from tests.real_agents.programs import PROGRAMS, Program
 
 _LONGEST_S = 240.0
+_TIMED_EDITS = 16  # after some thirty turns Gemini CLI hangs with our model
 _HOLDER = "src/b.py is held by ana"
 
 
@@ -58,7 +60,11 @@ def look(program: Program, executable: Path, box: Box, colleague: Box) -> dict[s
     steps: dict[str, list[Call]] = {
         "claimed": change("b"),
         "free": change("a"),
-        "again": [*program.edit(f"{repo}/src/a.py", "2", "3"), *program.edit(f"{repo}/src/a.py", "3", "2")],
+        "again": [
+            call
+            for n in range(2, _TIMED_EDITS)
+            for call in program.edit(f"{repo}/src/a.py", f"a = {n}", f"a = {n + 1}")
+        ],
         "written by the shell": [program.shell("echo x >> src/b.py")],
         "claims": [
             program.shell(f"synapse-git --agent ana send --to {program.hooks}-1 soon"),
@@ -122,14 +128,18 @@ def _files(root: Path) -> dict[str, bytes]:
 _TIMED = """\
 #!/bin/bash
 # Writes down how long our hook takes, a Python that does nothing, and a shell that only reads what it is given.
-given=$(cat)
-a=$EPOCHREALTIME
-"$0.real" "$@" <<<"$given"
-b=$EPOCHREALTIME
-@PYTHON@ -I -S -c pass
-c=$EPOCHREALTIME
-sh -c 'cat >/dev/null; exit' <<<"$given"
-echo "$a $b $c $EPOCHREALTIME $1 $2 ${given//$'\\n'/ }" >>"$0.times"
+# In random order, since an agent is busiest right after it has started a hook.
+given=$(cat) first=$RANDOM
+for turn in 0 1 2; do
+    which=$(((first + turn) % 3)) began=${EPOCHREALTIME/./}
+    case $which in
+    0) "$0.real" "$@" <<<"$given" ;;
+    1) @PYTHON@ -I -S -c pass ;;
+    2) sh -c 'cat >/dev/null; exit' <<<"$given" ;;
+    esac
+    took[which]=$((${EPOCHREALTIME/./} - began))
+done
+echo "${took[*]} $1 $2 ${given//$'\\n'/ }" >>"$0.times"
 """
 
 
@@ -143,21 +153,18 @@ def _time_hooks(box: Box) -> Path:
 
 
 def _share(times: Path, which: int) -> float:
-    """How long the hook before an edit (0) or a shell (2) took, as a part of a bare Python's start.
-
-    The quickest of each: other work only adds.
-    """
+    """How long the hook before an edit (0) or a shell (2) took, as a part of a bare Python's start. Medians."""
     taken = []
     for line in times.read_text().splitlines() if times.exists() else ():
-        *moments, harness, event, given = line.split(" ", 6)
+        *took, harness, event, given = line.split(" ", 5)
         payload = json.loads(given)
         found = dialect_of(harness, payload).read(payload, event)
         if found.moment == "before" and found.edits:
-            taken.append([*map(float, moments)])
+            taken.append([*map(float, took)])
     if not taken:
         return math.inf
-    quickest, python = (min(one[at + 1] - one[at] for one in taken) for at in (which, 1))
-    return quickest / python
+    waited, python = (statistics.median(one[at] for one in taken) for at in (which, 1))
+    return waited / python
 
 
 def _run(program: Program, executable: Path, box: Box, url: str) -> str:
