@@ -70,10 +70,13 @@ def who(explicit: str | None, env: Mapping[str, str], git_dir: str = "", pid: in
     return started_by or (git_dir and default_agent(git_dir)) or person()
 
 
-def of_session(harness: str, session: str, subagent: str, env: Mapping[str, str], git_dir: str) -> str:
+def of_session(
+    harness: str, session: str, subagent: str, env: Mapping[str, str], git_dir: str, seen: Iterable[AgentSession] = ()
+) -> str:
     """Who a coding agent's tool acts for, so that its shell (see `who`) is the same agent; '' where that is unknown.
 
     ``session``, ``subagent``: as the harness gives them. An empty one tells nobody from anybody.
+    ``seen``: sessions that the caller has read already.
 
     Raises:
         UsageError: SYNAPSE_AGENT cannot be used.
@@ -85,7 +88,7 @@ def of_session(harness: str, session: str, subagent: str, env: Mapping[str, str]
     known = next((one.strip() for one in given if one.strip()), "")
     if not known:
         return git_dir and default_agent(git_dir)
-    name = of_agent(harness, known, env)
+    name = _named(harness, known, seen) or of_agent(harness, known, env)
     return f"{name}{SUBAGENT}{_digest(subagent.strip())[:6]}" if subagent.strip() else name
 
 
@@ -235,10 +238,10 @@ class AgentSession(NamedTuple):
 
 def name_of(harness: str, session: str, env: Mapping[str, str]) -> str:
     """The name of a session of ``harness``, which gets one if it has none. Raises: OSError."""
-    if found := _named(harness, session, env):
+    if found := _named(harness, session, sessions(env)):
         return found
     with _alone(env) as folder:
-        if found := _named(harness, session, env):
+        if found := _named(harness, session, sessions(env)):
             return found
         taken = set(os.listdir(folder))
         number = next(number for number in range(1, len(taken) + 2) if f"{harness}-{number}" not in taken)
@@ -304,8 +307,8 @@ def _folder(env: Mapping[str, str]) -> str:
     return f"{hub_process.state_dir(env)}/sessions"
 
 
-def _named(harness: str, session: str, env: Mapping[str, str]) -> str:
-    own = (one.name for one in sessions(env) if one.id == session and one.name.startswith(f"{harness}-"))
+def _named(harness: str, session: str, among: Iterable[AgentSession]) -> str:
+    own = (one.name for one in among if one.id == session and one.name.startswith(f"{harness}-"))
     return next(own, "")
 
 

@@ -212,9 +212,12 @@ class Checkout:
 
         Raises: CheckoutError, where it lies outside the worktree.
         """
-        inner = self.relative(given, cwd)
+        return self.claimable(self.relative(given, cwd))
+
+    def claimable(self, inner: str) -> str:
+        """What claims call a path that is relative to ``root``. Raises: CheckoutError, for one in a git dir."""
         if ".git" in inner.lower().split("/"):
-            raise CheckoutError(f"{given} is Git's own, which no commit can hold: nothing to claim there")
+            raise CheckoutError(f"{inner} is Git's own, which no commit can hold: nothing to claim there")
         return self.fold(repo_paths.normalise(_join(self.prefix, inner)))
 
     def relative(self, given: str, cwd: str) -> str:

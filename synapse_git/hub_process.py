@@ -244,9 +244,8 @@ def look_up(pid: int) -> tuple[int, str, str] | None:
     """The parent of ``pid``, when it started, and its program; None if it is gone."""
     if os.path.isdir("/proc/self"):
         try:
-            with open(f"/proc/{pid}/stat", "rb") as file:
-                # The name of the program stands in parentheses and may hold anything, even parentheses.
-                head, _, rest = file.read(4096).decode("utf-8", "replace").rpartition(") ")
+            # The name of the program stands in parentheses and may hold anything, even parentheses.
+            head, _, rest = files.read(f"/proc/{pid}/stat", 4096).decode("utf-8", "replace").rpartition(") ")
         except OSError:
             return None
         fields = rest.split()

@@ -39,7 +39,7 @@ ask_hub() {
 	# A pipe ends when nobody is left who could write to it: this ends the wait for a hub that hangs.
 	LC_ALL=C PATH=/usr/bin:/bin:$PATH sleep 1 >"$place/answer" &
 	trap 'kill -9 $!; exit 130' INT TERM HUP
-	question "$@" >"$place/question"
+	question "$@" >>"$place/question" # ext4 writes a truncated file to the disk at once
 	{
 		echo "${place##*/}" 1<>"$hub/ring"
 		while IFS= read -r line && [ "$line" != . ]; do
@@ -129,7 +129,7 @@ fi
 # A coding agent reads the answer, and goes on where there is none.
 if [ "$name" = agent-hook ]; then
 	exec 2>/dev/null
-	lines=$(LC_ALL=C cat) # C: programs of other locales read forty files first
+	lines=$(LC_ALL=C PATH=/usr/bin:/bin:$PATH cat) # C: programs of other locales read forty files first
 	ask_hub "$@"
 	[ -n "$answer" ] || [ ! -x "$python" ] || answer=$(question "$@" | "$python" -I "$ask" "$git" ${place:+late})
 	case $answer in {*) printf '%s\n' "$answer" ;; esac

@@ -18,7 +18,7 @@ SHELLS = [
     for shell in (["dash"], ["bash"], ["bash", "--posix"], ["busybox", "sh"])
     if (found := shutil.which(shell[0]))
 ]
-NAMES = st.sampled_from(["A", "GIT_DIR", "_X9", "ODD"])
+NAMES = st.sampled_from(["A", "GIT_DIR", "_X9", "SYNAPSE_AGENT"])
 VALUES = st.binary(max_size=12).map(lambda raw: raw.replace(b"\0", b"")) | st.sampled_from(
     [b"it's", b'"q" `x` $HOME $(y)', b"a\\\\b\\'", b"\n\t\r\x1b\x07", b"!history", b"\xff\xfe", "é日".encode(), b""]
 )
@@ -32,7 +32,7 @@ def test_any_value_comes_through_any_shell(shell: list[str], given: dict[str, by
     given = {"PATH": os.defpath.encode(), **given}
     printed = subprocess.run([*shell, "-c", "export -p"], env=given, capture_output=True, check=True).stdout
     found = hook_call.environment(printed)
-    assert {name: os.fsencode(found[name]) for name in given} == given
+    assert found == {name: os.fsdecode(given[name]) for name in ("GIT_DIR", "SYNAPSE_AGENT") if name in given}
 
 
 @pytest.mark.parametrize(

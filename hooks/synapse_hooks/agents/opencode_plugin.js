@@ -8,7 +8,7 @@ const TOOLS = ["edit", "multiedit", "write", "patch", "apply_patch", "bash", "sh
 
 function ask(event, payload) {
   return new Promise((resolve) => {
-    const child = spawn("sh", ["-c", `[ ! -x ${HOOK} ] || ${HOOK} opencode ${event}`], {
+    const child = spawn("sh", ["-c", `[ ! -x ${HOOK} ] || exec ${HOOK} opencode ${event}`], {
       stdio: ["pipe", "pipe", "ignore"],
       timeout: 10000,
     })

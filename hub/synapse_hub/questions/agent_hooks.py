@@ -125,7 +125,8 @@ class AgentHooks:
     def _author(self, found: AgentEvent, call: HookCall, home: Checkout | None) -> Author:
         """The agent, as the commands that it runs are known. Without any id nobody can be told from others."""
         env = {**call.env, **self._sessions.env}
-        name = agent_names.of_session(found.harness, found.session, found.subagent, env, home.git_dir if home else "")
+        git_dir, known = home.git_dir if home else "", self._sessions.known()
+        name = agent_names.of_session(found.harness, found.session, found.subagent, env, git_dir, known)
         return Author(name or f"{found.harness}-unidentified", person=False)
 
     def _before_command(self, author: Author, home: Checkout | None, found: AgentEvent, *, hookless: bool) -> None:
@@ -299,8 +300,7 @@ def _wrote(paths: Sequence[str], agent: str, owners: EditHistory, now: float) ->
 
 def _below(root: str, paths: Sequence[str]) -> list[str]:
     """Those of ``paths`` that lie below ``root``, as Git calls them there."""
-    inner = [os.path.relpath(os.path.realpath(path), os.path.realpath(root)) for path in paths]
-    return [path for path in inner if not path.startswith("../")]
+    return [path[len(root) + 1 :] for path in map(os.path.realpath, paths) if path.startswith(root + "/")]
 
 
 def _holding(claims: Sequence[Claim], now: float) -> str:

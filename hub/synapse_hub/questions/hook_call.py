@@ -10,7 +10,7 @@ import os
 import re
 from typing import NamedTuple
 
-from synapse_git import checkout
+from synapse_git import agent_names, checkout
 
 PROTOCOL = b"synapse 2"
 # Of Git's variables those that say which repository, index and objects a hook works on. Others trace, redirect or run
@@ -25,6 +25,8 @@ _PLACES = (
 )
 _KEPT = (*_PLACES, "GIT_ALTERNATE_OBJECT_DIRECTORIES", "GIT_SHALLOW_FILE", "GIT_DEFAULT_HASH")
 _USERS = ("HOME", "XDG_CONFIG_HOME", "GIT_CONFIG_GLOBAL", "GIT_CONFIG_SYSTEM", "GIT_CONFIG_NOSYSTEM")
+# How the variables begin that the hub reads. An agent hands on a hundred others.
+_READ = tuple(name.encode() for name in ("GIT_", "SYNAPSE_", *_USERS, *agent_names.AGENTS))
 
 # The ways in which shells quote a part of a value, and what they print for an exported variable.
 _PART = rb"'([^']*)'|\"((?:[^\"\\]|\\.)*)\"|\$'((?:[^'\\]|\\.)*)'|\\(.)|([^\s'\"\\$]+|\$)"
@@ -80,12 +82,12 @@ def parse(raw: bytes) -> HookCall:
 
 
 def environment(printed: bytes) -> dict[str, str]:
-    """What ``export -p`` of any shell says. Raises: Malformed."""
+    """What ``export -p`` of any shell says of the variables that matter. Raises: Malformed."""
     found: dict[str, str] = {}
     at = 0
     while match := _EXPORTED.match(printed, at):
         at = match.end()
-        if match["value"] is not None:
+        if match["value"] is not None and match["name"].startswith(_READ):
             found[match["name"].decode("ascii")] = os.fsdecode(_PARTS.sub(_value, match["value"]))
     if at < len(printed):
         raise Malformed(f"the environment cannot be read at {printed[at : at + 30]!r}")

@@ -98,12 +98,13 @@ _LAST_ANSWERS_S = 2.0
 
 
 class HookPipes:
-    """``answer``: from what a hook says to what it is told, each call in a thread of its own."""
+    """``answer``: from what a hook says to what it is told, called in as many threads as hooks ask."""
 
     def __init__(self, directory: str, answer: Callable[[bytes], str]) -> None:
         self._directory = directory
         self._answer = answer
-        self._busy = set[str]()
+        self._busy: list[str] = []
+        self._listeners: list[threading.Thread] = []
         self._closed = False
 
     def open(self) -> None:
@@ -116,7 +117,7 @@ class HookPipes:
         os.mkfifo(self._directory + "/ring", 0o600)
         # Open for both, so that it does not end when a hook has written to it.
         ring = os.open(self._directory + "/ring", os.O_RDWR | os.O_CLOEXEC)
-        threading.Thread(target=self._listen, args=(ring,), name="hooks", daemon=True).start()
+        self._add_listener(ring)
         self.announce()
 
     def announce(self) -> None:
@@ -147,19 +148,21 @@ class HookPipes:
     def _listen(self, ring: int) -> None:
         while number := os.read(ring, _RING_BYTES):
             place = f"{self._directory}/{number.decode('ascii', 'replace').strip()}"
-            self._busy.add(place)
-            # The disk that this one is about may never answer.
-            threading.Thread(target=self._serve, args=(place,), daemon=True).start()
+            self._busy.append(place)
+            if len(self._busy) >= len(self._listeners):  # the disk that this one is about may never answer
+                self._add_listener(ring)
+            try:
+                self._exchange(place)
+            except FileNotFoundError:
+                pass  # the directory was taken away
+            except Exception:
+                log.exception("a bug in the answer to a hook")
+            finally:
+                self._busy.remove(place)
 
-    def _serve(self, place: str) -> None:
-        try:
-            self._exchange(place)
-        except FileNotFoundError:
-            pass  # the directory was taken away
-        except Exception:
-            log.exception("a bug in the answer to a hook")
-        finally:
-            self._busy.discard(place)
+    def _add_listener(self, ring: int) -> None:
+        self._listeners.append(thread := threading.Thread(target=self._listen, args=(ring,), daemon=True))
+        thread.start()
 
     def _exchange(self, place: str) -> None:
         # While this hub was stopped, the hook may have given up. Then nothing is to be judged.

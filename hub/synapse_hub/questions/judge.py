@@ -10,8 +10,9 @@ import os
 import re
 import threading
 import time
-from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Iterator, Mapping, Sequence
 from concurrent.futures import Future
+from contextlib import suppress
 from typing import Any, NamedTuple, TypeVar
 
 import msgspec
@@ -175,7 +176,7 @@ class Judge:
         policy = guard_settings.of(here)
         unclaimed = policy.unclaimed if claims else "allow"
         claims = claims and policy.auto_claim
-        namespace, tree = here.namespace(create=claims), here.tree(create=claims)
+        namespace, tree = here.namespace() or here.namespace(create=claims), here.tree() or here.tree(create=claims)
         if not tree and not namespace:
             return
         question = Question(author.name, namespace, tree, "edit", unclaimed)
@@ -336,7 +337,7 @@ def _settings(git_dir: str) -> dict[str, str]:
 
 
 def guarded(
-    judge: Judge, paths: Iterable[str], known: Checkout | None = None, *, follows: bool = True
+    judge: Judge, paths: Sequence[str], known: Checkout | None = None, *, follows: bool = True
 ) -> list[tuple[Checkout, list[str]]]:
     """The guarded checkouts that the absolute ``paths`` lie in, each with those paths as its claims call them.
 
@@ -344,16 +345,19 @@ def guarded(
     itself, and if the tool ``follows`` it for the file that it leads to. ``known``: one that need not be looked at.
     """
     found: dict[str, tuple[Checkout, list[str]] | None] = {known.root: (known, [])} if known else {}
-    for path in paths:
-        for name in dict.fromkeys((path, os.path.realpath(path) if follows else path)):
-            root = checkout.root_around(os.path.realpath(os.path.dirname(name)))
-            if root and root not in found:
-                here = judge.opened(checkout.around_hook(root, git.scrubbed(os.environ)))
-                # Whoever displaces hooks of Git's does not mean these.
-                found[root] = (here, []) if here.installed() or here.outer.installed() else None
-            if root and (entry := found[root]) and (inner := locate(entry[0], name)) not in (None, *entry[1]):
-                entry[1].append(inner or "")
-    return [entry for entry in found.values() if entry and entry[1]]
+    linked = [os.path.realpath(path) for path in paths if follows and os.path.islink(path)]
+    for folder, name in map(os.path.split, [*paths, *linked]):
+        folder = os.path.realpath(folder)
+        root = checkout.root_around(folder)
+        if root and root not in found:
+            here = judge.opened(checkout.around_hook(root, git.scrubbed(os.environ)))
+            # Whoever displaces hooks of Git's does not mean these.
+            found[root] = (here, []) if here.installed() or here.outer.installed() else None
+        if root and (entry := found[root]):
+            inner = f"./{folder.removeprefix(root)}/{name}"
+            with suppress(CheckoutError):
+                entry[1].append(entry[0].claimable(repo_paths.from_bytes(os.fsencode(inner))))
+    return [(entry[0], [*dict.fromkeys(entry[1])]) for entry in found.values() if entry and entry[1]]
 
 
 def worktrees(judge: Judge, here: Checkout) -> Iterator[Checkout]:
@@ -362,11 +366,3 @@ def worktrees(judge: Judge, here: Checkout) -> Iterator[Checkout]:
             yield here if git_dir == here.git_dir else judge.opened(checkout.beside(here, git_dir, os.environ))
         except SynapseError:
             continue
-
-
-def locate(here: Checkout, path: str) -> str | None:
-    """What the claims of ``here`` call the file at ``path``; None for what cannot be claimed."""
-    try:
-        return here.locate(path, "/")
-    except CheckoutError:
-        return None

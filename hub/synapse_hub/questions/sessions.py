@@ -39,6 +39,9 @@ class Sessions:
         self._stashed: OrderedDict[str, str] = OrderedDict()
         self.notices = Notices()
 
+    def known(self) -> list[AgentSession]:
+        return list(self._known.values())
+
     def seen(self, agent: str, pid: int, root: str) -> None:
         """A hook of ``agent`` was started by ``pid``, directly or through a shell, in the checkout at ``root``."""
         known = self._get(agent)
@@ -91,7 +94,7 @@ class Sessions:
 
     def in_checkout(self, root: str) -> list[str]:
         """The agents that were started in the checkout at ``root``."""
-        return [one.name for one in list(self._known.values()) if root in one.places and one.pid != OVER]
+        return [one.name for one in self.known() if root in one.places and one.pid != OVER]
 
     def end(self, agent: str, heir: str = "") -> None:
         """The session of ``agent`` is over: its automatic claims end, or go to ``heir``, for whom it worked."""
@@ -117,7 +120,7 @@ class Sessions:
         """End sessions whose process has ended without a word; the names that other sessions may have from now on."""
         self._end_commands()
         with self.turn:
-            for one in list(self._known.values()):
+            for one in self.known():
                 if one.pid > 0 and agent_names.is_over(one):
                     self.end(one.name)
             over = [one.name for one in agent_names.sessions(self.env) if agent_names.is_over(one)]
