@@ -156,3 +156,13 @@ def test_who_writes_into_an_agents_file_loses_nothing(history: EditHistory) -> N
     assert history.of_others("claude-1", {"a": NOW + 9}) == {}
     history.saw("a", NOW + 20, "1, and more")
     assert history.of_others("claude-1", {"a": NOW + 20}) == {"a": PERSON}
+
+
+def test_what_a_command_did_not_touch_is_that_of_whoever_else_wrote_last(history: EditHistory) -> None:
+    """The person's where nobody did."""
+    history.begin_command("claude-3", {}, NOW)
+    history.editing("a", "claude-1", NOW)
+    history.editing("a", "claude-2", NOW + 1)
+    changed = {"a": NOW + 2, "b": NOW + 2}
+    history.command_ended("claude-3", NOW + 3, changed)
+    assert history.of_others("claude-3", changed) == {"a": "claude-2", "b": PERSON}

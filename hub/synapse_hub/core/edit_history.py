@@ -154,8 +154,8 @@ class EditHistory(msgspec.Struct):
 
     def command_ended(self, agent: str, at: float, untouched: Mapping[str, float] = {}) -> None:
         """``untouched``: what has changed meanwhile, and when, but not by this command."""
-        for path, changed_at in untouched.items():
-            self.owners.setdefault(path, min(self.makers(path, changed_at) - {agent}, default=PERSON))
+        others = [one for one in self._lately() if one.agent != agent]
+        self.owners |= {path: self._owner(path, changed_at, "", others) for path, changed_at in untouched.items()}
         for act in self.commands:
             if act.agent == agent:
                 act.finish(at)

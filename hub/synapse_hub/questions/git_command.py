@@ -212,7 +212,7 @@ def _conflicts(directory: str, verb: str, revision: str) -> tuple[str, ...]:
         else:
             old, new = (theirs, theirs.parents[0]) if verb == "revert" else (theirs.parents[0], theirs)
             merged = repository.merge_trees(old.tree, ours.tree, new.tree)
-        return tuple(sorted({side.path for sides in merged.conflicts or () for side in sides if side}))
+        return tuple(sorted({str(side.path) for sides in merged.conflicts or () for side in sides if side}))
     except (pygit2.GitError, LookupError, ValueError):
         return ()
 
