@@ -103,9 +103,9 @@ install_into() {
     shift 2
     mark "$into" begun
     if has uv; then
-        quietly uv pip install --quiet --compile-bytecode --python "$into/bin/python" "$@"
+        quietly uv pip install --quiet --python "$into/bin/python" "$@"
     else
-        quietly "$into/bin/python" -I -m pip install --quiet --upgrade --disable-pip-version-check "$@"
+        quietly "$into/bin/python" -I -m pip install --quiet --no-compile --upgrade --disable-pip-version-check "$@"
     fi
     mark "$into" "$fingerprint"
     unfinished=
@@ -178,7 +178,7 @@ install_program() {
         make_environment "$environment"
         install_into "$environment" whole "$checkout$extra"
     fi
-    quietly "$environment/bin/python" -I -m compileall -q "$environment/lib"
+    quietly "$environment/bin/python" -I -m compileall -q -j 0 "$environment/lib"
     for name in synapse-git git-synapse; do ln -sf "$environment/bin/$name" "$bin/$name"; done
     step "linked synapse-git and git-synapse into $bin"
     each_help_file write_help

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import gc
 import os
+import signal
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -11,6 +13,11 @@ import pytest
 from tests import postgres
 from tests.box import Box
 from tests.preloaded_hub import forked_hubs
+
+
+def pytest_collection_finish() -> None:
+    """Thousands of collected tests need not be walked whenever garbage is collected."""
+    gc.freeze()
 
 
 @pytest.fixture(scope="session", autouse=True)
@@ -25,6 +32,12 @@ def _apart(tmp_path_factory: pytest.TempPathFactory) -> None:
     """What a test asks in its own process is never answered by the state of whoever runs it."""
     for name in ("XDG_STATE_HOME", "XDG_DATA_HOME"):
         os.environ[name] = str(tmp_path_factory.getbasetemp() / "nobody")
+
+
+@pytest.fixture(scope="session", autouse=True)
+def _interruptible() -> None:
+    """A shell has what it starts in the background ignore Ctrl-C, and so would the programs that tests interrupt."""
+    signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
 @pytest.fixture

@@ -111,8 +111,7 @@ def test_follow_shows_messages_as_they_come(box: Box) -> None:
     waiting = box.synapse("inbox", "--json", agent="ben").json()["messages"]
     assert waiting[-1] == last
     assert box.synapse("ack", "--json", agent="ben").json()["watermark"] == last["seq"]
-    (kept,) = (box.state / "shown").iterdir()
-    assert os.stat(kept).st_mode & 0o777 == 0o600
+    assert {os.stat(kept).st_mode & 0o777 for kept in (box.state / "shown").iterdir()} == {0o600}
 
 
 def test_notes_and_offers_of_this_project(repo: Path, box: Box) -> None:

@@ -56,7 +56,7 @@ def test_a_worktree_that_is_gone_is_no_trouble(repo: Path, box: Box) -> None:
     """Deleted since: listed as gone as long as somebody holds something there, and then no more."""
     _layers(box)
     box.done("synapse-git", "claim", "-t", "t", "src", "--agent", "ana", cwd=repo)
-    shutil.rmtree(repo)
+    repo.rename(box.home / "deleted")  # in one step: the watcher writes there
     ended = box.synapse("status", cwd=box.home)
     assert ended.code == 0
     assert "(gone)" in ended.out and "synapse-git release -t TASK" in ended.out and "nothing: " not in ended.out

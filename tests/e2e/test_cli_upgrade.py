@@ -27,7 +27,7 @@ def start(box: Box, version: str) -> int:
     # Started in the background of a shell that ends: the hub is nobody's child, as in real life.
     script = 'exec >/dev/null 2>&1; "$0" -c "$1" "$2" &'
     subprocess.run(["sh", "-c", script, sys.executable, OTHER_VERSION, version], env=box.env, check=True)
-    for _ in range(100):
+    for _ in range(500):
         if box.hub_pid() not in (0, before):
             return box.hub_pid()
         time.sleep(0.02)

@@ -99,10 +99,11 @@ def test_the_name_is_free_after_a_kill(place: Box, running: Running, killed: str
 def test_the_name_is_kept_when_the_hub_is_killed(box: Box) -> None:
     """And free when the command has ended."""
     box.cwd = box.init()
-    running = Running(box, "sleep 3")
+    running = Running(box, "sh -c 'until [ -e finish ]; do sleep 0.1; done'")
     os.kill(box.hub_pid(), signal.SIGKILL)
-    assert box.synapse("with", "tests", "--wait", "1s", "--", "true", agent="ben").code == 1
-    assert running.process.poll() is None
+    meanwhile = box.synapse("with", "tests", "--wait", "1s", "--", "true", agent="ben")
+    box.write("finish")
+    assert meanwhile.code == 1
     assert soon_free(box)
     assert running.process.wait() == 0
 

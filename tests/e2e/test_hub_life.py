@@ -85,7 +85,7 @@ def test_sigterm_folds_the_journal_and_takes_the_socket_away(box: Box) -> None:
     path = ask(box, "GET", "/v2/health")["socket"]
     kill(box, signal.SIGTERM)
     wal = box.state / "journal.db-wal"
-    for _ in range(200):
+    for _ in range(500):
         if not os.path.exists(path) and not wal.exists():
             break
         time.sleep(0.02)

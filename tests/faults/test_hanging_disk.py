@@ -11,6 +11,7 @@ from pathlib import Path
 from synapse_git.errors import SynapseError
 from synapse_git.hub_client import Line
 from tests.box import Box
+from tests.faults.scale import timed
 from tests.hooking import allowed, claim, refused
 
 # More than the hub has ways to answer at a time, were they shared by all.
@@ -43,6 +44,7 @@ def _ask_through_pipe(hooks: Path, number: int, question: bytes) -> int:
     return answer
 
 
+@timed
 def test_a_disk_that_hangs_stops_the_hub_for_nobody_else(repo: Path, box: Box) -> None:
     """However many ask about it: others commit, are refused, and lose their claims with the commit, as ever."""
     elsewhere = box.copy(repo, "elsewhere")

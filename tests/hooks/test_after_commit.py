@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from synapse_git import checkout_ids, constants
+from synapse_git import checkout_ids, constants, hub_client
 from tests.box import Box
 from tests.hooking import allowed, claim, log, script
 
@@ -18,7 +18,7 @@ PAST = ("-c", "core.hooksPath=/dev/null", "-c", "hook.synapse-git-prepare-commit
 
 def _held(box: Box, agent: str = "ana") -> dict[str, list[str]]:
     """What ``agent`` holds: the paths of each task."""
-    claims = box.synapse("status", "--all", "--json").json()["claims"]
+    claims = hub_client.claims(box.env)
     return {claim["task_id"]: claim["paths"] for claim in claims if claim["owner"] == agent}
 
 

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.box import Box
+from tests.faults.scale import timed
 from tests.hooking import allowed, claim, log, refused, script
 
 SHELLS = [shell for shell in ("dash", "bash", "bash --posix", "busybox sh") if shutil.which(shell.split()[0])]
@@ -138,7 +139,7 @@ def test_a_locale_that_is_not_utf_8(box: Box, held: Path) -> None:
 
 def test_a_repository_without_ids_is_free(box: Box, repo: Path) -> None:
     """Where nobody can have claimed anything, nobody is asked for anything."""
-    shutil.rmtree(repo / ".git/synapse")
+    (repo / ".git/synapse").rename(box.home / "deleted")  # in one step: the watcher writes there
     for second in repo.glob(".git/synapse.*"):
         second.unlink()
     box.write("src/a.py")
@@ -159,7 +160,7 @@ def test_a_damaged_id_frees_nothing(box: Box, held: Path, damage: str) -> None:
         case "gone":
             first.unlink()
         case "folder gone":
-            shutil.rmtree(first.parent)
+            first.parent.rename(box.home / "deleted")
     refused(box.git("commit", "-qm", "x", "src/b.py", agent="ana"), "src/b.py")
     assert first.read_bytes() == whole
 
@@ -173,6 +174,7 @@ def test_an_id_that_nobody_can_read_stops_everything_until_it_is_mended(box: Box
 
 
 @pytest.mark.parametrize("kind", ["fifo", "device"])
+@timed
 def test_a_policy_file_that_never_ends_keeps_nobody(box: Box, held: Path, kind: str) -> None:
     """A pipe nobody writes to and a device without an end are named at once, as any policy that cannot be read."""
     if kind == "fifo":

@@ -19,6 +19,7 @@ import pytest
 from synapse_hooks import start_hub
 from synapse_hooks.git import hook_files, user_hooks
 from tests.box import Box, Result
+from tests.faults.scale import timed
 from tests.hooking import act, allowed, claim, refused, script
 
 MOST_S = 2.5
@@ -71,6 +72,7 @@ def _stopped(pid: int) -> Iterator[None]:
         os.kill(pid, signal.SIGCONT)
 
 
+@timed
 def test_a_hub_that_hangs_is_waited_for_once(held: Box) -> None:
     """The commit is refused in time, with what to do. Where it may go in, its later hooks wait no more."""
     with _stopped(held.hub_pid()):
@@ -92,6 +94,7 @@ def test_a_hub_that_hangs_is_waited_for_once(held: Box) -> None:
 
 @pytest.mark.skipif(sys.platform != "linux", reason="looks into /proc")
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
+@timed
 def test_interrupted_it_ends_at_once_and_leaves_nothing_behind(held: Box, number: signal.Signals) -> None:
     """As Ctrl-C does, which reaches Git and the hook."""
     with _stopped(held.hub_pid()):

@@ -215,7 +215,7 @@ def test_a_moved_repository_and_a_moved_worktree_keep_their_claims(box: Box, rep
 def test_a_copy_whose_original_moved_away_shares_no_id(box: Box, repo: Path, first: str) -> None:
     """Neither can tell by itself; whoever claims second gets an id of its own, and what was held stays held."""
     claim(box, "bob", "src/b.py")
-    shutil.copytree(repo, repo.parent / "copy", symlinks=True)
+    shutil.copytree(repo, repo.parent / "copy", symlinks=True, ignore=shutil.ignore_patterns("cop*"))
     repo.rename(repo.parent / "moved")
     second = {"copy": "moved", "moved": "copy"}[first]
     claim(box, "ana", "docs", task="t2", cwd=repo.parent / first)

@@ -91,7 +91,8 @@ def running(
     rig = Rig(directory, clock or FakeClock(), open_store, database)
     try:
         if database:
-            rig.answer(ProbeJournal())  # by then it leads
+            # A last sign of life of the hub before may get in between. Then it leads at its next try.
+            assert any(isinstance(rig.do(ProbeJournal()), Decided) for _ in range(5))
         yield rig
     finally:
         rig.hub.stop()

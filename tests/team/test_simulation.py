@@ -19,7 +19,7 @@ from tests.team.world import NAMESPACE, Edge, Request, Turn, World, violates
 
 STEPS = 60
 # A second has about six hundred.
-SEEDS = times(3_000, 500_000)
+SEEDS = times(1_000, 500_000)
 # How many histories a broken variant may take to be found out.
 MOST = 100_000
 

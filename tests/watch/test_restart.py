@@ -12,6 +12,7 @@ import pytest
 from synapse_git import backups
 from synapse_git.backups import Copies
 from tests.box import Box
+from tests.faults.scale import timed
 from tests.hooking import claim
 from tests.watch.watching import PATIENCE_S, Watching, worktree
 
@@ -79,6 +80,7 @@ def test_what_one_watcher_has_told_the_next_one_does_not_tell_again(box: Box, he
         second.end()
 
 
+@timed
 def test_an_edit_is_kept_within_two_seconds(box: Box, held: Path) -> None:
     """Also where a watcher was killed in the midst of writing a copy."""
     first = Watching(box, held)
