@@ -657,3 +657,11 @@ def test_the_commands_in_a_refusal_work(box: Box, repo: Path, new: int, advice: 
     (line,) = [line for line in agent.asks("git add -A && git commit -m all").splitlines() if line.startswith(advice)]
     assert agent.run(f"export GIT_EDITOR='echo own >'; {line.partition(':')[2]}") == FREE
     assert box.done("git", "status", "--porcelain", cwd=repo) == left
+
+
+def test_an_index_that_was_left_behind_is_nobodys_work(box: Box, repo: Path) -> None:
+    """Of two commits at once, the second may write the index as it was before the first."""
+    box.write("src/a.py", cwd=repo)
+    box.done("sh", "-c", "git commit -qam first && git read-tree HEAD^", cwd=repo)
+    agent = Agent(box, repo)
+    assert agent.edit("src/a.py") == agent.run("git commit -qam mine") == FREE

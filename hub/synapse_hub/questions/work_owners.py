@@ -12,6 +12,7 @@ import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 
 import pygit2
+from pygit2.enums import FileStatus
 
 from synapse_git import checkout, git, repo_paths
 from synapse_git.checkout import Checkout
@@ -182,4 +183,6 @@ def _differs(root: str, path: str) -> bool:
         return False  # it is not there yet
     except (pygit2.GitError, ValueError):
         return bool(git.output(root, "--literal-pathspecs", "status", "--porcelain", "--", path))
-    return status not in (pygit2.enums.FileStatus.CURRENT, pygit2.enums.FileStatus.IGNORED)
+    if status == FileStatus.INDEX_MODIFIED | FileStatus.WT_MODIFIED:  # two commits at once can leave the index behind
+        return bool(git.output(root, "--literal-pathspecs", "diff-index", "--patch", "HEAD", "--", path))
+    return status not in (FileStatus.CURRENT, FileStatus.IGNORED)
