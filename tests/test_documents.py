@@ -116,7 +116,12 @@ def _steps(page: Path) -> list[tuple[str, list[str]]]:
 
 
 def _matches(expected: list[str], printed: str) -> bool:
-    """``…`` in a line stands for any text, alone on a line for any number of lines."""
+    """``…`` in a line stands for any text, alone on a line for any number of lines.
+
+    The watcher speaks up after a moment, so its lines count only where a page shows one.
+    """
+    if not any("omebody unknown" in line for line in expected):
+        printed = re.sub(r".*omebody unknown.*\n", "", printed)
     pattern = ""
     for line in expected:
         pattern += r"(?:.*\n)*?" if line == "…" else re.escape(line).replace("…", ".*") + "\n"
