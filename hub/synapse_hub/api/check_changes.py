@@ -105,7 +105,7 @@ class Trial:
             elif self._claims and not verdict.refused:  # what the agent has claimed may just have been committed
                 return await self._claim()
             elif touched := verdict.to_extend():
-                services.leave(ExtendLeases(tasks=touched))
+                services.hub.submit(ExtendLeases(tasks=touched))
         body = verdict.document()
         services.hub.counts["verdicts", body["verdict"]] += 1
         return responses.document(body, verdict.seq, verdict.now, {"Synapse-Verdict": body["verdict"]})

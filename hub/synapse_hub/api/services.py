@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import suppress
 from typing import Any
@@ -27,7 +26,7 @@ from synapse_hub.team.joining import Tokens
 from synapse_hub.team.lease_cache import LeaseCache, Moment
 from synapse_hub.team.membership import Membership
 from synapse_hub.waiting_claims import Patience
-from synapse_hub.writer import Answered, Hub, Reply
+from synapse_hub.writer import Answered, Hub
 
 _MAX_MENTIONED = 4096
 
@@ -61,12 +60,8 @@ class Services:
         self._notifications = Notifications()
         # Up to which message each agent was told that something waits for it.
         self.mentioned: dict[str, int] = {}
-        self.roster = Roster(hub, self.leave)
-        # What is handed to the writer at the end of this turn of the loop, all at once.
-        self._outbox: list[tuple[Command, Reply, Patience | None]] = []
+        self.roster = Roster(hub, hub.submit)
         self._followers: set[asyncio.Event] = set()
-        self._answers: deque[tuple[asyncio.Future[Answered], Answered]] = deque()
-        self._waking = False
         # Answers what a hook asks; set while a server runs.
         self.answer_hook: Callable[[bytes], str] | None = None
         self.stop_answering_hooks: Callable[[], None] = lambda: None
@@ -86,54 +81,25 @@ class Services:
         self.peer_feeds.keep_up()
         self.feed.wake()
 
-    def transact(self, command: Command) -> asyncio.Future[Answered]:
-        """The durable outcome of ``command``. A caller that is cancelled leaves the command to its fate."""
-        return self._submit(command, None)
-
     async def transact_patiently(self, command: Command, request: Request, wait_s: float) -> Answered:
         """As `transact`, waiting up to ``wait_s`` for others to end, as long as the asker stays connected."""
         gone = asyncio.ensure_future(disconnected(request))
         try:
-            return await self._submit(command, Patience(self.hub.now() + wait_s, lambda: not gone.done()))
+            return await self.transact(command, Patience(self.hub.now() + wait_s, lambda: not gone.done()))
         finally:
             gone.cancel()
 
-    def _submit(self, command: Command, patience: Patience | None) -> asyncio.Future[Answered]:
+    def transact(self, command: Command, patience: Patience | None = None) -> asyncio.Future[Answered]:
+        """The durable outcome of ``command``. A caller that is cancelled leaves the command to its fate."""
         loop = asyncio.get_running_loop()
         future: asyncio.Future[Answered] = loop.create_future()
 
         def reply(answered: Answered) -> None:
-            # One wake-up of the loop serves all answers of a commit.
-            self._answers.append((future, answered))
-            if not self._waking:
-                self._waking = True
-                with suppress(RuntimeError):  # the loop has ended, and with it everyone who could have heard
-                    loop.call_soon_threadsafe(self._deliver)
+            with suppress(RuntimeError):  # the loop has ended, and with it everyone who could have heard
+                loop.call_soon_threadsafe(_deliver, future, answered)
 
-        self._put(command, reply, patience)
+        self.hub.submit(command, reply, patience)
         return future
-
-    def leave(self, command: Command) -> None:
-        """Have ``command`` done; nobody waits for the answer."""
-        self._put(command, lambda _: None, None)
-
-    def _put(self, command: Command, reply: Reply, patience: Patience | None) -> None:
-        if not self._outbox:
-            asyncio.get_running_loop().call_soon(self._hand_over)
-        self._outbox.append((command, reply, patience))
-
-    def _hand_over(self) -> None:
-        waiting, self._outbox = self._outbox, []
-        for command, reply, patience in waiting:
-            self.hub.submit(command, reply, patience)
-
-    def _deliver(self) -> None:
-        # The flag falls first: what the writer adds after the last look here wakes the loop again.
-        self._waking = False
-        while self._answers:
-            future, answered = self._answers.popleft()
-            if not future.done():
-                future.set_result(answered)
 
     def mention(self, agent: str, seq: int) -> bool:
         """``agent`` is told of what waits, the message ``seq`` being the last of it. Is that news to it?
@@ -169,6 +135,11 @@ class Services:
                     yield True
         finally:
             self._followers.discard(event)
+
+
+def _deliver(future: asyncio.Future[Answered], answered: Answered) -> None:
+    if not future.cancelled():
+        future.set_result(answered)
 
 
 async def _nowhere() -> Any:

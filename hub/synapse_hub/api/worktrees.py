@@ -202,7 +202,7 @@ def _extend(services: Services, findings: Sequence[Finding], now: float) -> None
     """Work on what one holds is activity."""
     claims = {one.claim.key: one.claim for one in findings if isinstance(one.claim, Claim) and not one.foreign}
     if tasks := tuple(key for key, claim in claims.items() if claim.wants_extension(now)):
-        services.leave(ExtendLeases(tasks=tasks))
+        services.hub.submit(ExtendLeases(tasks=tasks))
 
 
 async def watchers(services: Services, request: Request) -> Response:
