@@ -17,6 +17,8 @@ from tests.box import Box, Result, called
 
 GIT = tuple(map(int, subprocess.check_output(["git", "version"], text=True).split()[2].split(".")[:2]))
 """The version of Git that the tests run with."""
+PAST = ("-c", "core.hooksPath=/dev/null", "-c", "hook.synapse-git-prepare-commit-msg.command=true")
+"""What leads any Git past the guard."""
 
 
 def installer(argv: list[str]) -> int:

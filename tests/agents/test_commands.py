@@ -15,7 +15,7 @@ import pytest
 from synapse_git import hub_client
 from tests.agents.harness import Session, named
 from tests.box import Box
-from tests.hooking import claim
+from tests.hooking import PAST, claim
 
 FREE = ""
 _NUMBERS = count()
@@ -414,7 +414,7 @@ def test_an_agent_ends_what_a_person_has_begun(box: Box, repo: Path) -> None:
         box.write("src/a.py", text, cwd=repo)
         box.write(f"{branch}.txt", cwd=repo)
         box.done("git", "add", "-A", cwd=repo)
-        box.done("git", "-c", "core.hooksPath=/dev/null", "commit", "-qm", branch, cwd=repo)
+        box.done("git", *PAST, "commit", "-qm", branch, cwd=repo)
     assert box.git("rebase", "side", cwd=repo).code
     agent = Agent(box, repo)
     assert agent.edit("src/a.py", "both\n") == FREE
@@ -430,7 +430,7 @@ def _diverge(box: Box, repo: Path) -> None:
     for branch in ("side", "main"):
         box.done("git", "switch", "-q", branch, cwd=repo)
         box.write("src/a.py", f"{branch}\n", cwd=repo)
-        box.done("git", "-c", "core.hooksPath=/dev/null", "commit", "-qam", branch, cwd=repo)
+        box.done("git", *PAST, "commit", "-qam", branch, cwd=repo)
 
 
 def test_a_persons_merge_is_not_ended_by_the_way(box: Box, repo: Path) -> None:
@@ -643,7 +643,7 @@ def test_an_agent_hears_of_a_commit_past_the_hooks(box: Box, repo: Path) -> None
     """As an editor's own Git makes it."""
     agent = Agent(box, repo)
     assert agent.edit("src/a.py") == FREE
-    box.done("git", "-c", "core.hooksPath=/dev/null", "commit", "-qam", "unasked", cwd=repo)
+    box.done("git", *PAST, "commit", "-qam", "unasked", cwd=repo)
     assert "Somebody has committed src/a.py" in agent.say("PostToolUse", "after", path="none")
 
 
@@ -662,6 +662,7 @@ def test_the_commands_in_a_refusal_work(box: Box, repo: Path, new: int, advice: 
 def test_an_index_that_was_left_behind_is_nobodys_work(box: Box, repo: Path) -> None:
     """Of two commits at once, the second may write the index as it was before the first."""
     box.write("src/a.py", cwd=repo)
-    box.done("sh", "-c", "git commit -qam first && git read-tree HEAD^", cwd=repo)
+    box.done("git", *PAST, "commit", "-qam", "first", cwd=repo)
+    box.done("git", "read-tree", "HEAD^", cwd=repo)
     agent = Agent(box, repo)
     assert agent.edit("src/a.py") == agent.run("git commit -qam mine") == FREE

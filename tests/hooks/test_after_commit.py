@@ -10,10 +10,9 @@ import pytest
 
 from synapse_git import checkout_ids, constants, hub_client
 from tests.box import Box
-from tests.hooking import allowed, claim, log, script
+from tests.hooking import PAST, allowed, claim, log, script
 
 SETTLED_S = 15.0
-PAST = ("-c", "core.hooksPath=/dev/null", "-c", "hook.synapse-git-prepare-commit-msg.command=true")
 
 
 def _held(box: Box, agent: str = "ana") -> dict[str, list[str]]:

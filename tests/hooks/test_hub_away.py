@@ -87,7 +87,7 @@ def test_a_hub_that_hangs_is_waited_for_once(held: Box) -> None:
         began = time.monotonic()
         editor = str(script(held.home / "editor", "echo x >$1"))
         ended = allowed(held.git("commit", "src/a.py", agent="ana", env={"GIT_EDITOR": editor}))
-        assert time.monotonic() - began < MOST_S
+        assert time.monotonic() - began < 2 * took  # three hooks or more ask
         assert "Nobody judged this change" in ended.err
     refused(_commit(held, "src/b.py")[0], "src/b.py")
 

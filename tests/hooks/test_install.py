@@ -28,7 +28,7 @@ def test_the_judging_hooks_are_put_in_place(box: Box, hooks: Path) -> None:
     report = act(box, "install")
     assert report["mode"] == "hooks"
     assert report["hooks_dir"] == str(hooks)
-    assert {Path(path).name for path in report["written"]} == set(hook_files.USUAL)
+    assert {Path(path).name for path in report["written"] if Path(path).parent == hooks} == set(hook_files.USUAL)
     assert report["chained"] == []
     before = picture(hooks)
     again = act(box, "install")

@@ -35,6 +35,7 @@ class GitHooks:
         self._after_commit = after_commit
         self._overridden: OrderedDict[tuple[int, object], set[str]] = OrderedDict()
         self.refused = (0, "")
+        self._remarked = (0, list[str]())
 
     def answer(self, call: HookCall) -> str:
         try:
@@ -52,6 +53,9 @@ class GitHooks:
             return ""
         except SynapseError as error:
             return f"no\nsynapse-git: {error}" + (f" ({error.reason})" if error.reason else "")
+        if self._remarked == (call.pid, told):  # by another hook of the same command
+            return "ok"
+        self._remarked = call.pid, told
         return "\n".join(["ok", *(f"synapse-git: {line}" for line in told)])
 
     def _commit(self, call: HookCall) -> list[str]:
