@@ -32,7 +32,7 @@ _QUOTED = 200
 @command()
 @click.option("--limit", metavar="N", type=click.IntRange(0), help="The newest N only. [50 on a terminal, else all]")
 @click.option("-f", "--follow", "following", is_flag=True, help="Go on as things happen, until interrupted.")
-@click.option("--all", "everywhere", is_flag=True, help="Of all repositories on this machine, as --json always is.")
+@click.option("--all", "everywhere", is_flag=True, help="Show all repositories on this machine. --json always does.")
 def log(context: Context, limit: int | None, following: bool, everywhere: bool) -> None:
     """Show what happened lately in this repository.
 
