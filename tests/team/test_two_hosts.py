@@ -87,8 +87,7 @@ def test_a_forwarded_claim_is_used_like_any_other(shared: tuple[Host, Host]) -> 
     assert a.synapse("status", "--json").json()["claims"][0]["owner"] == "b/cy"
     assert b.synapse("heartbeat", "--json", agent="cy").json()["claims"][0]["task_id"] == "login"
     assert b.synapse("handoff", "a/ana", "-t", "login", agent="cy").code == 0
-    heard(b)  # what is listed is what b's agents hold now, whoever asked for it first
-    assert b.synapse("status", "--json").json()["claims"] == []
+    until(lambda: b.synapse("status", "--json").json()["claims"] == [])
     assert a.synapse("release", "-t", "login", agent="ana").code == 0
 
 
@@ -139,7 +138,8 @@ def test_what_is_taken_away_is_given_on_once_its_holders_hub_knows(shared: tuple
 
 
 def _ungoverned(host: Host) -> bool:
-    return bool(host.synapse("claim", "docs", "--json").json().get("reason") == "UNGOVERNED")
+    """Until the hub has read its file this is granted, so it is the very claim that `_granted` asks for."""
+    return "UNGOVERNED" in host.synapse("claim", "docs", "-t", "t", "--json", agent="ana").out
 
 
 def _granted(host: Host) -> bool:
@@ -164,9 +164,9 @@ def test_a_file_that_is_gone_or_broken_grants_nothing(team: tuple[Host, Host]) -
                 assert "hub.toml" in host.synapse("hub", "status").out
                 assert "hub.toml" in host.synapse("team", "status").out
             host.done("git", "reset", "-q", "--hard")
-        file.write_text(text)
-        heard(host)
-        until(partial(_granted, host))
+            file.write_text(text)
+            heard(host)
+            until(partial(_granted, host))
         assert host.synapse("release", "-t", "t", agent="ana").code == 0
         assert other.synapse("status").code == 0
 

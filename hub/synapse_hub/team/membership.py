@@ -99,9 +99,8 @@ class Membership:
         """Read the file, and write down what it says for the journal and for clients."""
         if not self._directory:
             return
-        self.problem = ""
         try:
-            self.file = hub_config.read(self._directory)
+            self.file, self.problem = hub_config.read(self._directory), ""
         except hub_config.HubFileBroken as error:
             log.error("%s", error)
             self.file, self.problem = None, str(error)
