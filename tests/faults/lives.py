@@ -79,7 +79,11 @@ def _life(where: Path, number: int, seen: list[Acknowledged], chance: random.Ran
     text = b""
     if last or chance.random() < 0.9:  # the others are killed while they start
         patience = time.monotonic() + _PATIENCE_S
-        while b"\n" not in text and time.monotonic() < patience and (more := os.read(inlet, 65536)):
+        while (
+            not (b'["done"' in text or b'["wrong"' in text)
+            and time.monotonic() < patience
+            and (more := os.read(inlet, 65536))
+        ):
             text += more
     time.sleep(chance.uniform(0, _LONGEST_LIFE_S))
     os.kill(child, signal.SIGKILL)

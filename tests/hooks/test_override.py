@@ -144,6 +144,7 @@ def test_names_that_are_no_text_are_recorded(own_hub: Box) -> None:
     with open(os.fsencode(own_hub.cwd) + b"/\xff", "w") as file:
         file.write("x")
     own_hub.done("git", "add", "-A")
+    own_hub.stop_hub()  # it would take the file in
     allowed(own_hub.git("commit", "-qm", "x", agent="ana", env=WHY | AWAY))
     assert json.loads(_spooled(own_hub)[0].read_text())["paths"] == [{"b64": "/w=="}]
 
