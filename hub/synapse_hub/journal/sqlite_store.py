@@ -37,6 +37,7 @@ KEPT_SNAPSHOTS = 2
 # How much evidence outlives the rows it stood among.
 MAX_HISTORY_ROWS = 200_000
 _PAGE_ROWS = 2000
+_INSERTED_ROWS = 32
 _COLUMNS = "seq, incarnation, batch, kind, body, hash"
 _ROW = """(seq INTEGER PRIMARY KEY, incarnation INTEGER NOT NULL, batch TEXT NOT NULL, kind TEXT NOT NULL,
     body TEXT NOT NULL, hash BLOB NOT NULL)"""
@@ -49,7 +50,7 @@ CREATE TABLE IF NOT EXISTS probe (id INTEGER PRIMARY KEY CHECK (id = 1), count I
 """
 _ROW_TYPES = (int, int, str, str, str, bytes)
 _SNAPSHOT_TYPES = (int, bytes, bytes, str)
-_INSERT = f"INSERT INTO events ({_COLUMNS}) VALUES (?, ?, ?, ?, ?, ?)"  # noqa: S608 - no input in it
+_INSERT = f"INSERT INTO events ({_COLUMNS}) VALUES "  # noqa: S608 - no input in it
 _PAGE = f"SELECT {_COLUMNS} FROM events WHERE seq > ? ORDER BY seq LIMIT ?"  # noqa: S608 - as above
 _PAGE_WITH_HISTORY = f"""SELECT {_COLUMNS} FROM (
     SELECT * FROM (SELECT {_COLUMNS} FROM history WHERE seq > ?1 ORDER BY seq LIMIT ?2)
@@ -95,8 +96,11 @@ class SqliteStore:
         After an error the outcome is unknown.
         """
         rows = [(r.seq, r.incarnation, r.batch, r.kind, r.body.decode(), r.hash) for r in records]
-        with self._writing():
-            self._connection.executemany(_INSERT, rows)
+        with self._writing() as run:
+            # `executemany` would hand the interpreter's lock to the event loop, and wait for it, after every row.
+            for start in range(0, len(rows), _INSERTED_ROWS):
+                some = rows[start : start + _INSERTED_ROWS]
+                run(_INSERT + ", ".join(["(?, ?, ?, ?, ?, ?)"] * len(some)), [value for row in some for value in row])
 
     @contextmanager
     def _writing(self) -> Iterator[Callable[..., sqlite3.Cursor]]:
