@@ -16,7 +16,7 @@ def test_what_is_left_out_is_claimed_by_nobody(claimed: list[str], changed: list
     """And what is kept stays in its order."""
     root = path_index.EMPTY
     for number, path in enumerate(claimed):
-        root = path_index.change(root, path, ("", f"t{number}"), "bob", +1)
+        root = path_index.change(root, path, ("", f"t{number}"), claimed=True)
     kept = path_index.near(root, changed)
     assert kept == [path for path in changed if path in kept]
     assert not [path for path in changed if path not in kept and any(overlaps(path, one) for one in claimed)]

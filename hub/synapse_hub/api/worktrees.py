@@ -174,7 +174,7 @@ async def watched(services: Services, request: Request) -> Response:
     namespace, worktree = body.namespace, body.worktree
     tree = tree_key(namespace, worktree)
     history = services.checkouts.history(tree, changing=bool(body.changes))
-    present = frozenset({*state.tree(tree).owners.keys(), *history.present(moment)})
+    present = frozenset({*state.holders(tree), *history.present(moment)})
     place = Place(namespace, worktree, present, history, body.settled)
     changes = [_seen(one, now, moment) for one in body.changes]
     findings = list(find(place, changes, claims_at(state, namespace, worktree, now)))

@@ -121,7 +121,7 @@ def _grant(state: State, command: ClaimEdit, wanted: list[str], now: float) -> D
 
     def free(directory: str) -> bool:
         path = comparable(command.worktree, [directory])[0]
-        return next(iter(path_index.others(tree, path, command.agent)), None) is None
+        return all(state.claims[key].owner == command.agent for key in path_index.overlapping(tree, path))
 
     paths = coarsen([*kept, *wanted], free)
     if len(paths) > constants.MAX_DECLARED_PATHS:

@@ -378,11 +378,10 @@ def find(place: Place, changes: Iterable[Seen], claims_at: ClaimsAt) -> Iterator
 def claims_at(state: State, namespace: str, worktree: str, now: float) -> ClaimsAt:
     """What is claimed at a path here, in the checkout itself or wherever its files count as well."""
     trees = [(tree, state.tree(tree_key(namespace, tree))) for tree in (worktree, "")]
-    sights = [(tree, path_index.Sight(root, UNKNOWN)) for tree, root in trees if root.owners]
 
     def found(path: str) -> Sequence[Claim]:
-        for tree, sight in sights:
-            keys, _ = sight.at(path if tree else comparable("", [path])[0])
+        for tree, root in trees:
+            keys = path_index.overlapping(root, comparable(tree, [path])[0])
             if live := [claim for key in dict.fromkeys(keys) if (claim := state.live(key, now))]:
                 return live
         return ()

@@ -37,10 +37,11 @@ def in_the_way(
     conflicts: dict[TaskKey, list[str]] = {}
     over: dict[TaskKey, LeaseExpired] = {}
     for path, spelled in zip(wanted, shown, strict=True):
-        for key in path_index.others(tree, path, agent):
-            if key == besides:
+        for key in path_index.overlapping(tree, path):
+            claim = state.claims[key]
+            if key == besides or claim.owner == agent:
                 continue
-            if not (claim := state.claims[key]).live(now):
+            if not claim.live(now):
                 over[key] = event_from(LeaseExpired, claim, now)
             elif spelled not in (names := conflicts.setdefault(key, [])):
                 names.append(spelled)

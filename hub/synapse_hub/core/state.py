@@ -52,6 +52,10 @@ class State(msgspec.Struct, frozen=True):
     def tree(self, key: TreeKey) -> path_index.Node:
         return self.trees.get(key, path_index.EMPTY)
 
+    def holders(self, tree: TreeKey) -> Iterator[str]:
+        """Who has a claim in a tree, once for each path."""
+        return (self.claims[key].owner for key in path_index.overlapping(self.tree(tree), ""))
+
     def live(self, key: TaskKey, now: float) -> Claim | None:
         """The claim on a task unless its lease is over, written down as expired or not."""
         claim = self.claims.get(key)
@@ -173,22 +177,24 @@ def _drop(state: State, key: TaskKey) -> State:
 def with_claim(state: State, key: TaskKey, claim: Claim | None) -> State:
     """``state`` with ``claim`` on the task ``key``, or with none. What an index knows of both stays as it is."""
     known, trees = state.claims.get(key), state.trees
-    before = {(known.tree, path, known.owner) for path in known.scope()} if known else set()
-    after = {(claim.tree, path, claim.owner) for path in claim.scope()} if claim else set()
-    for tree, path, owner in before - after:
-        left = path_index.change(trees[tree], path, key, owner, -1)
-        trees = trees.set(tree, left) if left.owners else trees.delete(tree)
-    for tree, path, owner in after - before:
-        trees = trees.set(tree, path_index.change(trees.get(tree, path_index.EMPTY), path, key, owner, +1))
-    was, now = ((one.owner, one.principal) if one else (None, None) for one in (known, claim))
+    before, after = _places(known), _places(claim)
+    for tree, path in before ^ after:
+        root = path_index.change(trees.get(tree, path_index.EMPTY), path, key, claimed=(tree, path) in after)
+        trees = trees.delete(tree) if root is path_index.EMPTY else trees.set(tree, root)
     return replace(
         state,
         epoch=max(state.epoch, claim.epoch) if claim else state.epoch,
         claims=state.claims.set(key, claim) if claim else state.claims.delete(key) if known else state.claims,
         trees=trees,
-        by_owner=_regrouped(state.by_owner, key, was[0], now[0]),
-        by_principal=_regrouped(state.by_principal, key, was[1], now[1]),
+        by_owner=_regrouped(state.by_owner, key, known.owner if known else None, claim.owner if claim else None),
+        by_principal=_regrouped(
+            state.by_principal, key, known.principal if known else None, claim.principal if claim else None
+        ),
     )
+
+
+def _places(claim: Claim | None) -> set[tuple[TreeKey, str]]:
+    return {(claim.tree, path) for path in claim.scope()} if claim else set()
 
 
 def _regrouped(groups: Groups, key: TaskKey, before: str | None, after: str | None) -> Groups:

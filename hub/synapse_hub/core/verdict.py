@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable
-from itertools import islice
+from itertools import chain, islice
 from typing import Any
 
 import msgspec
@@ -68,10 +68,8 @@ class Verdict:
         self.question = question
         self._state = state
         self.now = now
-        shared = state.tree(tree_key(question.namespace, ""))
-        own = state.tree(tree_key(question.namespace, question.worktree))
-        trees = [("", shared)] + ([(question.worktree, own)] if question.worktree else [])
-        self._sights = [(worktree, path_index.Sight(tree, question.agent)) for worktree, tree in trees if tree.owners]
+        trees = {worktree: tree_key(question.namespace, worktree) for worktree in ("", question.worktree)}
+        self._trees = [(worktree, state.trees[key]) for worktree, key in trees.items() if key in state.trees]
         self._impostor = impostor(state, question.agent, question.session, now)
         self._outranks = outranks or (lambda _: False)
         self.outranked: dict[str, list[str]] = {}
@@ -86,22 +84,22 @@ class Verdict:
         for path in paths:
             found: dict[TaskKey, None] = {}  # in the order met
             covered = False
-            for worktree, sight in self._sights:
-                foreign, own = sight.at(path if worktree else comparable("", [path])[0])
-                for key in foreign:
+            for worktree, root in self._trees:
+                covering, node = path_index.find(root, path if worktree else comparable("", [path])[0])
+                for key in chain(covering, path_index.beneath(node)) if node.children else covering:
                     claim = self._state.claims[key]
                     if not claim.live(self.now):
                         continue
-                    if self._gives_way(claim, path):
+                    if claim.owner == self.question.agent:
+                        if key in covering:
+                            covered = True
+                            self._touched.add(key)
+                    elif self._gives_way(claim, path):
                         covered = covered or not self._passes_on(claim, path)
                     else:
                         found[key] = None
                         if len(found) >= MAX_NAMED_CONFLICTS:
                             break
-                for key in own:
-                    if self._state.claims[key].live(self.now):
-                        covered = True
-                        self._touched.add(key)
             if found or self._impostor:
                 self._note_refused(path, found)
             if not covered:

@@ -165,7 +165,7 @@ class AfterCommit:
         state = self._services.hub.state
         trees = (tree_key("", here.tree()), tree_key(here.namespace(), ""))
         known = self._judge.recall(here, lambda history, _: bool(history.owners or history.named), create=False)
-        if not known and not any(state.tree(tree).owners for tree in trees if any(tree)):
+        if not known and not any(tree in state.trees for tree in trees if any(tree)):
             return
         made, moved = list[str](), set[str]()
         for commits, group in groupby(found, key=lambda pair: pair[0].commits):
@@ -230,7 +230,7 @@ class AfterCommit:
     def _near_claims(self, here: Checkout, paths: Sequence[str]) -> list[str]:
         """Those of ``paths`` that claims in ``here`` may be about, as these spell them."""
         spelled, state = changed_paths.in_tree(paths, here), self._services.hub.state
-        if state.tree(tree_key(here.namespace(), "")).owners:
+        if tree_key(here.namespace(), "") in state.trees:
             return spelled
         return path_index.near(state.tree(tree_key("", here.tree())), spelled) if here.tree() else []
 

@@ -131,7 +131,7 @@ class Judge:
             return True  # another hub may have granted something, or it is not this author's name
         state = self.services.hub.state
         trees = {tree_key("", here.tree()) if here.tree() else ("", ""), tree_key(namespace, "")}
-        return any(set(state.tree(tree).owners) - {author.name} for tree in trees if any(tree))
+        return any(holder != author.name for tree in trees if any(tree) for holder in state.holders(tree))
 
     def verdict(self, change: Change) -> Verdict:
         """What stands against a change, with the evidence on record and the author's own leases extended."""
@@ -216,7 +216,7 @@ class Judge:
     def _near_claims(self, question: Question, paths: list[str]) -> list[str]:
         """Of many paths those that a claim may be about. Only another hub, or a policy, needs to hear of the rest."""
         state = self.services.hub.state
-        local = question.namespace.startswith("local:") and not state.tree(tree_key(question.namespace, "")).owners
+        local = question.namespace.startswith("local:") and tree_key(question.namespace, "") not in state.trees
         if not local or question.unclaimed != "allow" or self._impostor(question.agent, question.session):
             return paths
         return path_index.near(state.tree(tree_key(question.namespace, question.worktree)), paths)
