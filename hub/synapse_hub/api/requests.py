@@ -105,7 +105,7 @@ async def read_capped(request: Request) -> bytes:
 
 def parse(raw: bytes, kind: type[T]) -> T:
     """JSON as ``kind``, without unknown fields. Raises: Rejected, InvalidScope."""
-    if raw.count(b"[") + raw.count(b"{") > constants.MAX_JSON_DEPTH and _depth(raw) > constants.MAX_JSON_DEPTH:
+    if raw.count(b"[") + raw.count(b"{") > constants.MAX_JSON_DEPTH and _too_deep(raw):
         raise Rejected("INVALID_REQUEST", f"the body is nested deeper than {constants.MAX_JSON_DEPTH}")
     try:
         return msgspec.json.decode(raw, type=kind)
@@ -134,8 +134,8 @@ _BRACKETS = re.compile(rb'"(?:[^"\\]|\\.)*"?|[\[\]{}]', re.DOTALL)
 _STEPS = {b"[": 1, b"{": 1, b"]": -1, b"}": -1}
 
 
-def _depth(raw: bytes) -> int:
-    return max(accumulate(_STEPS.get(found, 0) for found in _BRACKETS.findall(raw)))
+def _too_deep(raw: bytes) -> bool:
+    return constants.MAX_JSON_DEPTH + 1 in accumulate(_STEPS.get(found[0], 0) for found in _BRACKETS.finditer(raw))
 
 
 # ---- fields ----
