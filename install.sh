@@ -295,8 +295,8 @@ print(hashlib.sha256(open(sys.argv[1], "rb").read() + sys.executable.encode()).h
         make_environment "$environment"
         # pip learnt to read dependency groups late, so they are handed to it as a file.
         "$environment/bin/python" -I -c 'import sys, tomllib
-print(*tomllib.load(open(sys.argv[1], "rb"))["dependency-groups"]["dev"], sep="\n")' "$checkout/pyproject.toml" >"$environment/dev.txt"
-        install_into "$environment" "$fingerprint" -e "$checkout" -r "$environment/dev.txt"
+print(*tomllib.load(open(sys.argv[1], "rb"))["dependency-groups"]["test"], sep="\n")' "$checkout/pyproject.toml" >"$environment/test.txt"
+        install_into "$environment" "$fingerprint" -e "$checkout" -r "$environment/test.txt"
     fi
     rm -f "$log"
     trap - EXIT INT TERM HUP

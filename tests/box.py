@@ -146,7 +146,8 @@ class Box:
     def copy(self, prepared: Path, name: str = "repo") -> Path:
         """A copy of the repository ``prepared`` below the working directory, with ids of its own if that has any."""
         root = self.cwd / name
-        shutil.copytree(prepared, root, symlinks=True)
+        # A watcher may be writing its copies.
+        shutil.copytree(prepared, root, symlinks=True, ignore=shutil.ignore_patterns("copies", "*.sample"))
         for kind in ("worktree", "repository"):
             if (root / ".git/synapse" / kind).exists():
                 checkout_ids.put(str(root / ".git"), kind)

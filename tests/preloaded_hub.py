@@ -17,11 +17,14 @@ import sys
 import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
+from importlib import import_module
 from threading import Lock
 from typing import Any
 from unittest import mock
 
 _HUB = ["-I", "-m", "synapse_hub", "run", "--detach"]
+# What a hub loads once it meets another.
+_OF_TEAMS = ("synapse_hub.team.identity", "httpx", "httpcore", "anyio._backends._asyncio")
 _SET_CHILD_SUBREAPER = 36  # of prctl(2)
 _MESSAGE_BYTES = 1 << 17
 
@@ -59,6 +62,8 @@ def _serve(line: socket.socket) -> int:
     """Fork a hub for each message: its environment and, as a file, its log. Returns when the tests end."""
     from synapse_hub.__main__ import main
 
+    for module in _OF_TEAMS:
+        import_module(module)
     gc.freeze()
     while True:
         text, files, _, _ = socket.recv_fds(line, _MESSAGE_BYTES, 1)

@@ -18,6 +18,8 @@ from tests.faults.served import Served, ask
 CLIENTS = 200
 PATHS = [f"d{number % 10}/f{number}" for number in range(50)]
 _PATIENCE_S = 60.0
+# One at a time: hundreds who try again and again would leave a starting hub no processor.
+_KNOCKING = threading.Lock()
 
 
 class Crowd:
@@ -142,10 +144,11 @@ class Client:
 
     def _connected(self) -> Line:
         deadline = time.monotonic() + _PATIENCE_S
-        while True:
-            try:
-                return self._hub.line(600.0)
-            except (OSError, HubUnreachable):
-                if time.monotonic() > deadline:
-                    raise
-                time.sleep(0.02)
+        with _KNOCKING:
+            while True:
+                try:
+                    return self._hub.line(600.0)
+                except (OSError, HubUnreachable):
+                    if time.monotonic() > deadline:
+                        raise
+                    time.sleep(0.02)

@@ -14,7 +14,7 @@ from tests.faults import broken, power, tree
 from tests.faults.scale import long_only, times
 
 STRACE = shutil.which("strace") or ""
-SHARES = 2
+SHARES = times(1, 2)
 pytestmark = pytest.mark.skipif(not STRACE, reason="strace is not installed")
 
 
@@ -32,11 +32,14 @@ def findings(tmp_path: Path, memory: Path, root: Path, images: int, seed: int) -
     assert len(moments[-1].said) == 40 and len(moments) > 150
     assert {step.file for step in steps if step.kind == "sync"} == set(power.FILES)
     chance = random.Random(seed)
-    found = []
+    found, tried = [], set[int]()
     for _ in range(images):
         moment = chance.choice(moments)
-        if wrong := power.judged(memory, power.image(moment, chance), moment.said):
+        image = power.image(moment, chance)
+        case = hash((*image.items(), len(moment.said)))
+        if case not in tried and (wrong := power.judged(memory, image, moment.said)):
             found.append(wrong)
+        tried.add(case)
     return found
 
 

@@ -22,15 +22,15 @@ from tests.faults.served import JSON, Served
 from tests.faults.tree import Breakage, breakage
 
 CONSTANTS = "synapse_git/constants.py"
-SERVER, SESSION = "hub/synapse_hub/api/server.py", "hub/synapse_hub/api/connection_limits.py"
+SESSION = "hub/synapse_hub/api/connection_limits.py"
 BRISK = breakage(
     "signs of life are wanted every second",
     (CONSTANTS, "SESSION_PING_SECONDS = 20.0", "SESSION_PING_SECONDS = 0.5"),
     (CONSTANTS, "SESSION_PONG_SECONDS = 10.0", "SESSION_PONG_SECONDS = 0.5"),
 )
 HASTY = breakage("a second to read", (CONSTANTS, "SESSION_SEND_SECONDS = 10.0", "SESSION_SEND_SECONDS = 0.5"))
-UNASKED = breakage("no pings", (SERVER, "ws_ping_interval=SESSION_PING_SECONDS", "ws_ping_interval=None"))
-PATIENT = breakage("sends wait for ever", (SESSION, "wait(), SESSION_SEND_SECONDS)", "wait(), None)"))
+UNASKED = breakage("no pings", (SESSION, "ws_ping_interval=constants.SESSION_PING_SECONDS", "ws_ping_interval=None"))
+PATIENT = breakage("sends wait for ever", (SESSION, "wait(), constants.SESSION_SEND_SECONDS)", "wait(), None)"))
 _WITHIN_S = 5.0
 _CLIENT = """
 import json, socket, sys, time

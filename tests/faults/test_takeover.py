@@ -145,7 +145,9 @@ class Member(Client):
         call = super()._once(verb, body, key)
         if call.answer is None:
             self._at = 1 - self._at
-            time.sleep(0.05)
+            time.sleep(0.1)
+        elif not LONG:
+            time.sleep(self._chance.uniform(0, 0.1))  # other tests want the processors too
         return call
 
 

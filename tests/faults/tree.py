@@ -6,6 +6,7 @@ import os
 import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager
+from importlib.util import cache_from_source
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import NamedTuple
@@ -47,16 +48,17 @@ def apply(broken: Breakage, root: Path) -> None:
         if text.count(edit.old) != 1:
             raise ValueError(f"{broken.name}: the text stands {text.count(edit.old)} times in {edit.file}")
         path.write_text(text.replace(edit.old, edit.new))
+        Path(cache_from_source(str(path))).unlink(missing_ok=True)
 
 
 @contextmanager
 def copy(*broken: Breakage, source: Path = ROOT) -> Iterator[Path]:
-    """The root of a scratch copy with each of ``broken`` applied. Bytecode stays behind: it could be of other text."""
+    """The root of a scratch copy with each of ``broken`` applied."""
     with TemporaryDirectory(prefix="tree-", ignore_cleanup_errors=True) as scratch:
         root = Path(scratch)
         for part in _PARTS:
             if (source / part).is_dir():
-                shutil.copytree(source / part, root / part, ignore=shutil.ignore_patterns("__pycache__"))
+                shutil.copytree(source / part, root / part, ignore=shutil.ignore_patterns("test_*", "*.pyc.*"))
             else:
                 shutil.copy(source / part, root / part)
         for one in broken:

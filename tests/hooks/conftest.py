@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shutil
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -25,8 +26,6 @@ def prepared(account: Box) -> Path:
     """A repository with a base commit and the guard."""
     root = account.init("prepared")
     account.done("synapse-git", "install", cwd=root)
-    for sample in (root / ".git/hooks").glob("*.sample"):
-        sample.unlink()
     return root
 
 
@@ -42,6 +41,7 @@ def box(account: Box, tmp_path: Path) -> Iterator[Box]:
     with Box(tmp_path, hub_of=account) as made:
         yield made
         free_all(account)
+        shutil.rmtree(tmp_path / "work", ignore_errors=True)  # or it would be watched to the end of the module
 
 
 @pytest.fixture

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shutil
 from pathlib import Path
 
 import pytest
@@ -266,7 +267,7 @@ def test_an_index_named_by_the_user(box: Box, held: Path) -> None:
 def test_a_copy_of_the_repository_is_another_one(box: Box, held: Path) -> None:
     """Claims of the original say nothing about its copy."""
     copy = held.parent / "copy"
-    box.done("cp", "-R", held, copy)
+    shutil.copytree(held, copy, ignore=shutil.ignore_patterns("copies"))
     box.write("src/b.py", cwd=copy)
     allowed(box.git("commit", "-qam", "x", agent="ana", cwd=copy))
     _edit(box, "src/b.py")
