@@ -1,28 +1,9 @@
-# The commands of the nox sessions `lint` and `typing`, run from the development environment on what is committed.
 repos:
   - repo: local
     hooks:
-      - id: ruff-check
-        name: ruff check
-        entry: ruff check --force-exclude
-        language: system
-        types_or: [python, pyi]
-        require_serial: true
-      - id: ruff-format
-        name: ruff format
-        entry: ruff format --force-exclude
-        language: system
-        types_or: [python, pyi]
-        require_serial: true
-      - id: mypy
-        name: mypy
-        entry: mypy
-        language: system
-        types_or: [python, pyi]
-        pass_filenames: false
-      - id: pyright
-        name: pyright
-        entry: pyright
+      - id: checks
+        name: ruff, mypy and pyright
+        entry: nox -R -s lint typing
         language: system
         types_or: [python, pyi]
         pass_filenames: false
