@@ -80,13 +80,13 @@ class Copy(NamedTuple):
         return (self.root, self.branch, self.head, files, self.gone.keys())
 
 
-def keep_copy(checkout_root: str, git_dir: str, reason: str) -> str:
+def keep_copy(checkout_root: str, git_dir: str, reason: str, touched: Collection[str] = ()) -> str:
     """Keep a copy of all unfinished work in a worktree, now. Quick, and safe from several processes at once.
 
     Never raises: returns why no copy could be kept, '' if all went well.
     """
     try:
-        return Copies(checkout.shared(git_dir), git_dir).keep(checkout_root, reason).problem
+        return Copies(checkout.shared(git_dir), git_dir).keep(checkout_root, reason, touched).problem
     except CheckoutError as error:
         return str(error)
 

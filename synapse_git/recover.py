@@ -165,7 +165,10 @@ def bring_back(here: Checkout, path: str, at: float = 0.0) -> list[Recovered]:
 
 
 def _of_file(here: Checkout, path: str, at: float) -> list[Version]:
-    return [version for version in versions(here, path) if not at or version.since <= at][:1]
+    """Of several contents in the second that was named, that which is there now is not meant."""
+    found = [version for version in versions(here, path) if not at or version.since <= at]
+    standing = uncommitted.blob_at(_full(here.root, path))
+    return ([one for one in found if at and one.since > at - 1 and one.file.blob != standing] or found)[:1]
 
 
 def _of_directory(here: Checkout, path: str, at: float) -> list[Version]:

@@ -95,6 +95,7 @@ LOSING = [
     *("cd docs && rm *", "bash -c 'git stash'", "true && (cd docs; git checkout -- guide.md)", "sudo -n git stash"),
     *("for f in docs/*; do rm $f; done", "F=docs/guide.md; rm -f $F", "eval 'git stash'", "env -u X git stash"),
     *('cd src; cd "$(git rev-parse --show-toplevel)" && git restore docs', 'rm -r "$PWD/docs"', "rm -r $(pwd)/docs"),
+    *("git reset --hard origin/$(git branch --show-current)", "git stash push -- $(git diff --name-only)"),
     *("git ls-files -m | xargs git checkout --", "for f in $(git diff --name-only); do git checkout -- $f; done"),
 ]  # fmt: skip
 
@@ -120,6 +121,7 @@ def test_unfinished_work_of_others_is_not_taken_away(box: Box, repo: Path, comma
         *("git rm --cached src/a.py", "git clean -n", "git clean -fd build", "git reset", "git reset -- src/a.py"),
         *("git stash list", "git stash show", "rm src/b.py", "git checkout -- . ':!src/a.py' ':!docs'", "git status"),
         *("cd src && git checkout -- b.py", "git diff > build/patch", "cat docs/guide.md", "rm -rf build"),
+        *("git checkout src/b.py", "git checkout 'src/b*'", "git bisect log", "git reset -- $(ls src)"),
         *("find . -name '*.pyc' -delete", "ls build | xargs rm -f", "find . -name '*.orig' -exec rm {} +"),
     ],
 )
@@ -200,6 +202,9 @@ MOVING = [
     *("git switch side", "git switch -c new", "git switch -", "git switch --detach HEAD~1", "git checkout side"),
     *("git checkout -b new", "git checkout HEAD~1", "git pull", "git pull --rebase", "git rebase side"),
     *("git reset --soft HEAD~1", "git reset HEAD~1", "git commit --amend --no-edit", "git stash branch new"),
+    *("git fetch && git checkout theirs", "git branch new && git checkout new", "git bisect start HEAD HEAD~1"),
+    *('git switch "$(cat branch)"', "git pull origin $(git branch --show-current)", "git checkout side --"),
+    *("git rebase $(git merge-base HEAD side)", "git reset --soft $(git merge-base HEAD side)"),
     "git -c core.hooksPath=/dev/null commit -m x",
 ]
 
@@ -224,15 +229,105 @@ def test_git_is_not_led_past_the_guard(box: Box, repo: Path, key: str) -> None:
     assert agent.asks("git config core.hooksPath") == agent.asks("git config --get core.hooksPath") == FREE
 
 
+def test_a_branch_may_be_called_as_a_directory_is(box: Box, repo: Path) -> None:
+    """Git takes the word for the branch."""
+    box.done("git", "branch", "docs", cwd=repo)
+    assert Agent(box, repo).edit("src/a.py") == FREE
+    agent = Agent(box, repo)
+    assert "git worktree add" in agent.asks("git checkout docs")
+    assert agent.asks("git checkout -- docs") == FREE
+
+
 def test_head_stays_where_a_person_works(box: Box, repo: Path) -> None:
     """A new file may just lie about, and so may what is older than a day."""
     agent = Agent(box, repo)
     box.write("notes.txt", cwd=repo)
-    assert agent.asks("git switch -c new") == FREE
+    assert agent.asks("git switch side") == FREE
     file = box.write("src/a.py", cwd=repo)
-    assert "the person you work for is at work in" in agent.asks("git switch -c new")
+    assert "the person you work for is at work in" in agent.asks("git switch side")
     box.done("touch", "-d", "2 days ago", file)
-    assert agent.asks("git switch -c new") == FREE
+    assert agent.asks("git switch side") == FREE
+
+
+def test_an_agent_may_begin_a_branch_for_the_persons_work(box: Box, repo: Path) -> None:
+    """Where HEAD stands, so that no file changes."""
+    agent = Agent(box, repo)
+    box.write("src/a.py", cwd=repo)
+    assert agent.asks("git switch -c new") == agent.asks("git checkout -qb new") == FREE
+    for command in (
+        "git switch -c new side",
+        "git checkout -B side",
+        "git switch --orphan new",
+        "git checkout -fb new",
+    ):
+        assert agent.asks(command) != FREE
+
+
+def test_the_commit_of_an_agent_that_is_still_there_is_not_amended(box: Box, repo: Path) -> None:
+    """Although it has nothing unfinished."""
+    one, two = Agent(box, repo), Agent(box, repo)
+    assert two.asks("git commit --amend --no-edit") == FREE
+    assert one.edit("src/a.py") == one.run("git commit -qam login") == FREE
+    for command in ("git commit --amend --no-edit", "git reset --hard HEAD~1"):
+        assert "would change a commit that is not yours" in two.asks(command)
+    assert two.edit("src/b.py") == two.run("git commit -qam cart && git commit -q --amend -m basket") == FREE
+
+
+def test_a_refusal_says_why_each_time(box: Box, repo: Path) -> None:
+    agent = Agent(box, repo)
+    box.write("src/a.py", cwd=repo)
+    for _ in range(2):
+        assert "not yours: src/a.py" in agent.asks("git add src && git commit -m x")
+
+
+def test_what_the_person_staged_is_committed_as_it_is(box: Box, repo: Path) -> None:
+    """The command in the refusal leaves out what the person has left out."""
+    agent = Agent(box, repo)
+    box.write("src/a.py", "good\n", cwd=repo)
+    box.done("git", "add", "src/a.py", cwd=repo)
+    box.write("src/a.py", "good\ndebug\n", cwd=repo)
+    assert agent.asks("git commit -m x") == FREE
+    way = box.git("commit", "-m", "x", cwd=repo, env=agent.env).err.partition("name it:")[2]
+    assert agent.run(way.replace("git commit", "git commit -m x")) == FREE
+    assert box.done("git", "show", "HEAD:src/a.py", cwd=repo) == "good\n"
+
+
+def test_what_an_agent_writes_over_at_once_can_be_brought_back(box: Box, repo: Path) -> None:
+    """No watcher has seen it yet, and both contents are of the same second."""
+    agent = Agent(box, repo)
+    file = box.write("src/a.py", "by hand\n", cwd=repo)
+    assert agent.edit("src/a.py") == agent.edit("src/a.py") == FREE
+    first = box.synapse("recover", "--list", "src/a.py", "--json", cwd=repo).json()["versions"][-1]
+    box.done(
+        "synapse-git", "recover", "src/a.py", "--at", time.strftime("%T", time.localtime(first["since"])), cwd=repo
+    )
+    assert file.read_text() == "by hand\n"
+
+
+def test_a_file_that_an_agent_removed_stays_its_work(box: Box, repo: Path) -> None:
+    """Whatever happens in its directory afterwards."""
+    agent = Agent(box, repo)
+    assert agent.run("git mv src/a.py src/c.py") == agent.edit("src/new.py") == FREE
+    assert agent.run("git add -A && git commit -qm moved") == FREE
+
+
+def test_each_agent_takes_back_its_own_stash(box: Box, repo: Path) -> None:
+    """It is told which that is, and has its files claimed again."""
+    one, two = Agent(box, repo), Agent(box, repo)
+    for agent, path in ((one, "src/a.py"), (two, "src/b.py")):
+        assert agent.edit(path) == agent.run(f"git stash push -- {path}") == FREE
+    assert one.run(one.asks("git stash pop").partition("Yours:")[2]) == FREE
+    assert (repo / "src/a.py").read_text() == "mine\n"
+    assert "is working on" in two.edit("src/a.py")
+
+
+@pytest.mark.parametrize(("before", "command"), [("true", "git stash -u"), ("git add src/new.py", "git reset --hard")])
+def test_the_command_for_the_own_files_works_with_new_ones(box: Box, repo: Path, before: str, command: str) -> None:
+    agent = Agent(box, repo)
+    box.write("docs/guide.md", "by hand\n", cwd=repo)
+    assert agent.edit("src/b.py") == agent.edit("src/new.py") == agent.run(before) == FREE
+    assert agent.run(agent.asks(command).partition("Only your own files:")[2].splitlines()[0]) == FREE
+    assert box.done("git", "status", "--porcelain", cwd=repo) == " M docs/guide.md\n"
 
 
 def test_own_commits_may_be_amended_and_others_not(box: Box, repo: Path) -> None:

@@ -217,7 +217,7 @@ class Day:
         root = self.agent(who).root
         before = self.box.done("git", "branch", "--show-current", cwd=root)
         self.runs(who, self.choose.choice(commands))
-        if self.others(who, root):
+        if any(line.owner != PERSON and line.claimed for line in self.others(who, root)):  # another agent
             now = self.box.done("git", "branch", "--show-current", cwd=root)
             assert now == before, f"{who} has switched the branch under others {self.told()}"
 

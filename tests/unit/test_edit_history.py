@@ -42,8 +42,10 @@ def test_what_changes_while_a_command_runs_is_by_its_agent(history: EditHistory)
 
 def test_of_two_commands_at_once_it_may_be_either(history: EditHistory) -> None:
     """Unless a tool told of that very file."""
-    history.ran("claude-1", NOW, NOW + 10)
-    history.ran("claude-2", NOW + 5, NOW + 15)
+    history.ran("claude-1", NOW)
+    history.command_ended("claude-1", NOW + 10)
+    history.ran("claude-2", NOW + 5)
+    history.command_ended("claude-2", NOW + 15)
     assert history.makers("a", NOW + 7) == {"claude-1", "claude-2"}
     history.wrote("a", "claude-2", NOW + 7)
     assert history.makers("a", NOW + 7) == {"claude-2"}

@@ -145,17 +145,19 @@ class EditHistory(msgspec.Struct):
         self.settled = at
         self.ran(agent, at)
 
-    def ran(self, agent: str, start: float, end: float | None = None) -> None:
-        """A command of an agent runs since ``start``, until ``end`` or `command_ended`."""
+    def ran(self, agent: str, start: float) -> None:
+        """A command of an agent runs since ``start``, until `command_ended`."""
         _append(self.commands, Act(agent, start, start + _LONGEST_COMMAND_S, ended=False), _MAX_COMMANDS)
         self.enter(agent, start)
-        if end is not None:
-            self.command_ended(agent, end)
 
-    def command_ended(self, agent: str, at: float, untouched: Mapping[str, float] = {}) -> None:
-        """``untouched``: what has changed meanwhile, and when, but not by this command."""
-        others = [one for one in self._lately() if one.agent != agent]
+    def command_ended(
+        self, agent: str, at: float, untouched: Mapping[str, float] = {}, gone: Mapping[str, float] = {}
+    ) -> None:
+        """``untouched``: what has changed meanwhile, and when, but not by this command; ``gone``: what is deleted."""
+        lately = self._lately()
+        others = [one for one in lately if one.agent != agent]
         self.owners |= {path: self._owner(path, changed_at, "", others) for path, changed_at in untouched.items()}
+        self.owners |= {path: self._owner(path, changed_at, "", lately) for path, changed_at in gone.items()}
         for act in self.commands:
             if act.agent == agent:
                 act.finish(at)

@@ -33,12 +33,13 @@ _PERSON = "the person you work for"
 _BY_HAND = f"If you were asked for just that, have {_PERSON} type it."
 # What does to single files as these commands do to all.
 _FOR_FILES = {
-    **dict.fromkeys(("git reset", "git checkout", "git switch", "git restore"), "git checkout HEAD"),
-    "git stash": "git stash push",
+    **dict.fromkeys(("git reset", "git checkout", "git switch", "git restore"), "git restore --staged --worktree"),
+    "git stash": "git stash push --include-untracked",
     "git clean": "git clean -f",
     "git rm": "git rm",
     "rm": "rm",
 }
+_UNSTASHING = ("git stash pop", "git stash apply")
 # These put another file in the place of one that is there.
 _REPLACING = ("cp", "mv")
 # Of so many paths Git is asked at once.
@@ -93,6 +94,7 @@ class AgentCommands:
                     places[here.root] = here
                     if found.discards is not None or found.ignored:
                         endangered[here.root] = found.name
+                    written += [f"{here.root}/{path}" for path in _stashed(here, found) if found.name in _UNSTASHING]
                 before.append(found)
             writes, removes = touched(command)
             written += writes
@@ -168,8 +170,7 @@ class AgentCommands:
             raise Objection(f"{why}. Leave it out:  -e {os.path.basename(os.path.dirname(lost))}")
         self._check_head(author, here, found, before)
         for branch in found.deletes:
-            kept = [f"--exclude=refs/heads/{branch}", "--all"]
-            if self._drops_others(author, here, branch, *kept, known=True):
+            if self._drops_others(author, here, branch, f"--exclude=refs/heads/{branch}", "--all", known=True):
                 raise Objection(f"{branch} has commits of others that are on no other branch. Leave it there")
         if found.takes_stash:
             self._check_stash(author, here, found, before)
@@ -200,8 +201,8 @@ class AgentCommands:
                 some = within[at : at + _MOST_PATHS]
                 lost = GitEffect(here.root, name, discards=some, untracked=True, ignored=_ignored(here, some))
                 self._check_lost(author, here, lost)
-            if not within:
-                self._check_alone(name, here, self._others_there(author, here))
+            if not within and (others := self._others_there(author, here)):
+                raise Objection(f"{_at_work(others)} in {here.root}, which {name} would take away. Leave it there")
         return [*found]
 
     def _checkouts_in(self, folders: Sequence[str], home: Checkout | None) -> list[str]:
@@ -247,15 +248,6 @@ class AgentCommands:
         if others:
             raise Objection(edit_text(claimed, lines) if claimed else "\n".join(lines))
 
-    def _check_alone(self, name: str, here: Checkout, others: Sequence[str]) -> None:
-        """``HEAD`` and the files are shared by all who work in a checkout."""
-        if who := " and ".join(dict.fromkeys(others)):
-            verb = "are" if " and " in who else "is"
-            asked = f"\n{_BY_HAND}" if who == _PERSON else ""
-            raise Objection(
-                f"{who} {verb} at work in {here.root}, which {name} would change for all.\n{_WORKTREE}{asked}"
-            )
-
     def _others_there(self, author: Author, here: Checkout) -> list[str]:
         """Who else is at work in ``here``, or has a session open there."""
         sessions = [one for one in self._sessions.in_checkout(here.root) if not agent_names.related(one, author.name)]
@@ -276,51 +268,54 @@ class AgentCommands:
         if found.moves_head:
             named = [os.path.relpath(path, here.root) for one in before for path in one.named]
             committed = named if any(one.commits for one in before) else []
-            self._check_alone(found.name, here, self._others_at_work(author, here, committed))
+            others = self._others_at_work(author, here, committed)
+            if others and not (found.in_place and others == [_PERSON]):
+                why = f"{_at_work(others)} in {here.root}, which {found.name} would change for all."
+                raise Objection("\n".join([why, _WORKTREE, *([_BY_HAND] if others == [_PERSON] else [])]))
         if found.conflicts and (others := self._others_at_work(author, here)):
             raise Objection(
                 f"{found.name} would stop at a conflict in {texts.few([*map(repo_paths.show, found.conflicts)])}, and "
                 f"{' and '.join(others)} could not commit here until it is resolved.\n{_WORKTREE}\n"
                 "Resolve it there, then bring it here:  git merge --ff-only BRANCH"
             )
-        drops = found.drops_to and self._drops_others(author, here, "HEAD", found.drops_to)
-        if drops and self._others_at_work(author, here):
+        just_made = found.drops_to in ("HEAD^", "HEAD~", "HEAD~1") and any(one.commits for one in before)
+        drops = self._drops_others(author, here, "HEAD", found.drops_to) if found.drops_to and not just_made else set()
+        if drops and (drops.intersection(self._sessions.in_checkout(here.root)) or self._others_at_work(author, here)):
             raise Objection(f"{found.name} would change a commit that is not yours. Make a new one instead")
 
-    def _drops_others(self, author: Author, here: Checkout, tip: str, *kept: str, known: bool = False) -> bool:
-        """Would commits of ``tip`` go that somebody else has made, and that ``kept`` do not have?
+    def _drops_others(self, author: Author, here: Checkout, tip: str, *kept: str, known: bool = False) -> set[str]:
+        """Who else has made commits of ``tip`` that ``kept`` do not have.
 
         ``known``: only those count of which that is known for certain.
         """
-        asked = ["-C", here.root, "rev-list", tip, "--not", *kept]
+        asked = ["-C", here.root, "rev-list", tip, "--not", *kept, "--"]
         status, output, _ = git.ask(asked, git.scrubbed(os.environ))
         dropped = output.decode("ascii").split() if status == 0 else [git.output(here.root, "rev-parse", "HEAD")]
         committers = (self._after_commit.committer(commit, author.name if known else "") for commit in dropped)
-        return any(committer != author.name for committer in committers)
+        return {committer for committer in committers if not agent_names.related(committer, author.name)}
 
     def _check_stash(self, author: Author, here: Checkout, found: GitEffect, before: Sequence[GitEffect]) -> None:
         """The stash is one for all worktrees: what another agent or person put aside is not for this one to take."""
-        asked = ["-C", here.root, "stash", "show", "--include-untracked", "--name-only", "-z", found.takes_stash]
-        output = git.ask(asked, git.scrubbed(os.environ))[1]
+        paths = _stashed(here, found)
         if stashing := next((one for one in before if one.name == "git stash" and one.discards is not None), None):
             if work_owners.changed(here, stashing.directory, stashing.discards or (), untracked=stashing.untracked):
                 return  # it takes back what it has put aside itself
-            if output:
+            if paths:
                 raise Objection(
                     "git stash has nothing to put aside now, so this would bring back older work of somebody else. "
                     "Leave both out"
                 )
-        paths = repo_paths.from_bytes(output[:-1]).split("\0") if output else []
         for there in worktrees(self._judge, here):
             self._judge.check_edit(author, there, changed_paths.in_tree(paths, there))
         if found.name in ("git stash pop", "git stash drop", "git stash clear"):
-            which = ["refs/stash"] if found.name == "git stash clear" else ["--max-count=1", found.takes_stash]
-            entries = git.output(here.root, "log", "--walk-reflogs", "--format=%H", *which, "--").split()
-            if not all(agent_names.related(author.name, self._sessions.stashed_by(entry)) for entry in entries):
-                raise Objection(
-                    f"{found.name} would take what somebody else has put aside. Leave it there. If you were asked to "
-                    f"bring it back, take a copy:  git stash apply {found.takes_stash}"
-                )
+            entries = git.output(here.root, "stash", "list", "--format=%H").split()
+            own = [entry for entry in entries if agent_names.related(author.name, self._sessions.stashed_by(entry))]
+            taken = git.output(here.root, "rev-parse", "--quiet", "--verify", found.takes_stash).split()
+            if set(entries if found.name == "git stash clear" else taken) - set(own):
+                way = f"If you were asked to bring it back, take a copy:  git stash apply {found.takes_stash}"
+                if own:
+                    way = f"Yours:  {found.name.replace('clear', 'drop')} stash@{{{entries.index(own[0])}}}"
+                raise Objection(f"{found.name} would take what somebody else has put aside. Leave it there. {way}")
 
     def _check_commit(self, author: Author, here: Checkout, commands: Sequence[GitEffect]) -> None:
         """Ask what Git's hook would ask, with an index as the commands will have made it."""
@@ -368,6 +363,16 @@ def touched(command: Command) -> tuple[list[str], list[str]]:
     else:
         written = [target]
     return [*writes, *written], sources if program == "mv" else []
+
+
+def _at_work(others: Sequence[str]) -> str:
+    return " and ".join(dict.fromkeys(others)) + (" are at work" if len({*others}) > 1 else " is at work")
+
+
+def _stashed(here: Checkout, found: GitEffect) -> list[str]:
+    """The files in the entry of the stash that the command takes."""
+    asked = ["stash", "show", "--include-untracked", "--name-only", "-z", found.takes_stash]
+    return git.output(here.root, *asked).split("\0")[:-1] if found.takes_stash else []
 
 
 def _past_guard(name: str, left: str) -> Objection:

@@ -18,7 +18,7 @@ from functools import partial
 
 import msgspec
 
-from synapse_git import agent_names, checkout, repo_paths, texts
+from synapse_git import agent_names, backups, checkout, repo_paths, texts
 from synapse_git.checkout import Checkout
 from synapse_git.constants import AUTOMATIC
 from synapse_git.errors import EXIT_REFUSED, AnotherHub, Refused, SynapseError
@@ -168,7 +168,8 @@ class AgentHooks:
                 self._judge.check_edit(author, here, inner)
         for here, inner in places:
             self._judge.check_edit(author, here, inner, claims=not author.name.endswith("-unidentified"))
-            self._work.edits(author.name, here, _below(here.root, paths), since)
+            if self._work.edits(author.name, here, files := _below(here.root, paths), since):
+                backups.keep_copy(here.root, here.git_dir, f"before an edit of {author.name}", files)
 
     def _follow(self, author: Author, home: Checkout | None, found: AgentEvent) -> list[str]:
         """What is due after a tool, or at a session's ends; what the agent should know."""

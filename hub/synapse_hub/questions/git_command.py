@@ -15,8 +15,8 @@ from synapse_hub.checkouts import changed_paths
 from synapse_hub.questions.shell_command import Command, arguments, joined
 
 _OWN_OPTIONS = "C c git-dir work-tree namespace exec-path config-env"
-# Verbs that take paths away. One that only the shell knows may be any.
-_OF_PATHS = ("checkout", "restore", "rm", "mv", "clean")
+# A word that only the shell knows may be any path or commit. Of these verbs nothing can be told then.
+_NEED_NAMES = ("add", "stage", "commit", "branch", "worktree")
 # Options of verbs that take a value, so that it is no path.
 _VALUED = {
     "commit": "m F C c t S= u= author date message file fixup squash reuse-message reedit-message template trailer",
@@ -41,7 +41,8 @@ class GitEffect(NamedTuple):
     commits above that one; ``deletes``: branches; ``named``: files that are to be committed, each by its name;
     ``stages``: what `git add` would be told to put into the index as it does; ``commits``: it makes a commit, and
     ``only`` of that; ``removes``: a worktree; ``takes_stash``: which entry of the stash it takes or drops;
-    ``past_guard``: it has Git look for hooks elsewhere; ``conflicts``: the files at which it would stop half way.
+    ``past_guard``: it has Git look for hooks elsewhere; ``conflicts``: the files at which it would stop half way;
+    ``in_place``: the other branch is a new one that begins at ``HEAD``.
     """
 
     directory: str
@@ -51,6 +52,7 @@ class GitEffect(NamedTuple):
     untracked: bool = False
     ignored: tuple[str, ...] = ()
     moves_head: bool = False
+    in_place: bool = False
     drops_to: str = ""
     deletes: tuple[str, ...] = ()
     named: tuple[str, ...] = ()
@@ -104,7 +106,7 @@ class _Asked:
         self.verb, *self.rest = [word or "" for word in words]
         self.patterns = command.patterns
         self.options, _, operands, self.separated = arguments(words[1:], _VALUED.get(self.verb, ""))
-        self.known = None not in operands or self.verb in _OF_PATHS
+        self.known = None not in operands or self.verb not in _NEED_NAMES
         self.words = [word or "." for word in operands]
         self.full = [os.path.normpath(os.path.join(directory, path)) for path in self.words]
 
@@ -127,7 +129,8 @@ def _stash(found: GitEffect, asked: _Asked) -> GitEffect | None:
 
 def _reset(found: GitEffect, asked: _Asked) -> GitEffect | None:
     target = asked.words[0] if asked.words and not asked.separated else ""
-    target = target if target and _is_commit(found.directory, target) else ""
+    if not (asked.has("hard", "merge", "keep", "soft") or _is_commit(found.directory, target)):
+        return None
     if asked.has("hard", "merge", "keep"):
         return found._replace(discards=[], drops_to=target)
     return found._replace(drops_to=target) if target and len(asked.words) == 1 else None
@@ -136,13 +139,26 @@ def _reset(found: GitEffect, asked: _Asked) -> GitEffect | None:
 def _checkout(found: GitEffect, asked: _Asked) -> GitEffect | None:
     forced = asked.has("f", "force", "discard-changes")
     creates = asked.has("b", "B", "c", "C", "orphan", "create", "force-create")
-    names_commit = bool(asked.words) and _is_commit(found.directory, asked.words[0])
-    paths = asked.words[1:] if names_commit else asked.words
-    if asked.verb == "checkout" and not creates and (asked.separated or paths):
+    paths = _checked_out(found.directory, asked)
+    if asked.verb == "checkout" and not creates and paths:
         return found._replace(discards=paths)
     stays = asked.words[:1] == [_branch(found.directory)] or asked.words[:1] in (["HEAD"], ["@"])
     moves = creates or asked.has("detach", "d") or (bool(asked.words) and not stays)
-    return found._replace(moves_head=moves, discards=[] if forced else None) if moves or forced else None
+    in_place = asked.has("b", "c", "create") and (stays or not asked.words)
+    return found._replace(moves_head=moves, in_place=in_place, discards=[] if forced else None)
+
+
+def _checked_out(directory: str, asked: _Asked) -> list[str]:
+    """The paths among the words. A first one that is no file is a branch, be it a remote's or one that is to come."""
+    if asked.separated:
+        return [word or "." for word in asked.rest[asked.rest.index("--") + 1 :]]
+    first = asked.words[0] if asked.words else "HEAD"
+    is_path = not _is_commit(directory, first) and git.output(directory, "ls-files", "--", first)
+    return asked.words if is_path else asked.words[1:]
+
+
+def _bisect(found: GitEffect, asked: _Asked) -> GitEffect | None:
+    return found._replace(moves_head=asked.words[:1] == ["start"])
 
 
 def _restore(found: GitEffect, asked: _Asked) -> GitEffect | None:
@@ -259,6 +275,7 @@ _VERBS: dict[str, Callable[[GitEffect, _Asked], GitEffect | None]] = {
     "reset": _reset,
     "checkout": _checkout,
     "switch": _checkout,
+    "bisect": _bisect,
     "restore": _restore,
     "clean": _clean,
     "rm": _remove,
@@ -283,8 +300,6 @@ def _branch(directory: str) -> str:
 
 
 def _is_commit(directory: str, word: str) -> bool:
-    if os.path.lexists(os.path.join(directory, word)):
-        return False
     return word == "-" or bool(git.output(directory, "rev-parse", "--quiet", "--verify", f"{word}^{{commit}}"))
 
 

@@ -48,7 +48,7 @@ class GitHooks:
         except _No as no:
             said, self.refused = self.refused, (call.pid, str(no))
             # Git runs the hook in its configuration and that in the directory, although the first has refused.
-            return "no" if said == self.refused else f"no\nsynapse-git: {no}"
+            return "no" if said == self.refused and call.pid != os.getpid() else f"no\nsynapse-git: {no}"
         except AnotherHub:
             return ""
         except SynapseError as error:
@@ -168,6 +168,7 @@ class GitHooks:
             by_agent=not change.author.person,
             others=others,
             new=set(git.output(change.here.root, "ls-files", "-z", "--others", "--exclude-standard").split("\0")),
+            unstaged=set(git.output(change.here.root, "ls-files", "-z", "--modified").split("\0")),
         )
         told = refusal_text.text(problem, refused)
         if not problem:

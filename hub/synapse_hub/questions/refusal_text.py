@@ -22,7 +22,7 @@ class Refused(NamedTuple):
     ``listed``, ``spelled``: its paths as Git and as claims call them, in the same order; ``index_file``: what holds
     them, '' if none does; ``unborn``: it would be the first commit; ``root``: where to run Git, '' for right here;
     ``by_agent``: no person wants to make it; ``others``: those of ``listed`` with unfinished work that is not its
-    author's; ``new``: files that Git does not track yet.
+    author's; ``new``: files that Git does not track yet; ``unstaged``: those that differ from the index.
     """
 
     operation: Operation
@@ -34,6 +34,7 @@ class Refused(NamedTuple):
     by_agent: bool = False
     others: Sequence[str] = ()
     new: Collection[str] = ()
+    unstaged: Collection[str] = ()
 
 
 def text(problem: Mapping[str, Any], change: Refused) -> str:
@@ -60,6 +61,8 @@ def text(problem: Mapping[str, Any], change: Refused) -> str:
         else:
             free = [path for path in change.listed if path not in held]
             every = _commit(free, change) if len(free) <= _MOST_FOR_AGENTS else named
+            if change.index_file.endswith("/index") and not held and any(path in change.unstaged for path in others):
+                every = named.replace(" add -- ", " add --refresh -- ", 1) + "; git commit"  # only what is staged
             lines.append(f"If you were asked to commit it too, name it:  {every}")
     if holders := list(dict.fromkeys(str(item["owner"]) for item in conflicts)):
         lines.append(f"Ask {texts.said(holders[0])}:  synapse-git send --to {texts.shell(holders[0])} TEXT")

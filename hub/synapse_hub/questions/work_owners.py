@@ -9,7 +9,7 @@ import math
 import os
 import stat
 import time
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 
 import pygit2
 from pygit2.enums import FileStatus
@@ -39,10 +39,10 @@ class WorkOwners:
         self._running: dict[str, tuple[float, list[Checkout]]] = {}
         self._testing = set[str]()
 
-    def edits(self, agent: str, here: Checkout, paths: Sequence[str], since: float) -> None:
+    def edits(self, agent: str, here: Checkout, paths: Sequence[str], since: float) -> bool:
         """A tool of ``agent``, which asked at ``since``, is about to write ``paths``.
 
-        What somebody else has begun stays that one's.
+        What somebody else has begun stays that one's. Is there any of that?
         """
         known = self._judge.services.checkouts.known(("", here.tree()))
         begun = {
@@ -52,6 +52,7 @@ class WorkOwners:
         }
         if begun:
             self._judge.note(here, lambda history, _: history.begin_edits(agent, begun, since))
+        return any(begun.values())
 
     def begins(self, agent: str, places: Iterable[Checkout], *, only_tests: bool = False) -> None:
         """A command of ``agent`` is about to run, which may write in ``places``."""
@@ -67,15 +68,19 @@ class WorkOwners:
     def ended(self, agent: str, ran_s: float = math.inf) -> None:
         """The command of ``agent`` is over. Before its last ``ran_s`` it waited for permission, and wrote nothing."""
         asked, places = self._running.pop(agent, (0.0, []))
-        began, tests = time.time() - ran_s, agent in self._testing
+        began = time.time() - ran_s
         for here in places:
-            if not os.path.isdir(here.git_dir):
-                continue  # it was a worktree, and has removed it
-            found = changed(here) if tests or asked < began else {}
-            times = zip(_times(here, found).items(), found.values(), strict=False)
-            others = {path: at for (path, at), tracked in times if asked <= at and (at < began or (tests and tracked))}
-            self._judge.recall(here, _ended(agent, others))
-            time.sleep(_FILE_CLOCK_S)
+            if os.path.isdir(here.git_dir):  # unless it was a worktree, and is removed
+                self._end_in(here, agent, asked, began)
+
+    def _end_in(self, here: Checkout, agent: str, asked: float, began: float) -> None:
+        found, tests = changed(here), agent in self._testing
+        times = zip(_times(here, found).items(), found.values(), strict=False)
+        others = {path: at for (path, at), tracked in times if asked <= at and (at < began or (tests and tracked))}
+        # The time of what is gone is that of its directory, which the next new file there moves.
+        gone = _times(here, [path for path in found if not os.path.lexists(f"{here.root}/{path}")])
+        self._judge.recall(here, lambda history, now: history.command_ended(agent, now, others, gone))
+        time.sleep(_FILE_CLOCK_S)
 
     def runs(self, agent: str) -> bool:
         return agent in self._running
@@ -125,10 +130,6 @@ class WorkOwners:
             if git_dir != here.git_dir and _lately(f"{root}/{path}") and _differs(root, path):
                 there = checkout.beside(here, git_dir, git.scrubbed(os.environ))
                 yield self.of_others("", there, [path]).get(path, PERSON), checkout.branch(git_dir)
-
-
-def _ended(agent: str, others: dict[str, float]) -> Callable[[EditHistory, float], None]:
-    return lambda history, now: history.command_ended(agent, now, others)
 
 
 def _times(here: Checkout, paths: Collection[str]) -> dict[str, float]:

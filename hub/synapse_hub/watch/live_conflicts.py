@@ -32,7 +32,8 @@ def find_for_ever(places: Collection[tuple[str, str]]) -> None:
         start = time.monotonic()
         repositories = defaultdict[str, dict[str, str]](dict)
         for worktree, root in list(places):
-            repositories[checkout.shared(checkout.at(root))][root] = worktree
+            if os.path.isdir(root):
+                repositories[checkout.shared(checkout.at(root))][root] = worktree
         for common_dir, worktrees in repositories.items():
             now = [start // _NOW_AND_THEN_S, *worktrees, *map(_changed_at, _places_of_changes(common_dir))]
             if now == known.get(common_dir):
