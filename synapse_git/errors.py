@@ -2,7 +2,6 @@
 
 A refusal is an expected "no" and travels as data: a reason code, and the members of a problem document
 (RFC 9457). The exceptions here exist on the client's side only, to carry it to the exit status.
-Stdlib only, and light: hooks import this on their hot path.
 """
 
 from __future__ import annotations

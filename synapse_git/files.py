@@ -34,19 +34,30 @@ def make_folder(path: str) -> None:
         os.mkdir(path)
 
 
+def private(path: str, flags: int) -> int:
+    """An opener for `open`: a file that it makes is for this user's eyes only."""
+    return os.open(path, flags, 0o600)
+
+
+def lock(descriptor: int, patience_s: float = 0.0) -> bool:
+    """Lock a file until the descriptor is closed. False where somebody else has had it all that time."""
+    deadline = time.monotonic() + patience_s
+    while True:
+        with suppress(BlockingIOError):
+            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            return True
+        if time.monotonic() >= deadline:
+            return False
+        time.sleep(0.01)
+
+
 @contextmanager
 def alone(folder: str, patience_s: float = 3600.0) -> Iterator[None]:
     """Nobody else who locks ``folder`` goes on meanwhile. Raises: OSError, where that takes too long."""
-    descriptor, deadline = os.open(folder, os.O_RDONLY | os.O_CLOEXEC), time.monotonic() + patience_s
+    descriptor = os.open(folder, os.O_RDONLY)
     try:
-        while True:
-            try:
-                fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-                break
-            except BlockingIOError:
-                if time.monotonic() > deadline:
-                    raise OSError(errno.EBUSY, "another process has held it for too long", folder) from None
-                time.sleep(0.01)
+        if not lock(descriptor, patience_s):
+            raise OSError(errno.EBUSY, "another process has held it for too long", folder)
         yield
     finally:
         os.close(descriptor)
@@ -65,7 +76,7 @@ def write(path: str, content: bytes, mode: int) -> bool:
     draft = path + DRAFT
     if os.path.lexists(draft):
         os.unlink(draft)
-    with open(os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
+    with open(draft, "xb", opener=private) as file:
         file.write(content)
         file.flush()
         os.fchmod(file.fileno(), mode)
@@ -85,9 +96,6 @@ def holds(path: str, content: bytes, mode: int) -> bool:
     """Is ``path`` a file with exactly this content and mode?"""
     try:
         found = os.lstat(path)
-        if not stat.S_ISREG(found.st_mode) or found.st_mode & 0o7777 != mode:
-            return False
-        with open(path, "rb") as file:
-            return file.read() == content
+        return found.st_mode == stat.S_IFREG | mode and read(path, len(content) + 1) == content
     except FileNotFoundError:
         return False

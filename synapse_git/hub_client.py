@@ -7,7 +7,6 @@ hub writes and no more: importing ``http.client`` would take longer than a whole
 from __future__ import annotations
 
 import errno
-import fcntl
 import json
 import os
 import socket
@@ -227,15 +226,11 @@ def _start(state: str, env: Mapping[str, str], deadline: float) -> Line:
     lock, child = hub_process.open_lock(state), 0
     try:
         while True:
-            if not child:
-                with suppress(BlockingIOError):
-                    fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-                    # Between our first look and this lock another starter may have finished.
-                    if line := connect_running(env, deadline=deadline):
-                        return line
-                    child = hub_process.spawn(state, env)
+            starts = not child and files.lock(lock)
             if line := connect_running(env, deadline=deadline):
                 return line
+            if starts:
+                child = hub_process.spawn(state, env)
             if child and os.waitpid(child, os.WNOHANG)[0]:
                 raise HubUnreachable(hub_process.last_words(state))
             if time.monotonic() > deadline:

@@ -180,6 +180,19 @@ def log_file(state: str) -> str:
     return state + "/hub.log"
 
 
+def log_bug(bug: Exception, name: str, env: Mapping[str, str]) -> str:
+    """Write down what happened, in the file ``name`` beside the hub's log; where."""
+    import traceback
+
+    try:
+        os.makedirs(state := state_dir(env), mode=0o700, exist_ok=True)
+        with open(f"{state}/{name}", "a", errors="backslashreplace", opener=files.private) as file:
+            file.write(f"{time.strftime('%F %T')} {sys.argv[1:]!r}\n{''.join(traceback.format_exception(bug))}\n")
+    except (OSError, KeyError) as error:
+        return f"could not be written down ({error})"
+    return f"{state}/{name}"
+
+
 def open_lock(state: str) -> int:
     """The file that whoever starts a hub locks. Raises: HubUnreachable."""
     try:
@@ -195,7 +208,7 @@ def open_lock(state: str) -> int:
 def spawn(state: str, env: Mapping[str, str]) -> int:
     """The pid of a new hub process. It detaches itself and writes to the log from its first line on."""
     kept = {key: value for key, value in env.items() if key in _KEPT or key.startswith("XDG_")}
-    with open(os.open(log_file(state), os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600), "wb") as log:
+    with open(log_file(state), "ab", opener=files.private) as log:
         return os.posix_spawn(
             sys.executable,
             [sys.executable, "-I", "-m", "synapse_hub", "run", "--detach"],

@@ -1,7 +1,7 @@
 """What a path is and when two overlap: pure, the one place that knows.
 
 A path here is text, relative to its tree's root, ``/``-separated, without ``.``, ``..`` or empty parts; ``""`` is
-the root. Bytes that are not UTF-8 stand as surrogates (PEP 383). Stdlib only: hooks import this.
+the root. Bytes that are not UTF-8 stand as surrogates (PEP 383).
 """
 
 from __future__ import annotations

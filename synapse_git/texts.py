@@ -1,6 +1,6 @@
 """A refusal in words: what, who holds it and until when, and the next command to type.
 
-Derived from the problem document's data; nothing ever parses it. Stdlib only: hooks use it.
+Derived from the problem document's data; nothing ever parses it.
 """
 
 from __future__ import annotations
@@ -17,10 +17,10 @@ from synapse_git.constants import AUTOMATIC, COMMAND
 _REPEATED = 200
 
 
-def few(names: Sequence[str], most: int = 3) -> str:
-    """``a, b, c and 4 more``."""
-    more = f" and {len(names) - most} more" if len(names) > most else ""
-    return ", ".join(names[:most]) + more
+def few(names: Sequence[str], most: int = 3, total: int = 0) -> str:
+    """``a, b, c and 4 more``. ``total``: how many there are, if not all are given."""
+    left = max(total, len(names)) - len(names[:most])
+    return ", ".join(names[:most]) + (f" and {left} more" if left else "")
 
 
 def relocation(answer: Mapping[str, Any], namespace: str) -> str:
@@ -80,7 +80,6 @@ def conflict(item: Mapping[str, Any], ahead: float = 0.0) -> str:
     judged = map(repo_paths.from_wire, item.get("changed") or item.get("paths") or ())
     changed = [_named(path, held) for path in judged] or ["."]
     total = item.get("changed_total") or len(changed)
-    more = f" and {total - len(changed)} more" if total > len(changed) else ""
     verb = "are" if total > 1 else "is"
     note = f': "{said(item["note"])}"' if item.get("note") else ""
     until = moment(item.get("lease_expires_at", 0.0) + ahead)
@@ -89,7 +88,7 @@ def conflict(item: Mapping[str, Any], ahead: float = 0.0) -> str:
     about = [] if item["task_id"].startswith((AUTOMATIC, COMMAND)) else [f"task {said(item['task_id'])}"]
     about += ["which holds everything"] * (held == [repo_paths.ROOT])
     task = f" ({', '.join(about)})" if about else ""
-    return f"{', '.join(changed)}{more} {verb} held by {said(item['owner'])}{task} until {until}{quiet}{note}"
+    return f"{few(changed, total, total)} {verb} held by {said(item['owner'])}{task} until {until}{quiet}{note}"
 
 
 def task(task_id: str) -> str:

@@ -1,1 +1,1 @@
-"""What Git starts: shims, the check they run, and their installation. Stdlib only on the hot path."""
+"""The script that Git and coding agents start, and how it is installed there."""

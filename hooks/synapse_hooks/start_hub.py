@@ -49,7 +49,8 @@ def main(arguments: list[str]) -> int:
     except SynapseError as error:
         answer = f"no\nsynapse-git: {error}"
     except Exception as error:  # noqa: BLE001 - the edge of the process
-        answer = f"no\nsynapse-git: this is a bug ({type(error).__name__}: {error})" + _log()
+        where = hub_process.log_bug(error, "hub.log", os.environ)
+        answer = f"no\nsynapse-git: this is a bug ({type(error).__name__}: {error}). Details: {where}"
     sys.stdout.buffer.write(repo_paths.to_bytes(answer) + b"\n")
     return 0
 
@@ -141,19 +142,6 @@ def _write_down(hook: str, pid: str, reason: str, here: Checkout, env: Mapping[s
     path = f"{directory}/{time.time_ns()}{operation}"
     files.write(path, json.dumps(record).encode(), 0o600)
     return path
-
-
-def _log() -> str:
-    """Keep the details of a bug for whoever mends it; where, in words."""
-    import traceback  # somebody waits, and it is hardly ever needed
-
-    path = hub_process.log_file(hub_process.state_dir(os.environ))
-    try:
-        with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600), "w", encoding="utf-8") as log:
-            traceback.print_exc(file=log)
-    except OSError:
-        return ""
-    return f", written down in {path}"
 
 
 if __name__ == "__main__":

@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 import asyncio
-import fcntl
 import gc
 import json
 import logging
@@ -14,7 +13,6 @@ import os
 import signal
 import socket
 import sys
-import time
 from collections.abc import Sequence
 from contextlib import suppress
 from types import ModuleType
@@ -22,7 +20,7 @@ from typing import TYPE_CHECKING, Any
 
 import uvloop
 
-from synapse_git import __version__, hub_process
+from synapse_git import __version__, files, hub_process
 from synapse_git.errors import EXIT_BUG, EXIT_UNREACHABLE, EXIT_USAGE
 from synapse_git.hub_process import log_file
 from synapse_hub import hub_config
@@ -104,10 +102,9 @@ def _archive(state: str, given: Sequence[str]) -> int:
                 raise export_and_repair.ArchiveError("usage: verify | export FILE | import [FILE]")
     except (export_and_repair.ArchiveError, CannotStart, StoreError, hub_config.HubFileBroken, OSError) as error:
         document = {"error": str(error)}
-    except Exception as error:
-        logging.basicConfig(filename=log_file(state))
-        log.exception("a bug in %s", given)
-        sys.stdout.write(json.dumps({"error": f"this is a bug: {error}; details are in {log_file(state)}"}) + "\n")
+    except Exception as error:  # noqa: BLE001 - the process ends here
+        where = hub_process.log_bug(error, "hub.log", os.environ)
+        sys.stdout.write(json.dumps({"error": f"this is a bug: {error}; details are in {where}"}) + "\n")
         return EXIT_BUG
     sys.stdout.write(json.dumps(document) + "\n")
     return 1 if "error" in document or document.get("ok") is False else 0
@@ -276,16 +273,9 @@ def _lock(state: str, patience_s: float = _TAKEOVER_S) -> int:
     """Be the one hub of this state directory, until the process ends or closes the descriptor. Raises: CannotStart."""
     os.makedirs(state, mode=0o700, exist_ok=True)
     descriptor = os.open(os.path.join(state, "hub.lock"), os.O_RDWR | os.O_CREAT, 0o600)
-    deadline = time.monotonic() + patience_s
-    while True:
-        try:
-            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            if time.monotonic() > deadline:
-                raise CannotStart(f"another hub runs on {state}. Stop it first: synapse-git hub stop") from None
-            time.sleep(0.05)
-        else:
-            return descriptor
+    if not files.lock(descriptor, patience_s):
+        raise CannotStart(f"another hub runs on {state}. Stop it first: synapse-git hub stop")
+    return descriptor
 
 
 if __name__ == "__main__":

@@ -6,6 +6,7 @@ Setting the system's time neither ends nor extends a lease; a machine that sleep
 from __future__ import annotations
 
 import os
+import subprocess
 import sys
 import time
 from typing import Protocol
@@ -84,8 +85,6 @@ def boot_seconds() -> float:
 
 def boot_id() -> str:
     if sys.platform == "darwin":
-        import subprocess
-
         asked = ["/usr/sbin/sysctl", "-n", "kern.bootsessionuuid"]
         return subprocess.run(asked, capture_output=True, text=True, check=True, timeout=5).stdout.strip()
     with open("/proc/sys/kernel/random/boot_id", encoding="ascii") as file:

@@ -10,7 +10,6 @@ import importlib
 import io
 import os
 import sys
-import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 import click
@@ -256,22 +255,8 @@ def _explain(bug: Exception, context: Context) -> int:
         status = EXIT_OUTPUT
         text = f"the answer cannot be written: {error.strerror}. It may have been done: synapse-git status"
     if status == EXIT_BUG:
-        text += f". Details: {_log(bug, context.env)}"
+        text += f". Details: {hub_process.log_bug(bug, 'cli.log', context.env)}"
         if context.json:
             output.structure(output.problem("", text))
     output.message(f"synapse-git: {text}")
     return status
-
-
-def _log(bug: Exception, env: Mapping[str, str]) -> str:
-    """Write down what happened; where."""
-    import traceback
-
-    try:
-        path = f"{hub_process.state_dir(env)}/cli.log"
-        os.makedirs(os.path.dirname(path), mode=0o700, exist_ok=True)
-        with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600), "w", errors="backslashreplace") as file:
-            file.write(f"{time.strftime('%F %T')} {sys.argv[1:]!r}\n{''.join(traceback.format_exception(bug))}\n")
-    except (OSError, KeyError) as error:
-        return f"could not be written down ({error})"
-    return path

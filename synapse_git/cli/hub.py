@@ -104,10 +104,7 @@ def verify(context: Context) -> int:
 @hub.command()
 @click.argument("file", metavar="FILE", type=path, shell_complete=complete_files)
 def export(context: Context, file: str) -> None:
-    """Write the journal to a file. The hub may run.
-
-    It has a JSON document a line, and a checksum.
-    """
+    """Write the journal to a file. The hub may run."""
     done = journal(context, "export", os.path.join(context.directory, file))
     context.answer(done, f"{done['events']} events are in {done['file']}")
 
@@ -122,7 +119,7 @@ def import_(context: Context, file: str | None) -> None:
 
     \b
       synapse-git hub import backup.db  # go back to a backup
-      synapse-git hub import               # after damage: go on from what is whole
+      synapse-git hub import            # after damage: go on from what is whole
     """
     done = journal(context, "import", *([os.path.join(context.directory, file)] if file else []))
     context.answer(
@@ -277,11 +274,10 @@ def _start(context: Context, wanted: Service) -> None:
             left = "\n".join(f"  {' '.join(map(texts.shell, argv))}" for argv in wanted.start[number:])
             raise HubUnreachable(f"{wanted.manager} did not start the hub: {ended.said}. Type where it can:\n{left}")
     deadline = time.monotonic() + CLIENT_DEADLINE_SECONDS
-    while not (line := hub_client.connect_running(context.env, deadline=deadline)):
+    while not hub_client.serving(context.env):
         if time.monotonic() > deadline:
             raise HubUnreachable(f"{wanted.manager} was told, but no hub answers. Its log: {_log(context.env)}")
         time.sleep(0.05)
-    line.close()
 
 
 def _run(context: Context, argv: Sequence[str]) -> Ended:

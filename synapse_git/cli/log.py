@@ -222,8 +222,7 @@ def foreign_edit(event: Event) -> str:
 
 def _changed(event: Event) -> str:
     paths = [repo_paths.from_wire(path) for path in event["paths"]]
-    more = event.get("paths_total", 0) - len(paths)
-    return (output.listed(paths) or "everything") + (f" and {more} more" if more > 0 else "")
+    return texts.few([*map(repo_paths.show, paths)], 5, event.get("paths_total", 0)) if paths else "everything"
 
 
 def _owners(event: Event) -> str:

@@ -6,12 +6,13 @@ import os
 import sys
 import time
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from hashlib import sha256
 from typing import Any
 
 import click
 
-from synapse_git import agent_names, hub_process, repo_paths, texts
+from synapse_git import agent_names, files, hub_process, repo_paths, texts
 from synapse_git.cli import log, output
 from synapse_git.cli.command import Group, command, complete_tasks, duration, text
 from synapse_git.cli.context import Context
@@ -152,14 +153,10 @@ def _shown(context: Context, seq: int, person: bool) -> None:
     """What a person saw is read. For programs it is written down what `ack` means when it is given no number."""
     if person:
         context.command("/v2/ack", {"agent": context.agent, "seq": seq})
-        return
-    if seq > _last_shown(context):
-        try:
+    elif seq > _last_shown(context):
+        with suppress(OSError):  # then `ack` needs its number
             os.makedirs(os.path.dirname(_shown_file(context)), mode=0o700, exist_ok=True)
-            with open(os.open(_shown_file(context), os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w") as file:
-                file.write(str(seq))
-        except OSError:
-            pass  # then `ack` needs its number
+            files.write(_shown_file(context), b"%d" % seq, 0o600)
 
 
 def _last_shown(context: Context) -> int:

@@ -268,7 +268,7 @@ def test_inv_rr_1_a_snapshot_knows_the_names(tmp_path: Path) -> None:
 def test_only_links_that_had_the_name_end_with_it(tmp_path: Path) -> None:
     """Not the one that has just got it, in the same commit, and is about to hear so."""
     with running(tmp_path) as rig:
-        roster = Roster(rig.hub, lambda _: None)
+        roster = Roster(rig.hub)
         before, after = Link("ana", MINE), Link("ana", OTHER)
         before.bound = True
         for link in (before, after):

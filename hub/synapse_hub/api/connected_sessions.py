@@ -6,7 +6,7 @@ Belongs to the event loop. Which session a name is bound to is durable, and deci
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 from starlette.requests import Request
@@ -14,7 +14,7 @@ from starlette.responses import Response
 
 from synapse_git.constants import IDENTITY_CLOSE_CODE, NAME_OWNED_CLOSE_CODE
 from synapse_hub.api import responses
-from synapse_hub.core.commands import Command, EndSessions, ExtendLeases
+from synapse_hub.core.commands import EndSessions, ExtendLeases
 from synapse_hub.core.events import Event, MessageSent, NameReclaimed, NameReleased
 from synapse_hub.core.state import State
 from synapse_hub.writer import Hub
@@ -49,14 +49,10 @@ class Link:
 
 
 class Roster:
-    """All links. A session may have several; it is disconnected when the last one is gone.
+    """All links. A session may have several; it is disconnected when the last one is gone."""
 
-    ``tell`` has a command done by the hub.
-    """
-
-    def __init__(self, hub: Hub, tell: Callable[[Command], None]) -> None:
+    def __init__(self, hub: Hub) -> None:
         self._hub = hub
-        self._tell = tell
         self._links: dict[SessionKey, set[Link]] = {}
         # Connections, those included that have not said yet whose they are.
         self.connections = 0
@@ -70,7 +66,7 @@ class Roster:
         links.discard(link)
         if not links:
             del self._links[link.key]
-            self._tell(EndSessions(sessions=(link.key,)))
+            self._hub.submit(EndSessions(sessions=(link.key,)))
 
     def follow(self, events: Sequence[Event]) -> None:
         for event in events:
@@ -96,10 +92,10 @@ class Roster:
         state, now = self._hub.state, self._hub.now()
         held = (claim for agent in state.names.live for claim in state.owned(agent, now))
         if tasks := tuple(claim.key for claim in held if claim.wants_extension(now)):
-            self._tell(ExtendLeases(tasks=tasks))
+            self._hub.submit(ExtendLeases(tasks=tasks))
         live = {(agent, bound.secret_sha256) for agent, bound in state.names.live.items()}
         if gone := tuple(live - self._links.keys()):
-            self._tell(EndSessions(sessions=gone))
+            self._hub.submit(EndSessions(sessions=gone))
         for key in self._links.keys() - live:
             for link in self._links[key]:
                 if link.bound:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
+from difflib import get_close_matches
 from itertools import chain
 from urllib.parse import quote, unquote
 
@@ -112,11 +113,7 @@ def _written(names: Iterable[str]) -> str:
 def _near(name: str, known: Iterable[str]) -> list[str]:
     called = name.rpartition("/")[2]
     namesakes = sorted(one for one in known if one.rpartition("/")[2] == called)
-    if not namesakes:
-        import difflib  # rarely wanted
-
-        namesakes = difflib.get_close_matches(name, sorted(known), _NEAR)
-    return namesakes[:_NEAR]
+    return namesakes[:_NEAR] or get_close_matches(name, sorted(known), _NEAR)
 
 
 def _known(services: Services) -> Iterator[str]:

@@ -60,7 +60,7 @@ class Services:
         self._notifications = Notifications()
         # Up to which message each agent was told that something waits for it.
         self.mentioned: dict[str, int] = {}
-        self.roster = Roster(hub, hub.submit)
+        self.roster = Roster(hub)
         self._followers: set[asyncio.Event] = set()
         # Answers what a hook asks; set while a server runs.
         self.answer_hook: Callable[[bytes], str] | None = None

@@ -57,9 +57,9 @@ class Act(msgspec.Struct, array_like=True):
     def at_work(self, at: float, longer_s: float = 0.0) -> bool:
         return self.start - _CLOCK_STEP_S <= at <= self.end + longer_s
 
-    def writes_since(self, since: float, *, pending: bool = True) -> bool:
-        """Did it begin after that, or is it not over (``pending``)?"""
-        return self.start >= since or (pending and not self.ended and since < self.end)
+    def writes_since(self, since: float) -> bool:
+        """Did it begin after that, or is it not over?"""
+        return self.start >= since or (not self.ended and since < self.end)
 
 
 class Change(msgspec.Struct, array_like=True):
@@ -305,13 +305,12 @@ def _append(entries: list[T], entry: T, most: int = _MAX_PER_FILE) -> None:
 def trim(entries: dict[Any, T], most: int) -> None:
     """Forget the oldest where there are more."""
     while len(entries) > most:
-        del entries[next(iter(entries))]
+        entries.pop(next(iter(entries)), None)
 
 
 # ---- edits of what others have claimed ----
 
 
-# Nobody is called so: to it every claim is somebody else's.
 UNKNOWN = ""
 
 ClaimsAt = Callable[[str], Sequence[Claim]]

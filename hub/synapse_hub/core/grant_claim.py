@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from synapse_git import constants
 from synapse_git.agent_names import related
-from synapse_git.repo_paths import ROOT, WirePath, covers, from_wire, paths_to_wire, show
+from synapse_git.repo_paths import ROOT, WirePath, from_wire, paths_to_wire, show, upwards
 from synapse_hub.core import path_index, refusals
 from synapse_hub.core.claim import Claim, TaskKey, comparable, peer_of, tree_key
 from synapse_hub.core.commands import TakeClaim
@@ -198,14 +198,10 @@ def _granted(
 
 def _let_go(held: Claim | None, claim: Claim) -> dict[str, list[WirePath]]:
     """What the task held until now and holds no more, as ``freed`` of the answer."""
-    kept = claim.scope()
+    kept = set(claim.scope())
     before = held.paths or (ROOT,) if held else ()
-    freed = [path for path in before if not _covered(kept, comparable(claim.worktree, [from_wire(path)])[0])]
+    freed = [path for path in before if kept.isdisjoint(upwards(comparable(claim.worktree, [from_wire(path)])[0]))]
     return {"freed": freed} if freed else {}
-
-
-def _covered(kept: Iterable[str], path: str) -> bool:
-    return any(covers(one, path) for one in kept)
 
 
 def not_held(task_id: str) -> Refusal:

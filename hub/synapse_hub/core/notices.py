@@ -17,7 +17,7 @@ from synapse_git.constants import (
     NOTICE_COALESCE_SECONDS,
 )
 from synapse_git.repo_paths import WirePath, from_wire, overlap, show
-from synapse_git.texts import said, shell
+from synapse_git.texts import few, said, shell
 from synapse_hub.core.claim import Claim, comparable, peer_of
 from synapse_hub.core.events import (
     ClaimDenied,
@@ -204,14 +204,13 @@ def _expiry(state: State, over: Iterable[LeaseExpired], events: Sequence[Event])
 
 
 def _ran_out(state: State, claims: Sequence[Claim], takers: dict[tuple[str, str], str]) -> str:
-    named = ", ".join(f"{claim.task_id} ({_held(state, claim)})" for claim in claims[:MAX_NAMED_CONFLICTS])
-    more = f" and {len(claims) - MAX_NAMED_CONFLICTS} more" if len(claims) > MAX_NAMED_CONFLICTS else ""
+    named = few([f"{claim.task_id} ({_held(state, claim)})" for claim in claims], MAX_NAMED_CONFLICTS)
     if taker := takers.get(claims[0].key, ""):
         taker = _called(state, taker, claims[0].owner, claims[0].namespace)
         then = f"{taker} holds the task now; ask before you go on: synapse-git send --to {shell(taker)} TEXT"
     else:
         then = f"If you are still at it, claim again: {_again(claims[0])}"
-    return f"your lease ran out on task{'s' if len(claims) > 1 else ''} {named}{more}. {then}"
+    return f"your lease ran out on task{'s' if len(claims) > 1 else ''} {named}. {then}"
 
 
 def _others(holders: Iterable[Holder], agent: str) -> Iterator[tuple[str, list[Holder]]]:
@@ -230,9 +229,7 @@ def _which(state: State, event: Seen, held: Sequence[Holder], *, holds: str = "y
     if claims and any(one.owner and one not in held for one in event.holders):
         paths = [path for path in paths if any(_lies_in(from_wire(path), claim) for claim in claims)]
         total = len(paths)
-    left = total - min(len(paths), MAX_NAMED_CONFLICTS)
-    more = f" and {left} more" if left else ""
-    return f"{_listed(paths) or 'something'}{more}, which {holds} {_for(held)}"
+    return f"{_listed(paths, total) or 'something'}, which {holds} {_for(held)}"
 
 
 def _lies_in(path: str, claim: Claim) -> bool:
@@ -257,10 +254,10 @@ def _where(state: State, what: Claim | ClaimDenied | Seen) -> str:
 
 def _again(claim: Claim) -> str:
     paths = [from_wire(path) for path in claim.paths]
-    few = 0 < len(paths) <= MAX_NAMED_CONFLICTS and all(path.isprintable() for path in paths)
-    what = " ".join(map(shell, paths)) if few else "PATH…" if paths else "--whole-worktree"
+    typed = 0 < len(paths) <= MAX_NAMED_CONFLICTS and all(path.isprintable() for path in paths)
+    what = " ".join(map(shell, paths)) if typed else "PATH…" if paths else "--whole-worktree"
     return f"synapse-git claim -t {shell(claim.task_id)} {what}"
 
 
-def _listed(paths: Sequence[WirePath]) -> str:
-    return ", ".join(show(from_wire(path)) for path in paths[:MAX_NAMED_CONFLICTS])
+def _listed(paths: Sequence[WirePath], total: int = 0) -> str:
+    return few([show(from_wire(path)) for path in paths], MAX_NAMED_CONFLICTS, total)

@@ -90,11 +90,8 @@ def mark_of(directory: str) -> Mark | None:
     path = os.path.join(directory, "journal.mark")
     if not os.path.exists(path):
         return None
-    file = MarkFile(path)
-    try:
+    with closing(MarkFile(path)) as file:
         return file.read()
-    finally:
-        file.close()
 
 
 # ---- verify and export ----
@@ -167,8 +164,7 @@ def export(directory: str, target: str) -> dict[str, Any]:
 def _remove(path: str) -> None:
     """Take a file of SQLite's away, with those beside it."""
     for suffix in _FILES:
-        with suppress(FileNotFoundError):
-            os.unlink(path + suffix)
+        files.remove(path + suffix)
 
 
 # ---- import: begin anew from what there is ----
@@ -200,8 +196,7 @@ def restart(directory: str, source: str) -> dict[str, Any]:
     file.write(Mark(known_id or uuid.uuid4().hex, row.incarnation, row.seq, epoch, row.hash.hex(), turn))
     file.close()
     for suffix in ("-wal", "-shm"):
-        with suppress(FileNotFoundError):
-            os.unlink(path + suffix)
+        files.remove(path + suffix)
     os.replace(path + ".fresh", path)
     sync_file(directory)
     said = [found.damage, "" if source else _against(found, mark)]
@@ -290,6 +285,5 @@ def put_aside(directory: str) -> str:
     """Take the journal out of ``directory``; where it is kept."""
     kept = _keep(directory)
     _remove(os.path.join(directory, "journal.db"))
-    with suppress(FileNotFoundError):
-        os.unlink(os.path.join(directory, "journal.mark"))
+    files.remove(os.path.join(directory, "journal.mark"))
     return kept

@@ -140,6 +140,7 @@ def restore(snapshot: Snapshot) -> State:
         seq=image.seq,
         last_at=image.last_at,
         epoch=image.epoch,
+        worktrees=Map({entry.worktree: entry for entry in image.worktrees}),
         answers=ExpiringMap.of(image.answers),
         denials=ExpiringMap.of(image.denials),
         checkpoints=ExpiringMap.of(image.checkpoints),
@@ -156,7 +157,4 @@ def restore(snapshot: Snapshot) -> State:
     )
     for claim in image.claims:
         state = with_claim(state, claim.key, claim)
-    worktrees = state.worktrees
-    for worktree in image.worktrees:
-        worktrees = worktrees.set(worktree.worktree, worktree)
-    return msgspec.structs.replace(state, worktrees=worktrees)
+    return state

@@ -10,7 +10,7 @@ import logging
 import os
 import threading
 import time
-from collections import OrderedDict, defaultdict
+from collections import defaultdict
 from collections.abc import Collection, Sequence
 from contextlib import suppress
 from itertools import groupby
@@ -29,7 +29,7 @@ from synapse_hub.checkouts.head_moves import HeadMoves, Move
 from synapse_hub.core import path_index
 from synapse_hub.core.claim import Claim, comparable, tree_key
 from synapse_hub.core.commands import EndFinished, RecordEvent, ReleaseClaim
-from synapse_hub.core.edit_history import EditHistory
+from synapse_hub.core.edit_history import EditHistory, trim
 from synapse_hub.core.events import made_from
 from synapse_hub.core.verdict import Question
 from synapse_hub.questions.git_operation import in_steps, index_lags
@@ -73,7 +73,7 @@ class AfterCommit:
         self._looked_at = set[str]()
         # Since when the directories of worktrees are not there.
         self._missing: dict[str, float] = {}
-        self._committers: OrderedDict[str, str] = OrderedDict()
+        self._committers: dict[str, str] = {}
 
     def expect(self, here: Checkout, author: Author, paths: Sequence[str] | None = None) -> None:
         """``author`` may commit ``paths`` in ``here`` now: see to it soon."""
@@ -211,8 +211,7 @@ class AfterCommit:
     def _remember(self, commits: Sequence[Move], author: Author | None) -> None:
         for move in commits:
             self._committers[move.new] = author.name if author and not author.person else ""
-        while len(self._committers) > _MOST_COMMITS:
-            self._committers.popitem(last=False)
+        trim(self._committers, _MOST_COMMITS)
 
     def _tell_branch(self, here: Checkout, moves: Sequence[Move]) -> None:
         """Agents that work here find another branch under them."""

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import os
-from collections import OrderedDict
 from collections.abc import Sequence
 
 from synapse_git import checkout, git, guard_settings, hub_process, repo_paths
 from synapse_git.errors import AnotherHub, SynapseError
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.checkouts.changed_paths import Changed, in_tree
+from synapse_hub.core.edit_history import trim
 from synapse_hub.questions import git_operation, refusal_text
 from synapse_hub.questions.after_commit import AfterCommit
 from synapse_hub.questions.hook_call import HookCall
@@ -33,7 +33,7 @@ class GitHooks:
         self._sessions = sessions
         self._work = work
         self._after_commit = after_commit
-        self._overridden: OrderedDict[tuple[int, object], set[str]] = OrderedDict()
+        self._overridden: dict[tuple[int, object], set[str]] = {}
         self.refused = (0, "")
         self._remarked = (0, list[str]())
 
@@ -148,8 +148,7 @@ class GitHooks:
         if reason:
             self._judge.record_override(change, reason)
             self._overridden.setdefault(operation, set()).update(change.changed.paths)
-            while len(self._overridden) > _MOST_OVERRIDDEN:
-                self._overridden.popitem(last=False)
+            trim(self._overridden, _MOST_OVERRIDDEN)
             why = refusal_text.brief(problem) if problem else f"{repo_paths.show(others[0])} is not yours"
             return [f"{why}. It goes in all the same, and your reason is recorded ({refusal_text.OVERRIDE})"]
         if not others and problem["reason"] == "OWNER_UNREACHABLE" and change.policy.owner_down == "warn":

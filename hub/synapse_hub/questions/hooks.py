@@ -15,7 +15,7 @@ from contextlib import suppress
 from starlette.requests import Request
 from starlette.responses import PlainTextResponse, Response
 
-from synapse_git.hub_process import log_file
+from synapse_git import files, hub_process
 from synapse_hub.api import responses
 from synapse_hub.api.requests import read_capped
 from synapse_hub.api.services import Services
@@ -42,7 +42,7 @@ class Hooks:
         commands = AgentCommands(judge, sessions, work, after_commit, self._git_hooks)
         self._agent_hooks = AgentHooks(judge, sessions, work, after_commit, commands)
         self._hub = services.hub
-        self._log = log_file(state)
+        self._log = hub_process.log_file(state)
         self.pipes = HookPipes(state + "/hooks", self.answer)
 
     def look(self) -> None:
@@ -124,9 +124,7 @@ class HookPipes:
         """Have hooks come here: they look whether the process lives whose number they find. Raises: OSError."""
         path = self._directory + "/pid"
         if not self._closed and not os.path.exists(path):
-            with open(path + ".draft", "w", encoding="ascii") as file:
-                file.write(f"{os.getpid()}\n")
-            os.rename(path + ".draft", path)
+            files.write(path, b"%d\n" % os.getpid(), 0o600)
 
     def close(self) -> None:
         """Answer what was asked; hooks that come from now on start another hub."""

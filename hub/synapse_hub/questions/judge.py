@@ -162,7 +162,8 @@ class Judge:
                 return Verdict(document, remarks)
             if document["verdict"] == "warn":
                 remarks.append(f"{document['detail']}. {document.get('fix', '')}")
-            remarks += [_outranked(owner, found) for owner, found in trial.verdict.outranked.items()]
+            for owner, found in trial.verdict.outranked.items():
+                remarks.append(f"{owner} was still working on {texts.few([*map(repo_paths.show, found)], 1)}")
         return Verdict({}, remarks)
 
     def check_edit(self, author: Author, here: Checkout, paths: Sequence[str], *, claims: bool = False) -> None:
@@ -307,11 +308,6 @@ def _own_agents(change: Change) -> Any:
     if change.author.has_agents and change.policy.own_agents == "allow":
         return agent_names.is_session
     return None
-
-
-def _outranked(owner: str, paths: list[str]) -> str:
-    more = f" and {len(paths) - 1} more" if len(paths) > 1 else ""
-    return f"{owner} was still working on {repo_paths.show(paths[0])}{more}"
 
 
 def overriding(env: Mapping[str, str]) -> str:

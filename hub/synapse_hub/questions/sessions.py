@@ -9,7 +9,6 @@ import asyncio
 import os
 import threading
 import time
-from collections import OrderedDict
 from contextlib import suppress
 
 from synapse_git import agent_names, checkout
@@ -19,6 +18,7 @@ from synapse_git.constants import AUTOMATIC, COMMAND, NAMES_TREE
 from synapse_hub.api.services import Services
 from synapse_hub.core.claim import peer_of
 from synapse_hub.core.commands import Acknowledge, HandOff, ReleaseClaim, YieldClaims
+from synapse_hub.core.edit_history import trim
 
 _MOST_STASHED = 1000
 
@@ -36,7 +36,7 @@ class Sessions:
         self._latest: dict[int, str] = {}
         # What each agent's command found there: the repository, its worktrees, and what was put aside.
         self._before: dict[str, tuple[str, frozenset[str], frozenset[str]]] = {}
-        self._stashed: OrderedDict[str, str] = OrderedDict()
+        self._stashed: dict[str, str] = {}
         self.notices = Notices()
 
     def known(self) -> list[AgentSession]:
@@ -68,8 +68,7 @@ class Sessions:
         if not common_dir:
             return []
         self._stashed |= dict.fromkeys(_stash(common_dir) - stash, agent)
-        while len(self._stashed) > _MOST_STASHED:
-            self._stashed.popitem(last=False)
+        trim(self._stashed, _MOST_STASHED)
         made = [checkout.linked(git_dir) for git_dir in checkout.every(common_dir) if git_dir not in before]
         if made:
             top = self._get(_top(agent))
@@ -189,16 +188,15 @@ class Notices:
     """By agent, oldest first."""
 
     def __init__(self) -> None:
-        self._waiting: OrderedDict[str, list[str]] = OrderedDict()
-        self._said: OrderedDict[tuple[str, str], None] = OrderedDict()
+        self._waiting: dict[str, list[str]] = {}
+        self._said: dict[tuple[str, str], None] = {}
 
     def first(self, agent: str, about: str) -> bool:
         """Is ``agent`` told of that for the first time?"""
         if (agent, about) in self._said:
             return False
         self._said[agent, about] = None
-        if len(self._said) > _MOST_SAID:
-            self._said.popitem(last=False)
+        trim(self._said, _MOST_SAID)
         return True
 
     def add(self, agent: str, text: str) -> None:
@@ -206,8 +204,7 @@ class Notices:
         if text not in waiting:
             waiting.append(text)
         del waiting[:-_MOST_NOTICES]
-        if len(self._waiting) > _MOST_AGENTS:
-            self._waiting.popitem(last=False)
+        trim(self._waiting, _MOST_AGENTS)
 
     def take(self, agent: str) -> list[str]:
         return self._waiting.pop(agent, [])

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import fcntl
 import json
 import logging
 import os
@@ -12,11 +11,10 @@ from collections.abc import Iterable
 from contextlib import suppress
 
 from synapse_git import checkout, checkout_ids, files, hub_client, repo_paths
-from synapse_git.errors import EXIT_BUG, CheckoutError, SynapseError
+from synapse_git.errors import EXIT_BUG, SynapseError
 from synapse_hub.watch.live_conflicts import find_for_ever
 from synapse_hub.watch.worktree_watcher import WorktreeWatcher
 
-_POLL_S = 0.1
 # A checkout that cannot be watched is looked at again after so long.
 _RETRY_S = 10.0
 
@@ -56,7 +54,7 @@ def _watch(worktree: str, root: str, stop: threading.Event) -> None:
     while not stop.is_set():
         try:
             why = _watch_once(worktree, root, stop)
-        except SynapseError as error:
+        except (SynapseError, OSError) as error:
             why = str(error)
         except Exception:
             log.exception("a bug in the watcher of %s", root)
@@ -72,22 +70,22 @@ def _watch(worktree: str, root: str, stop: threading.Event) -> None:
 
 
 def _watch_once(worktree: str, root: str, stop: threading.Event) -> str:
-    """Why that ended. Raises: SynapseError."""
+    """Why that ended. Raises: SynapseError, OSError."""
     if not os.path.isdir(root):
         return "its directory is gone"
     here = checkout.find(root, os.environ)
     if here.outer.tree() != worktree:
         return f"it is not the worktree {worktree} any more"
-    turn = _take_turn(here.git_dir, stop)
 
     def stand(state: str, reason: str, copies: str) -> None:
         if not stop.is_set():
             _stand(worktree, state, reason, copies)
 
-    try:
+    files.make_folder(folder := f"{here.git_dir}/{checkout_ids.FOLDER}")
+    with open(f"{folder}/watching", "ab", opener=files.private) as turn:
+        if not files.lock(turn.fileno(), _RETRY_S):
+            return "another watcher is at it"
         WorktreeWatcher(here, os.environ, stand=stand).run(stop)
-    finally:
-        os.close(turn)
     return "its directory is gone"
 
 
@@ -95,27 +93,6 @@ def _stand(worktree: str, state: str, reason: str, copies: str) -> None:
     """Tell the hub how a checkout is watched from now on, and why no copies are kept, if so. Raises: SynapseError."""
     body = {"worktree": worktree, "state": state, "reason": reason[:1000], "copies": copies[:1000]}
     hub_client.command(os.environ, "/v2/watchers", body)
-
-
-def _take_turn(git_dir: str, stop: threading.Event) -> int:
-    """Wait to be the only watcher of a checkout: a lock that ends with the process, or with this descriptor.
-
-    Raises:
-        CheckoutError: nothing can be written there.
-    """
-    folder = f"{git_dir}/{checkout_ids.FOLDER}"
-    try:
-        files.make_folder(folder)
-        descriptor = os.open(f"{folder}/watching", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
-    except OSError as error:
-        raise CheckoutError(f"cannot write to {folder}: {error.strerror}. Make the git dir writable") from error
-    while not stop.is_set():
-        try:
-            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            break
-        except BlockingIOError:
-            stop.wait(_POLL_S)
-    return descriptor
 
 
 if __name__ == "__main__":
