@@ -96,6 +96,8 @@ LOSING = [
     *("for f in docs/*; do rm $f; done", "F=docs/guide.md; rm -f $F", "eval 'git stash'", "env -u X git stash"),
     *('cd src; cd "$(git rev-parse --show-toplevel)" && git restore docs', 'rm -r "$PWD/docs"', "rm -r $(pwd)/docs"),
     *("git reset --hard origin/$(git branch --show-current)", "git stash push -- $(git diff --name-only)"),
+    *("cd src && cd - && git reset --hard", "pushd src; popd; git restore docs", "rm docs/{guide,new}.md"),
+    "git checkout -- ../outside; git reset --hard",
     *("git ls-files -m | xargs git checkout --", "for f in $(git diff --name-only); do git checkout -- $f; done"),
 ]  # fmt: skip
 
@@ -122,6 +124,8 @@ def test_unfinished_work_of_others_is_not_taken_away(box: Box, repo: Path, comma
         *("git stash list", "git stash show", "rm src/b.py", "git checkout -- . ':!src/a.py' ':!docs'", "git status"),
         *("cd src && git checkout -- b.py", "git diff > build/patch", "cat docs/guide.md", "rm -rf build"),
         *("git checkout src/b.py", "git checkout 'src/b*'", "git bisect log", "git reset -- $(ls src)"),
+        *("git checkout -- src/{b,c}.py", "git worktree add .wt -b new && cd .wt && git rebase side"),
+        "git add -A && git restore --staged src/a.py docs && git commit -m x",
         *("find . -name '*.pyc' -delete", "ls build | xargs rm -f", "find . -name '*.orig' -exec rm {} +"),
     ],
 )
@@ -273,6 +277,41 @@ def test_the_commit_of_an_agent_that_is_still_there_is_not_amended(box: Box, rep
     assert two.edit("src/b.py") == two.run("git commit -qam cart && git commit -q --amend -m basket") == FREE
 
 
+@pytest.mark.parametrize(
+    "command", ["echo x >> src/a.py", "cat > src/a.py <<E\nx\nE", "echo x > src/a.py; make test || true"]
+)
+def test_what_an_agent_writes_by_redirection_is_its_own(box: Box, repo: Path, command: str) -> None:
+    agent = Agent(box, repo)
+    assert agent.run(command) == agent.run("git add -A && git commit -qm x") == FREE
+
+
+def test_an_agent_gets_its_stash_back_whoever_edits_the_file_elsewhere(box: Box, repo: Path) -> None:
+    box.done("git", "worktree", "add", "-q", f"{repo}-side", "side", cwd=repo)
+    one, two = Agent(box, repo), Agent(box, Path(f"{repo}-side"))
+    assert one.edit("src/a.py") == two.edit("src/a.py") == two.run("git stash") == two.run("git stash pop") == FREE
+
+
+def test_what_programs_leave_behind_is_nobodys_work(box: Box, repo: Path) -> None:
+    os.utime(box.write("src/debug.log", cwd=repo), (1, 1))
+    assert Agent(box, repo).run("mv src lib && rm lib/debug.log") == FREE
+
+
+def test_the_command_for_the_own_files_takes_no_more_than_the_refused_one(box: Box, repo: Path) -> None:
+    agent = Agent(box, repo)
+    box.write("docs/guide.md", cwd=repo)
+    assert agent.edit("src/new.py", "staged\n") == agent.run("git add src") == agent.edit("src/new.py") == FREE
+    assert agent.run(agent.asks("git restore .").partition("Only your own files:")[2].splitlines()[0]) == FREE
+    assert (repo / "src/new.py").read_text() == "staged\n"
+
+
+def test_a_reset_to_what_only_the_shell_knows_may_take_any_commit(box: Box, repo: Path) -> None:
+    one, two = Agent(box, repo), Agent(box, repo)
+    for agent, path in ((one, "src/a.py"), (two, "src/b.py")):
+        assert agent.edit(path) == agent.run("git commit -qam x") == FREE
+    for option in ("--soft", ""):
+        assert "name the commit" in two.asks(f"git reset {option} $(git merge-base HEAD side)")
+
+
 def test_a_refusal_says_why_each_time(box: Box, repo: Path) -> None:
     agent = Agent(box, repo)
     box.write("src/a.py", cwd=repo)
@@ -321,7 +360,14 @@ def test_each_agent_takes_back_its_own_stash(box: Box, repo: Path) -> None:
     assert "is working on" in two.edit("src/a.py")
 
 
-@pytest.mark.parametrize(("before", "command"), [("true", "git stash -u"), ("git add src/new.py", "git reset --hard")])
+@pytest.mark.parametrize(
+    ("before", "command"),
+    [
+        ("true", "git stash -u"),
+        ("git mv src/a.py src/c.py", "git stash -u"),
+        ("git add src/new.py", "git reset --hard"),
+    ],
+)
 def test_the_command_for_the_own_files_works_with_new_ones(box: Box, repo: Path, before: str, command: str) -> None:
     agent = Agent(box, repo)
     box.write("docs/guide.md", "by hand\n", cwd=repo)

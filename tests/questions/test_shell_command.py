@@ -79,6 +79,7 @@ COMMANDS = [
     # directories
     *("cd d && rm x", "cd d; rm x"),
     *("cd d/e/.. && rm x", "mkdir -p new && cd new && echo > f", "pushd d >/dev/null; rm x"),
+    *("cd d && cd - && rm a", "pushd d; pushd e; popd; rm x", "rm {a,d/x}", "cp a{,.bak}"),
     *("cd d | true; rm a", "cd d && echo x > x && cd e && rm z.py", "cd -- d && rm x"),
     # words before the command, and other shells
     *("FOO=1 BAR='x y' rm a", "env FOO=1 rm a", "env -i rm a"),

@@ -14,7 +14,7 @@ from itertools import groupby
 
 from synapse_git import agent_names, backups, checkout, git, repo_paths, texts
 from synapse_git.checkout import Checkout
-from synapse_git.errors import EXIT_REFUSED, Refused
+from synapse_git.errors import EXIT_REFUSED, CheckoutError, Refused
 from synapse_git.repo_paths import from_wire
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.questions import work_owners
@@ -33,13 +33,16 @@ _PERSON = "the person you work for"
 _BY_HAND = f"If you were asked for just that, have {_PERSON} type it."
 # What does to single files as these commands do to all.
 _FOR_FILES = {
-    **dict.fromkeys(("git reset", "git checkout", "git switch", "git restore"), "git restore --staged --worktree"),
+    **dict.fromkeys(("git reset", "git switch"), "git restore --staged --worktree"),
+    **dict.fromkeys(("git checkout", "git restore"), "git restore"),
     "git stash": "git stash push --include-untracked",
     "git clean": "git clean -f",
     "git rm": "git rm",
     "rm": "rm",
 }
 _UNSTASHING = ("git stash pop", "git stash apply")
+# Ignored files that are nobody's work.
+_LITTER = (".log", ".pyc", ".DS_Store", ".coverage")
 # These put another file in the place of one that is there.
 _REPLACING = ("cp", "mv")
 # Of so many paths Git is asked at once.
@@ -90,7 +93,10 @@ class AgentCommands:
         endangered: dict[str, str] = {}
         for command in commands:
             if found := effect(command):
-                if here := self._check_git(author, found, before, hookless=hookless):
+                if here := self._check_git(author, found, before):
+                    sweeps = any(one.stages and not one.named for one in before) and not any(map(_leaves_out, commands))
+                    if found.commits and (hookless or sweeps):
+                        self._check_commit(author, here, [*before, found])
                     places[here.root] = here
                     if found.discards is not None or found.ignored:
                         endangered[here.root] = found.name
@@ -149,9 +155,7 @@ class AgentCommands:
                 f"If you were asked to work there, go there first, by this command alone:  cd {texts.shell(here.root)}"
             )
 
-    def _check_git(
-        self, author: Author, found: GitEffect, before: Sequence[GitEffect], *, hookless: bool
-    ) -> Checkout | None:
+    def _check_git(self, author: Author, found: GitEffect, before: Sequence[GitEffect]) -> Checkout | None:
         """The checkout that it is about. ``before``: what earlier commands on the same line will have done."""
         place = os.path.normpath(os.path.join(found.directory, found.removes))
         here = next((here for here, _ in guarded(self._judge, [os.path.join(place, ".")])), None)
@@ -176,8 +180,6 @@ class AgentCommands:
             self._check_stash(author, here, found, before)
         if found.named:
             self._work.names(author.name, here, [os.path.relpath(path, here.root) for path in found.named])
-        if found.commits and (hookless or any(one.stages and not one.named for one in before)):
-            self._check_commit(author, here, [*before, found])
         return here
 
     def _check_removed(self, author: Author, home: Checkout | None, name: str, paths: Sequence[str]) -> list[str]:
@@ -218,7 +220,8 @@ class AgentCommands:
         """Would unfinished work of others be gone?"""
         changed = {}
         if found.discards is not None:
-            changed = work_owners.changed(here, found.directory, found.discards, untracked=found.untracked)
+            with suppress(CheckoutError):  # then Git refuses these paths too
+                changed = work_owners.changed(here, found.directory, found.discards, untracked=found.untracked)
         doomed = [path for path, tracked in changed.items() if found.tracked or not tracked]
         full = (os.path.realpath(os.path.join(found.directory, path)) for path in found.ignored)
         cleaned = [os.path.relpath(path, os.path.realpath(here.root)) for path in full]
@@ -232,13 +235,16 @@ class AgentCommands:
         others = self._work.of_others(author.name, here, doomed)
         # Git cannot bring back what it ignores, such as settings with passwords in them.
         began = self._sessions.began(author.name)
-        others |= {path: "" for path in cleaned if path not in changed and _older(f"{here.root}/{path}", began)}
+        ignored = [path for path in cleaned if path not in changed and not path.endswith(_LITTER)]
+        others |= {path: "" for path in ignored if _older(f"{here.root}/{path}", began)}
         own = [path for path in doomed if path not in others]
         named = [f"{repo_paths.show(path)} ({owner or 'not yours'})" for path, owner in others.items()]
         lines = [f"{found.name} would take away unfinished work: {texts.few(named, 5)}"] if others else []
         if others and own and found.name in _FOR_FILES:
             paths = own if found.directory == here.root else [f"{here.root}/{path}" for path in own]
-            lines.append(f"Only your own files:  {_FOR_FILES[found.name]} -- {typed(paths)}")
+            removed = found.name == "git stash" and not all(os.path.lexists(f"{here.root}/{path}") for path in own)
+            first = f"git reset --quiet -- {typed(paths)} && " if removed else ""  # or it would not know their names
+            lines.append(f"Only your own files:  {first}{_FOR_FILES[found.name]} -- {typed(paths)}")
         elif others and found.moves_head:
             lines.append(_WORKTREE)
         if others and not any(others.values()):
@@ -281,7 +287,8 @@ class AgentCommands:
         just_made = found.drops_to in ("HEAD^", "HEAD~", "HEAD~1") and any(one.commits for one in before)
         drops = self._drops_others(author, here, "HEAD", found.drops_to) if found.drops_to and not just_made else set()
         if drops and (drops.intersection(self._sessions.in_checkout(here.root)) or self._others_at_work(author, here)):
-            raise Objection(f"{found.name} would change a commit that is not yours. Make a new one instead")
+            way = "If it would not, name the commit itself" if found.drops_to == "." else "Make a new one instead"
+            raise Objection(f"{found.name} would change a commit that is not yours. {way}")
 
     def _drops_others(self, author: Author, here: Checkout, tip: str, *kept: str, known: bool = False) -> set[str]:
         """Who else has made commits of ``tip`` that ``kept`` do not have.
@@ -290,7 +297,7 @@ class AgentCommands:
         """
         asked = ["-C", here.root, "rev-list", tip, "--not", *kept, "--"]
         status, output, _ = git.ask(asked, git.scrubbed(os.environ))
-        dropped = output.decode("ascii").split() if status == 0 else [git.output(here.root, "rev-parse", "HEAD")]
+        dropped = output.decode().split() if status == 0 else git.output(here.root, "rev-list", "-100", tip).split()
         committers = (self._after_commit.committer(commit, author.name if known else "") for commit in dropped)
         return {committer for committer in committers if not agent_names.related(committer, author.name)}
 
@@ -305,17 +312,18 @@ class AgentCommands:
                     "git stash has nothing to put aside now, so this would bring back older work of somebody else. "
                     "Leave both out"
                 )
+        entries = git.output(here.root, "stash", "list", "--format=%H").split()
+        own = [entry for entry in entries if agent_names.related(author.name, self._sessions.stashed_by(entry))]
+        taken = git.output(here.root, "rev-parse", "--quiet", "--verify", found.takes_stash).split()
+        if set(own).issuperset(entries if found.name == "git stash clear" else taken):
+            return
         for there in worktrees(self._judge, here):
             self._judge.check_edit(author, there, changed_paths.in_tree(paths, there))
         if found.name in ("git stash pop", "git stash drop", "git stash clear"):
-            entries = git.output(here.root, "stash", "list", "--format=%H").split()
-            own = [entry for entry in entries if agent_names.related(author.name, self._sessions.stashed_by(entry))]
-            taken = git.output(here.root, "rev-parse", "--quiet", "--verify", found.takes_stash).split()
-            if set(entries if found.name == "git stash clear" else taken) - set(own):
-                way = f"If you were asked to bring it back, take a copy:  git stash apply {found.takes_stash}"
-                if own:
-                    way = f"Yours:  {found.name.replace('clear', 'drop')} stash@{{{entries.index(own[0])}}}"
-                raise Objection(f"{found.name} would take what somebody else has put aside. Leave it there. {way}")
+            way = f"If you were asked to bring it back, take a copy:  git stash apply {found.takes_stash}"
+            if own:
+                way = f"Yours:  {found.name.replace('clear', 'drop')} stash@{{{entries.index(own[0])}}}"
+            raise Objection(f"{found.name} would take what somebody else has put aside. Leave it there. {way}")
 
     def _check_commit(self, author: Author, here: Checkout, commands: Sequence[GitEffect]) -> None:
         """Ask what Git's hook would ask, with an index as the commands will have made it."""
@@ -363,6 +371,12 @@ def touched(command: Command) -> tuple[list[str], list[str]]:
     else:
         written = [target]
     return [*writes, *written], sources if program == "mv" else []
+
+
+def _leaves_out(command: Command) -> bool:
+    """Does it keep files out of a commit that `git add` would put in? Then only Git's hook can tell what is left."""
+    unstages = command.program == "git" and not {"reset", "restore", "--cached"}.isdisjoint(command.words)
+    return unstages or any(path.endswith("/.gitignore") for path in command.writes)
 
 
 def _at_work(others: Sequence[str]) -> str:

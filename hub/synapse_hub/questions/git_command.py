@@ -78,7 +78,7 @@ def effect(command: Command) -> GitEffect | None:
             directory = joined(directory, there) if directory else ""
         past_guard = past_guard or (given.values.get("c") or "").lower().startswith("core.hookspath=")
         words = words[1:] if given.operands or len(given.options) > 1 else words[2:]
-    if command.program != "git" or not directory or not words or not words[0]:
+    if command.program != "git" or not os.path.isdir(directory) or not words or not words[0]:
         return None
     found, asked = GitEffect(directory, f"git {words[0]}", past_guard=past_guard), _Asked(command, directory, words)
     judge = _VERBS.get(words[0])
@@ -129,7 +129,7 @@ def _stash(found: GitEffect, asked: _Asked) -> GitEffect | None:
 
 def _reset(found: GitEffect, asked: _Asked) -> GitEffect | None:
     target = asked.words[0] if asked.words and not asked.separated else ""
-    if not (asked.has("hard", "merge", "keep", "soft") or _is_commit(found.directory, target)):
+    if not (asked.has("hard", "merge", "keep", "soft") or "" in asked.rest or _is_commit(found.directory, target)):
         return None
     if asked.has("hard", "merge", "keep"):
         return found._replace(discards=[], drops_to=target)
@@ -234,7 +234,7 @@ def _conflicts(directory: str, verb: str, revision: str) -> tuple[str, ...]:
 
 
 def _branch_command(found: GitEffect, asked: _Asked) -> GitEffect | None:
-    if asked.has("D", "d", "delete"):
+    if asked.has("D") or (asked.has("d", "delete") and asked.has("f", "force")):
         return found._replace(deletes=tuple(asked.words))
     renames = asked.has("m", "M", "move") and asked.words[:-1] in ([], [_branch(found.directory)])
     return found._replace(moves_head=True) if renames else None

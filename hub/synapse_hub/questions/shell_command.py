@@ -126,10 +126,10 @@ def only_reads(line: str, commands: Sequence[Command]) -> bool:
 
 def only_tests(commands: Sequence[Command]) -> bool:
     """Does it run tests, which write reports and the like, but change no file that Git knows?"""
-    return bool(commands) and all(
-        _reads(command) or (None not in command.words and _TESTS.match(" ".join(map(str, command.words))))
-        for command in commands
-    )
+    if any(checkout.root_around(path) for command in commands for path in command.writes):
+        return False
+    run = [command.words for command in commands if not _reads(command)]
+    return bool(run) and all(None not in words and _TESTS.match(" ".join(map(str, words))) for words in run)
 
 
 def _reads(command: Command) -> bool:
@@ -155,6 +155,7 @@ class _Reading:
         self._directory = directory
         self._depth = depth
         self._variables = variables
+        self._pushed: list[str] = []
         self._patterns = set[str]()
 
     def commands(self, node: Node) -> Iterator[Command]:
@@ -233,9 +234,11 @@ class _Reading:
         program = os.path.basename(words[0] or "") if words else ""
         if program in ("cd", "pushd"):
             target = next((word for word in words[1:] if word != "--"), os.path.expanduser("~"))
-            self._directory = self._full(target) if target and target != "-" else ""
+            target = self._variables.get("OLDPWD") if target == "-" else target
+            self._pushed += [self._directory] if program == "pushd" else []
+            self._variables["OLDPWD"], self._directory = self._directory, self._full(target or "")
         elif program == "popd":
-            self._directory = ""
+            self._directory = self._pushed.pop() if self._pushed else ""
         else:
             yield from self._started_by(program, words)
         yield Command(words, writes, self._directory, frozenset(self._patterns))
@@ -294,7 +297,8 @@ class _Reading:
             return [text]
         raw = _raw(node)
         if "{" in raw and node.type == "concatenation" and "," in raw:
-            return [None]
+            braces = re.fullmatch(r"([\w./-]*)\{([\w./,-]*)\}([\w./-]*)", raw)
+            return [braces[1] + part + braces[3] for part in braces[2].split(",")] if braces else [None]
         if node.type == "simple_expansion" and len(text.split()) != 1:
             return [*text.split()]
         text = os.path.expanduser(text) if re.match(r"~(/|$)", raw) else text
