@@ -5,11 +5,7 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 
-import pytest
-
 from tests.box import PROGRAMS, Box
-
-pytest.importorskip("mcp", reason="an extra of ours")
 
 
 def test_an_agent_without_hooks_claims_asks_and_talks_by_tools(box: Box, repo: Path) -> None:

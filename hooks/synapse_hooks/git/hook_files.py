@@ -113,8 +113,7 @@ def read(path: str) -> HookFile | None:
     try:
         if os.path.islink(path):
             return None
-        with open(path, "rb") as file:
-            lines = file.read(_READ).split(b"\n")
+        lines = files.read(path, _READ).split(b"\n")
     except OSError:
         return None
     if len(lines) < 2 or not lines[1].startswith(_MARK):
@@ -233,7 +232,7 @@ class Hook:
 
     def _leftovers(self) -> list[str]:
         """What an interrupted installation left: drafts, and second names of a hook that is in its place."""
-        seconds = [f"{self._directory}/{kept}" for kept in self._places()]
+        seconds = [f"{place}/{self.name}" for place in _kept_places(self._directory)]
         drafts = [self.path + files.DRAFT] if os.path.lexists(self.path + files.DRAFT) else []
         return drafts + [path for path in seconds if _same(self.path, path)]
 
@@ -296,13 +295,10 @@ def _copy_name(source: str, target: str) -> None:
 
 
 def _of_one_tool(one: str, other: str) -> bool:
-    contents = []
-    for path in (one, other):
-        try:
-            with open(path, "rb") as file:
-                contents.append(file.read())
-        except OSError:
-            return False
+    try:
+        contents = [files.read(path, _READ) for path in (one, other)]
+    except OSError:
+        return False
     return any(all(signature in content for content in contents) for signature in _SIGNATURES)
 
 

@@ -53,10 +53,7 @@ def staged(env: Mapping[str, str], merged: Sequence[str]) -> Changed:
     answers = [question.finish() for question in questions]
     if answers[0][0] and git.ask(["rev-parse", "--quiet", "--verify", "HEAD"], env)[0]:
         answers[0] = git.ask([*_STAGED, empty_tree(env), "--"], env)  # before the first commit everything is new
-    for status, _, complaint in answers:
-        if status:
-            raise _unknown(complaint)
-    paths, *others = [_split(output) for _, output, _ in answers]
+    paths, *others = [_split(_output(*answer)) for answer in answers]
     if not others:
         return Changed(paths, paths)
     known = [frozenset(found) for found in others]
@@ -83,10 +80,7 @@ def empty_tree(env: Mapping[str, str]) -> str:
 
 def between(env: Mapping[str, str], old: str, new: str) -> list[str]:
     """The paths that differ between two commits. Raises: CheckoutError."""
-    status, output, complaint = git.ask([*_BETWEEN, old, new, "--"], env)
-    if status:
-        raise _unknown(complaint)
-    return _split(output)
+    return _split(_output(*git.ask([*_BETWEEN, old, new, "--"], env)))
 
 
 def brought_in(env: Mapping[str, str], here: Checkout, ref: str, old: str, new: str) -> Changed:
@@ -98,10 +92,7 @@ def brought_in(env: Mapping[str, str], here: Checkout, ref: str, old: str, new: 
         CheckoutError: Git cannot tell.
     """
     brought = [new, "--not", "--all", "--reflog", *_fetched(here), "--"]
-    status, output, complaint = git.ask([*_LIST, "--max-count=1", *brought], env)
-    if status:
-        raise _unknown(complaint)
-    if not output:
+    if not _output(*git.ask([*_LIST, "--max-count=1", *brought], env)):
         return Changed([], [])
     in_tree, in_shared = (_each(kind, brought, env) for kind in (_IN_TREE, _IN_SHARED))
     old = old or git.ask(["rev-parse", "--quiet", "--verify", ref + "^{commit}"], env)[1].decode("ascii").strip()
@@ -149,20 +140,19 @@ def in_tree(paths: Sequence[str], here: Checkout) -> list[str]:
 def _each(kind: str, revisions: Sequence[str], env: Mapping[str, str]) -> frozenset[str]:
     """The paths that commits change, by plumbing: ``git log`` stumbles over settings that are of no concern."""
     listed = git.Question([*_LIST, *revisions], env)
-    found = git.Question([*_EACH, kind, "--"], env, reads=listed)
-    answers = [found.finish(), listed.finish()]
-    for status, _, complaint in reversed(answers):
-        if status:
-            raise _unknown(complaint)
-    return frozenset(_split(answers[0][1]))
+    found = git.Question([*_EACH, kind, "--"], env, reads=listed).finish()
+    _output(*listed.finish())
+    return frozenset(_split(_output(*found)))
 
 
 def _split(output: bytes) -> list[str]:
     return repo_paths.from_bytes(output[:-1]).split("\0") if output else []
 
 
-def _unknown(complaint: str) -> CheckoutError:
-    return CheckoutError(f"git cannot tell what this changes: {complaint.removeprefix('fatal: ')}")
+def _output(status: int, output: bytes, complaint: str) -> bytes:
+    if status:
+        raise CheckoutError(f"git cannot tell what this changes: {complaint.removeprefix('fatal: ')}")
+    return output
 
 
 def _fetched(here: Checkout) -> list[str]:
