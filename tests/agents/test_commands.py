@@ -312,6 +312,22 @@ def test_a_reset_to_what_only_the_shell_knows_may_take_any_commit(box: Box, repo
         assert "name the commit" in two.asks(f"git reset {option} $(git merge-base HEAD side)")
 
 
+@pytest.mark.parametrize(
+    "steps",
+    [
+        ("! git merge side", "git checkout --theirs src/a.py"),
+        ("! git merge side", "git merge --abort", "git branch -D side"),
+        ("! git rebase side", "echo both > src/a.py", "git add -A", "GIT_EDITOR=true git rebase --continue"),
+        ("git reset --soft HEAD~1", "git stash", "git stash apply && git stash drop"),
+    ],
+)
+def test_an_agent_alone_gets_out_of_a_conflict_as_it_likes(box: Box, repo: Path, steps: tuple[str, ...]) -> None:
+    agent = Agent(box, repo)
+    begun = [f"git switch -q {name} && echo {name} > src/a.py && git commit -qam x" for name in ("side", "main")]
+    for command in (*begun, *steps, "git add -A && git commit -q --allow-empty -m done"):
+        assert agent.run(command) == FREE
+
+
 def test_a_refusal_says_why_each_time(box: Box, repo: Path) -> None:
     agent = Agent(box, repo)
     box.write("src/a.py", cwd=repo)

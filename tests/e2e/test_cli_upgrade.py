@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import os
-import subprocess
+import signal
 import sys
 import threading
 import time
 
 import pytest
 
-from synapse_git import __version__
+from synapse_git import __version__, hub_process
 from tests.box import Box
 
 OTHER_VERSION = """
@@ -25,11 +25,13 @@ def start(box: Box, version: str) -> int:
     """A hub that says it is of ``version``; its pid."""
     before = box.hub_pid()
     # Started in the background of a shell that ends: the hub is nobody's child, as in real life.
-    script = 'exec >/dev/null 2>&1; "$0" -c "$1" "$2" &'
-    subprocess.run(["sh", "-c", script, sys.executable, OTHER_VERSION, version], env=box.env, check=True)
+    script = '"$0" -c "$1" "$2" >/dev/null 2>&1 & echo $!'
+    started = int(box.done("sh", "-c", script, sys.executable, OTHER_VERSION, version))
     for _ in range(500):
-        if box.hub_pid() not in (0, before):
-            return box.hub_pid()
+        if (serving := box.hub_pid()) not in (0, before):
+            if serving != started:  # it would wait for its turn, and outlive the test
+                hub_process.end(started, signal.SIGTERM)
+            return serving
         time.sleep(0.02)
     raise AssertionError("the hub did not start")
 
