@@ -50,6 +50,7 @@ def processor_s(pid: int) -> float:
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
+@scale.timed
 @pytest.mark.skipif(not Path("/proc/self/stat").exists(), reason="the kernel does not tell what a process has used")
 def test_a_change_shows_within_half_a_second_and_looking_costs_little(busy: Box) -> None:
     """Two changes a second; what the same changes cost without anybody looking is not counted."""
@@ -75,7 +76,7 @@ def test_a_change_shows_within_half_a_second_and_looking_costs_little(busy: Box)
             time.sleep(PAUSE_S)
             hub_client.command(busy.env, "/v2/release", task)
             if looked_at:
-                late.append(seen.get(f"new{number}", time.monotonic() + 9) - began)
+                late.append(seen.get(f"new{number}", float("inf")) - began)
         costs[looked_at] = (processor_s(pid) - before) / (CHANGES * PAUSE_S)
     print(f"shown after {max(late):.3f} s at most, for {100 * (costs[1] - costs[0]):.2f} % of a processor")
     assert max(late) < 0.5
