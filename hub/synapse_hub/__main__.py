@@ -183,10 +183,10 @@ def _run(state: str) -> None:
         services.link_to_page = WebPage(services, server).link
 
         async def started() -> None:
+            loop.add_signal_handler(signal.SIGHUP, listening.reload)
             await listening.open()
             await asyncio.to_thread(hooks.pipes.open)
             services.team_changed()
-            loop.add_signal_handler(signal.SIGHUP, listening.reload)
             await asyncio.to_thread(announce, state, path)
             log.info("hub %s %s serves %s from event %d", hub.hub_id[:8], __version__, path, hub.state.seq)
 

@@ -23,7 +23,6 @@ from synapse_hub.hub_config import HubFile, Peer, Place
 from synapse_hub.team.identity import Identity
 from synapse_hub.team.signatures import SignedRequest, Signer
 from tests.box import Box
-from tests.team.hosts import until
 
 PEER = Ed25519PrivateKey.generate()
 FREE = Place("127.0.0.1", 0)
@@ -145,7 +144,6 @@ def test_the_port_is_the_same_after_a_restart(loopback: tuple[Box, int, str]) ->
     box, port, token = loopback
     box.done("synapse-git", "hub", "stop")
     box.done("synapse-git", "hub", "start")
-    until(lambda: "listening" in (box.state / "hub.log").read_text().rpartition("serves")[2])
     line = http.client.HTTPConnection("127.0.0.1", port, timeout=10)
     assert exchange(line, "GET", "/v2/health", Authorization=f"Bearer {token}")[0] == 200
 

@@ -61,7 +61,7 @@ async def open_listener(
 
     patience_s = _HANDSHAKE_S if secured else None
     opened = await asyncio.get_running_loop().create_server(
-        protocol, sock=listener, ssl=secured, ssl_handshake_timeout=patience_s
+        protocol, sock=listener, backlog=config.backlog, ssl=secured, ssl_handshake_timeout=patience_s
     )
     server.servers.append(opened)
     return opened

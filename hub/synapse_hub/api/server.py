@@ -9,10 +9,13 @@ import socket
 import stat
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from typing import cast
 
 import uvicorn
+from starlette.types import ASGIApp
 
 from synapse_git import files, hub_process
+from synapse_hub.api.listeners import open_listener
 from synapse_hub.api.services import Services
 from synapse_hub.core.events import Event
 from synapse_hub.watch.supervisor import WatcherProcess, keep_watching
@@ -103,6 +106,7 @@ def remove(path: str) -> None:
 
 # How often the hub looks after itself, in seconds.
 _ROUND_S = 2.0
+_START_S = 1.0
 
 
 class Server(uvicorn.Server):
@@ -145,7 +149,10 @@ async def serve(
     async def rounds() -> None:
         while not server.started:
             await asyncio.sleep(0.005)
-        await started()
+        # Whoever gets an answer finds the other listeners open, unless a name server keeps them waiting.
+        await asyncio.wait([starting := asyncio.ensure_future(started())], timeout=_START_S)
+        await open_listener(server, listener, cast("ASGIApp", server.config.app))
+        await starting
         while True:
             await asyncio.sleep(_ROUND_S)
             await asyncio.to_thread(round_)
@@ -156,7 +163,7 @@ async def serve(
     services.peer_feeds.expect_news()
     tasks = [asyncio.create_task(rounds()), asyncio.create_task(keep_watching(services, watcher))]
     try:
-        await server.serve(sockets=[listener])
+        await server.serve(sockets=[])
     finally:
         await asyncio.to_thread(services.stop_answering_hooks)
         for task in tasks:
