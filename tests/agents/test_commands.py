@@ -44,7 +44,7 @@ def repo(box: Box) -> Iterator[Path]:
     for held in hub_client.claims(box.env):
         task = {"task_id": held["task_id"], "namespace": held["namespace"], "agent": held["owner"]}
         hub_client.command(box.env, "/v2/release", task)
-    shutil.rmtree(root, ignore_errors=True)  # or it would be watched to the end of the module
+    root.rename(f"{root}-done")  # or it would be watched to the end of the module
 
 
 class Agent(Session):

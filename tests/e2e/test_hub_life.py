@@ -21,14 +21,19 @@ from synapse_git import hub_process
 from synapse_git.errors import HubUnreachable, SynapseError
 from synapse_git.hub_client import Line, connect
 from tests.box import Box
+from tests.faults.scale import timed
 
 JSON = (("Content-Type", "application/json"),)
-CLIENT = """
-import sys, time, os
+CLIENTS = """
+import time, os
 from synapse_git.hub_client import connect
+for _ in range(99):
+    if not os.fork():
+        break
 end = time.monotonic() + 30
 with connect(os.environ, deadline=end, start_deadline=end) as line:
-    sys.stdout.buffer.write(line.ask("GET", "/v2/health").body)
+    os.write(1, line.ask("GET", "/v2/health").body + b"\\n")
+os._exit(0)
 """
 
 
@@ -58,16 +63,8 @@ def kill(box: Box, number: signal.Signals = signal.SIGKILL) -> None:
 
 def test_a_hundred_first_clients_start_one_hub_and_are_all_served(box: Box) -> None:
     """However many race, one process grants and nobody is turned away."""
-    command = [sys.executable, "-c", CLIENT]
-    clients = [
-        subprocess.Popen(command, env=box.env, stdout=subprocess.PIPE, stderr=subprocess.PIPE) for _ in range(100)
-    ]
-    answers = []
-    for client in clients:
-        out, err = client.communicate(timeout=60)
-        assert client.returncode == 0, err.decode()
-        answers.append(json.loads(out))
-    assert {answer["pid"] for answer in answers} == {box.hub_pid()}
+    answers = box.done(sys.executable, "-c", CLIENTS).splitlines()
+    assert [json.loads(answer)["pid"] for answer in answers] == [box.hub_pid()] * 100
 
 
 def test_after_kill_9_the_next_client_finds_every_claim(box: Box) -> None:
@@ -260,16 +257,16 @@ def test_twenty_kills_under_load_lose_nothing_and_reuse_no_epoch(box: Box) -> No
     assert {task for task, epoch in latest.items() if live.get(task, 0) < epoch} == set()
 
 
+@timed
 def test_an_idle_hub_uses_no_processor(box: Box) -> None:
     """Two rounds of looking after itself cost less than a hundredth of a second."""
     ask(box, "GET", "/v2/health")
     pid = box.hub_pid()
     time.sleep(0.5)
-    before = os.times()
     used = [ticks(pid)]
     time.sleep(4.2)
     used.append(ticks(pid))
-    assert before and used[1] - used[0] <= 2
+    assert used[1] - used[0] <= 2
 
 
 def ticks(pid: int) -> int:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import shutil
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -41,7 +40,7 @@ def box(account: Box, tmp_path: Path) -> Iterator[Box]:
     with Box(tmp_path, hub_of=account) as made:
         yield made
         free_all(account)
-        shutil.rmtree(tmp_path / "work", ignore_errors=True)  # or it would be watched to the end of the module
+        (tmp_path / "work").rename(tmp_path / "done")  # or it would be watched to the end of the module
 
 
 @pytest.fixture
