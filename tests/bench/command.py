@@ -10,10 +10,11 @@ from tests.box import PROGRAMS, Box
 
 ROUNDS = 40
 GOAL = 4.0
+LIBRARIES = "import gc, os; gc.disable(); import click, json, socket, subprocess; os._exit(0)"
 
 
 def rows(box: Box) -> list[Row]:
-    """One row: a new claim on a free path, the hub running."""
+    """A new claim on a free path, the hub running; and how much of that passes before any line of ours runs."""
     box.cwd = box.init("command")
     env = box.env | {"SYNAPSE_AGENT": "ana"}
     box.done("synapse-git", "claim", "-t", "warm", "warm", agent="ana")
@@ -28,7 +29,11 @@ def rows(box: Box) -> list[Row]:
         if current[0]:
             box.synapse("release", "-t", f"t{current[0]}", agent="ana")
 
-    found = medians(
-        {"claim": claim, "floor": process([sys.executable, "-c", "pass"], env, box.cwd)}, ROUNDS, {"claim": settle}
-    )
-    return [Row("`synapse-git claim`, whole process", found["claim"] * 1e3, found["floor"] * 1e3, GOAL)]
+    floor, libraries = (process([sys.executable, "-c", code], env, box.cwd) for code in ("pass", LIBRARIES))
+    found = medians({"claim": claim, "floor": floor, "libraries": libraries}, ROUNDS, {"claim": settle})
+    return [
+        Row("`synapse-git claim`, whole process", found["claim"] * 1e3, found["floor"] * 1e3, GOAL),
+        Row(
+            "of that: Python with click, json, socket, subprocess", found["libraries"] * 1e3, found["floor"] * 1e3, GOAL
+        ),
+    ]
