@@ -227,6 +227,11 @@ class EditHistory(msgspec.Struct):
             )
         ]
 
+    def last_edit(self, path: str, before: float) -> float:
+        """When an agent's tool was last known to be at the file, 0 for never."""
+        edits = self.files.get(path, _File()).edits
+        return max((one.end if one.ended else one.start for one in edits if one.start < before), default=0.0)
+
     def _lately(self) -> Collection[Act]:
         """The commands that may have begun what is not in ``owners``."""
         return [one for one in self.commands if one.end >= self.settled]

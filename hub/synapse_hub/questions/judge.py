@@ -137,6 +137,7 @@ class Judge:
         """What stands against a change, with the evidence on record and the author's own leases extended."""
         self._register(change.author, change.here, change.here.tree(), change.here.namespace())
         remarks: list[str] = []
+        outranks = change.author.has_agents and change.policy.own_agents == "allow"
         for question, paths in change.questions():
             if question.namespace and not question.namespace.startswith("local:"):
                 self.wait(self.services.peer_feeds.wait_for_news(question.namespace))
@@ -146,7 +147,7 @@ class Judge:
                     question,
                     principal=of_user(os.geteuid()),
                     overriding=change.overriding,
-                    outranks=_own_agents(change),
+                    outranks=agent_names.is_session if outranks else None,
                 )
             except Rejected as rejected:
                 hub = self.services.hub
@@ -301,13 +302,6 @@ async def in_own_thread(function: Callable[..., T], *arguments: Any) -> T:
 
     threading.Thread(target=run, daemon=True).start()
     return await asyncio.wrap_future(answer)
-
-
-def _own_agents(change: Change) -> Any:
-    """A person outranks the agents that work for it."""
-    if change.author.has_agents and change.policy.own_agents == "allow":
-        return agent_names.is_session
-    return None
 
 
 def overriding(env: Mapping[str, str]) -> str:

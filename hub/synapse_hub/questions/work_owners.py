@@ -42,17 +42,17 @@ class WorkOwners:
     def edits(self, agent: str, here: Checkout, paths: Sequence[str], since: float) -> bool:
         """A tool of ``agent``, which asked at ``since``, is about to write ``paths``.
 
-        What somebody else has begun stays that one's. Is there any of that?
+        What somebody else has begun stays that one's. Has that changed since the last edit of an agent?
         """
-        known = self._judge.services.checkouts.known(("", here.tree()))
+        known = self._judge.services.checkouts.known(("", here.tree())) or EditHistory()
         begun = {
             name: changed_at(here.root, path) if _differs(here.root, path) else None
             for name, path in zip(in_tree(paths, here), paths, strict=True)
-            if not known or known.owners.get(name) != agent  # what it has begun is its own without a look
+            if known.owners.get(name) != agent  # what it has begun is its own without a look
         }
         if begun:
             self._judge.note(here, lambda history, _: history.begin_edits(agent, begun, since))
-        return any(begun.values())
+        return any(at and at > known.last_edit(name, since) for name, at in begun.items())
 
     def begins(self, agent: str, places: Iterable[Checkout], *, only_tests: bool = False) -> None:
         """A command of ``agent`` is about to run, which may write in ``places``."""
