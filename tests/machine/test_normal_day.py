@@ -90,6 +90,7 @@ class Day:
         self.agents: dict[str, Agent] = {}
         self.unfinished: dict[str, Line] = {}
         self.known = set(box.done("git", "rev-list", "--all", cwd=root).split())
+        self.made_by: dict[str, str] = {}
         self.log: list[str] = []
 
     def agent(self, who: str) -> Agent:
@@ -124,12 +125,18 @@ class Day:
         self.log.append(f"{who} in {agent.root.name}: {command}")
         patience = time.monotonic() + self.within_s
         while denied := agent.call("Bash", command)["denied"]:
-            if self.others(who, agent.root):
+            if self.others(who, agent.root) or ("--amend" in command and self.on_anothers_commit(who)):
                 self.log.append(f"  refused: {denied.splitlines()[0]}")
                 return False
             assert time.monotonic() < patience, f"refused for nothing: {denied} {self.told()}"
             time.sleep(0.2)
         return True
+
+    def on_anothers_commit(self, who: str) -> bool:
+        """Was the last commit made by another agent, which is still in that checkout?"""
+        root = self.agents[who].root
+        maker = self.made_by.get(self.box.done("git", "rev-parse", "HEAD", cwd=root).strip(), PERSON)
+        return maker != who and maker in self.agents and self.agents[maker].root == root
 
     def told(self) -> str:
         return "after\n" + "\n".join(self.log[-12:])
@@ -248,6 +255,7 @@ class Day:
         now = set(self.box.done("git", "rev-list", "--all", cwd=self.roots[0]).split())
         if new := now - self.known:
             self.known |= now
+            self.made_by |= dict.fromkeys(new, who)
             shown = self.box.done("git", "show", "-m", "--format=%x00%s", "-U0", *new, cwd=self.roots[0])
             for commit in shown.split("\0")[1:]:
                 author, _, changes = commit.partition("\n")
