@@ -195,6 +195,7 @@ def _run(state: str) -> None:
             runner.run(serve(server, services, listener, watcher=watcher, started=started, round_=round_))
     finally:
         hub.stop()
+        listener.close()
         remove(path)
         os.close(lock)
     log.info("hub ended at event %d", hub.state.seq)

@@ -13,6 +13,7 @@ from typing import Any
 import pytest
 
 from tests.box import PROGRAMS, Box
+from tests.faults.scale import timed
 
 
 @pytest.fixture
@@ -138,6 +139,7 @@ def test_claim_wait_goes_on_over_a_restart_of_the_hub(held: Box) -> None:
     assert process.returncode == 0 and out.startswith("claimed src for task mine as ben"), err
 
 
+@timed
 def test_a_wait_over_a_restart_is_no_longer_than_asked_for(held: Box) -> None:
     """A hub that is killed late in a wait does not make it begin anew: the refusal comes when the time is over."""
     begun = time.monotonic()

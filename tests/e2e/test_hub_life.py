@@ -22,6 +22,7 @@ from synapse_git.errors import HubUnreachable, SynapseError
 from synapse_git.hub_client import Line, connect
 from tests.box import Box
 from tests.faults.scale import timed
+from tests.team.hosts import until
 
 JSON = (("Content-Type", "application/json"),)
 CLIENTS = """
@@ -202,10 +203,18 @@ def test_a_hub_whose_state_was_removed_ends(box: Box) -> None:
     first = ask(box, "GET", "/v2/health")
     shutil.rmtree(box.state)
     assert ask(box, "GET", "/v2/health")["pid"] != first["pid"]
-    gone = time.monotonic() + 10
-    while Path(first["socket"]).exists() and time.monotonic() < gone:
-        time.sleep(0.05)
-    assert not Path(first["socket"]).exists()
+    until(lambda: not hub_process.look_up(first["pid"]))
+    assert box.address() == first["socket"] or not Path(first["socket"]).exists()
+
+
+def test_a_hub_that_ends_leaves_the_socket_of_the_next_alone(box: Box) -> None:
+    first = ask(box, "GET", "/v2/health")
+    with socket.socket(socket.AF_UNIX) as following:
+        following.bind(first["socket"] + ".next")
+        following.listen()
+        os.replace(first["socket"] + ".next", first["socket"])
+        assert hub_process.end(first["pid"], signal.SIGTERM)
+        assert Path(first["socket"]).exists()
 
 
 def test_a_broken_journal_gives_a_clear_error_and_no_grant(box: Box) -> None:

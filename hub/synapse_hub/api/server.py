@@ -97,9 +97,9 @@ def announce(state: str, path: str) -> None:
 
 
 def remove(path: str) -> None:
-    """Take the socket away, and its directory where it was made for nothing else."""
+    """Take the socket away unless the next hub serves it, and its directory where it was made for nothing else."""
     with suppress(OSError):
-        os.unlink(path)
+        _clear(path)
         if path.startswith("/tmp/"):  # noqa: S108 - ours, made by `_bind`
             os.rmdir(os.path.dirname(path))
 
