@@ -73,3 +73,9 @@ def database_server() -> Iterator[postgres.Server]:
 def database(database_server: postgres.Server) -> str:
     """The address of an empty database."""
     return database_server.new()
+
+
+@pytest.fixture
+def before_the_sweep(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Commands meet leases that have run out before the writer has got to them by itself."""
+    monkeypatch.setattr("synapse_hub.waiting_claims.DueLeases.follow", lambda *_: None)

@@ -183,6 +183,7 @@ def test_inv_ll_1_a_lease_at_its_end_is_over(tmp_path: Path) -> None:
         rig.answer(take("t2", "ben"))
 
 
+@pytest.mark.usefixtures("before_the_sweep")
 def test_inv_ll_2_expiry_frees_the_task_and_is_on_record(tmp_path: Path) -> None:
     """Another agent takes the task over; the journal says that the lease ended."""
     clock = FakeClock()

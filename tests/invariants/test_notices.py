@@ -196,6 +196,7 @@ def test_a_handover_is_told_to_its_recipient(rig: Rig) -> None:
     assert told(rig, "ana") == []
 
 
+@pytest.mark.usefixtures("before_the_sweep")
 def test_an_expiry_is_told_to_its_owner(rig: Rig) -> None:
     """All that ended at once in one message; who has taken it over; nothing to an owner who claims it again."""
     for number in range(12):
