@@ -84,17 +84,26 @@ has() { command -v "$1" >/dev/null 2>&1; }
 mark() { printf '%s\n' "$2" >"$1/.synapse-git"; }
 marked() { cat "$1/.synapse-git" 2>/dev/null || true; }
 
+# Can the interpreter's own pip install into other environments? Giving one its own pip takes five seconds.
+has_pip() { "$python" -I -c 'import pip; assert int(pip.__version__.split(".")[0]) >= 23' 2>/dev/null; }
+
 # make_environment DIR: a working virtual environment is in DIR afterwards; a whole one stays as it is.
 make_environment() {
     if [ -d "$1" ] && [ -z "$(marked "$1")" ]; then
         fail "$1 exists and was not made by this script. Move it away and run this again"
     fi
     if [ "$(marked "$1")" != begun ] && "$1/bin/python" -I -c '' 2>/dev/null; then
-        if has uv || "$1/bin/python" -I -m pip --version >/dev/null 2>&1; then return 0; fi
+        if has uv || has_pip || "$1/bin/python" -I -m pip --version >/dev/null 2>&1; then return 0; fi
     fi
     rm -rf "$1"
     unfinished=$1
-    if has uv; then quietly uv venv --quiet --python "$python" "$1"; else quietly "$python" -I -m venv "$1"; fi
+    if has uv; then
+        quietly uv venv --quiet --python "$python" "$1"
+    elif has_pip; then
+        quietly "$python" -I -m venv --without-pip "$1"
+    else
+        quietly "$python" -I -m venv "$1"
+    fi
 }
 
 # install_into DIR FINGERPRINT REQUIREMENT…
@@ -105,7 +114,12 @@ install_into() {
     if has uv; then
         quietly uv pip install --quiet --python "$into/bin/python" "$@"
     else
-        quietly "$into/bin/python" -I -m pip install --quiet --no-compile --upgrade --disable-pip-version-check "$@"
+        set -- install --quiet --no-compile --upgrade --disable-pip-version-check "$@"
+        if has_pip; then
+            quietly "$python" -I -m pip --python "$into/bin/python" "$@"
+        else
+            quietly "$into/bin/python" -I -m pip "$@"
+        fi
     fi
     mark "$into" "$fingerprint"
     unfinished=
@@ -303,7 +317,7 @@ print(*tomllib.load(open(sys.argv[1], "rb"))["dependency-groups"]["test"], sep="
     cd "$checkout"
     # Without bytecode every process of the run would prepare all of the tests anew.
     unset PYTHONDONTWRITEBYTECODE
-    exec "$environment/bin/python" -m pytest -n 4 --dist worksteal "$@"
+    exec "$environment/bin/python" -m pytest -n 5 --dist worksteal "$@"
 }
 
 # ---- the way through ----

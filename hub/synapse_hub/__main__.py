@@ -130,7 +130,7 @@ def _standby_hubs() -> ModuleType:
     except ImportError as error:
         raise CannotStart(
             f"the journal is to be in PostgreSQL, and {error.name} is not installed. Install it: ./install.sh --team, "
-            f"or {sys.executable} -m pip install 'psycopg[binary]'"
+            f"or pip --python {sys.executable} install 'psycopg[binary]'"
         ) from error
     return standby_hubs
 

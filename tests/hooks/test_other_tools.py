@@ -6,13 +6,12 @@ import fcntl
 import os
 import shutil
 import subprocess
-import sys
 from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
-from tests.box import Box
+from tests.box import PROGRAMS, Box
 from tests.hooking import act, allowed, claim, log, picture, refused, script
 
 FETCH_S = 90
@@ -20,29 +19,9 @@ FETCH_S = 90
 Fetch = Callable[[str], Path]
 
 
-def _npm(package: str) -> Callable[[Path], list[list[str]]]:
-    # A script that runs on installation may install hooks, into whichever repository npm was called from.
-    options = [
-        "--ignore-scripts",
-        "--fetch-retries=0",
-        "--fetch-timeout=15000",
-        "--no-audit",
-        "--no-fund",
-        "--loglevel=error",
-    ]
-    return lambda place: [["npm", "install", *options, "--prefix", str(place), package]]
-
-
-def _pip(package: str) -> Callable[[Path], list[list[str]]]:
-    def commands(place: Path) -> list[list[str]]:
-        venv, python = [sys.executable, "-m", "venv", "--without-pip", str(place)], str(place / "bin/python")
-        install = ["install", "--quiet", "--disable-pip-version-check", package]
-        return [venv, [sys.executable, "-m", "pip", "--python", python, *install]]
-
-    return commands
-
-
-TOOLS = {"husky": _npm("husky@9"), "lefthook": _npm("lefthook@2"), "pre-commit": _pip("pre-commit>=4,<5")}
+TOOLS = {"husky": "husky@9", "lefthook": "lefthook@2"}
+# A script that runs on installation may install hooks, into whichever repository npm was called from.
+_NPM = "npm install --ignore-scripts --fetch-retries=0 --fetch-timeout=15000 --no-audit --no-fund --loglevel=error"
 
 
 @pytest.fixture(scope="session")
@@ -68,13 +47,10 @@ def fetch(tmp_path_factory: pytest.TempPathFactory) -> Fetch:
 
 def _install(tool: str, place: Path) -> str:
     """Why it cannot be, '' if it could. Runs outside of any repository, and keeps nothing in the user's home."""
-    cache = str(place.parent / "cache")
-    env = os.environ | {"npm_config_cache": cache, "PIP_CACHE_DIR": cache}
+    env = os.environ | {"npm_config_cache": str(place.parent / "cache")}
+    command = [*_NPM.split(), "--prefix", str(place), TOOLS[tool]]
     try:
-        for command in TOOLS[tool](place):
-            subprocess.run(
-                command, check=True, capture_output=True, text=True, timeout=FETCH_S, cwd=place.parent, env=env
-            )
+        subprocess.run(command, check=True, capture_output=True, text=True, timeout=FETCH_S, cwd=place.parent, env=env)
     except FileNotFoundError as error:
         return f"{error.filename} is not installed here"
     except subprocess.TimeoutExpired:
@@ -219,17 +195,17 @@ repos:
 """
 
 
-def _pre_commit(box: Box, fetch: Fetch, config: str = CONFIG) -> Path:
-    program = fetch("pre-commit") / "bin/pre-commit"
+def _pre_commit(box: Box, config: str = CONFIG) -> Path:
+    program = PROGRAMS / "pre-commit"
     (box.cwd / ".pre-commit-config.yaml").write_text(config)
     box.done("git", "add", ".pre-commit-config.yaml")
     box.done(program, "install")
     return program
 
 
-def test_pre_commit_before_us(box: Box, bare: Path, fetch: Fetch) -> None:
+def test_pre_commit_before_us(box: Box, bare: Path) -> None:
     """Both run; uninstalling ours puts its hook back byte for byte."""
-    _pre_commit(box, fetch)
+    _pre_commit(box)
     box.done("git", "commit", "-qm", "config")
     before = picture(bare / ".git/hooks")
     act(box, "install")
@@ -239,10 +215,10 @@ def test_pre_commit_before_us(box: Box, bare: Path, fetch: Fetch) -> None:
     assert picture(bare / ".git/hooks") == before
 
 
-def test_pre_commit_after_us(box: Box, bare: Path, fetch: Fetch) -> None:
+def test_pre_commit_after_us(box: Box, bare: Path) -> None:
     """It keeps ours as its legacy hook; ours is there still when it goes, and may come back in front of it."""
     act(box, "install")
-    program = _pre_commit(box, fetch)
+    program = _pre_commit(box)
     box.done("git", "commit", "-qm", "config")
     assert act(box, "status")["detail"] == ""
     claim(box, "bob", "src/b.py")
