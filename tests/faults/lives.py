@@ -30,6 +30,7 @@ from tests.machine.shadow import overlapping, parts
 
 # A journal is left for a fresh one after so many lives, since each life replays it.
 _LIVES_OF_A_JOURNAL = 250
+_FEWEST_JOURNALS = 3
 _LONGEST_LIFE_S = 0.03
 _PATIENCE_S = 10.0
 _CLIENTS = 3
@@ -50,11 +51,12 @@ def main(arguments: Sequence[str]) -> int:
     chance = random.Random(seed)
     findings: list[str] = []
     total = 0
-    for first in range(0, kills, _LIVES_OF_A_JOURNAL):
+    each = min(_LIVES_OF_A_JOURNAL, kills // _FEWEST_JOURNALS)
+    for first in range(0, kills, each):
         where = directory / str(first)
         where.mkdir()
         seen: list[Acknowledged] = []
-        lives = min(_LIVES_OF_A_JOURNAL, kills - first)
+        lives = min(each, kills - first)
         for number in range(first, first + lives + 1):
             findings += _life(where, number, seen, chance, last=number == first + lives)
         epochs = Counter(one.epoch for one in seen if one.verb == "claim")

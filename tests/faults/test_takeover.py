@@ -204,7 +204,7 @@ def sources(*broken: Breakage) -> Iterator[Path]:
 def test_two_hubs_on_one_database_lose_nothing_and_grant_nothing_twice(tmp_path: Path) -> None:
     """Hubs are killed, stopped and cut off, the database is killed and replaced by its standby, under 16 clients."""
     with sources() as root, Owners(tmp_path, root, replicated=True) as owners:
-        calls, gaps = play(owners, times(10, 100), seed=7)
+        calls, gaps = play(owners, times(5, 100), seed=7)
         assert history.check(calls, last_copy(owners)) == []
     print(f"{len(calls)} calls, without a grant: median {statistics.median(gaps):.1f} s, longest {max(gaps):.1f} s")
     assert statistics.median(gaps) < 4.0

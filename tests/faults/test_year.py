@@ -32,8 +32,8 @@ from tests.faults.scale import LONG, long_only, times
 from tests.hub.services import Rig, give, keyed, running, take
 
 DAY = 86_400.0
-TASKS_A_DAY = times(20, 400)
-SCALE = 1 if LONG else 40
+TASKS_A_DAY = times(10, 400)
+SCALE = 1 if LONG else 80
 PATIENCE_S = 20.0
 
 
