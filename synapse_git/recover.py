@@ -152,7 +152,7 @@ def bring_back(here: Checkout, path: str, at: float = 0.0) -> list[Recovered]:
     wanted = [version for version in chosen if uncommitted.blob_at(_full(here.root, version.path)) != version.file.blob]
     if not wanted:
         name = repo_paths.show(path)
-        raise CheckoutError(f"{name} has not changed since. See what it was before: synapse-git recover --list {name}")
+        raise CheckoutError(f"{name} is the same as its copy. Earlier contents: synapse-git recover --list {name}")
     for version in wanted:
         _check_way(here.root, version.path)
     own = Copies(here.common_dir, here.git_dir)

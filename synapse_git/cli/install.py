@@ -168,7 +168,7 @@ def _forget_ids(context: Context, here: Checkout) -> tuple[list[str], str]:
         known = hub_client.claims(context.hub)
         if claims := [one for one in known if one["worktree"] in trees or one["namespace"] == project]:
             who = output.listed([f"{texts.said(one['owner'])} (task {one['task_id']})" for one in claims], most=3)
-            why = f"there are claims here that need it: {who}. When they are released: synapse-git uninstall"
+            why = f"these files serve the claims of {who}. To remove them once those end: synapse-git uninstall"
     except SynapseError as error:
         why = f"the hub cannot say whether anything is claimed here: {error}"
     for git_dir in git_dirs:

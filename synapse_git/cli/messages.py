@@ -105,7 +105,7 @@ def inbox(context: Context, follow: bool) -> None:
     else:
         output.result("\n".join(_told(one, agent, page["now"]) for one in _once(found)) or f"no messages for {agent}")
         if found and not person:
-            output.result(f"when read: {context.typed('ack')}")
+            output.result(f"mark as read: {context.typed('ack')}")
     output.flush()
     if found:
         _shown(context, found[-1]["seq"], person)

@@ -18,6 +18,7 @@ from synapse_git.recover import Version
 
 _TIMES = ("%H:%M", "%H:%M:%S", "%Y-%m-%dT%H:%M:%S", "%Y-%m-%d %H:%M:%S", "%Y-%m-%d %H:%M", "%Y-%m-%d")
 _SHOWN = 30
+_NONE_LOST = "Nothing was lost here, by the latest copies. Earlier contents of a file: synapse-git recover --list PATH"
 
 
 @command()
@@ -63,7 +64,7 @@ def _show_list(context: Context, here: Checkout, found: Sequence[Version], *, lo
         lines.append(f"  and {len(found) - _SHOWN} more: synapse-git recover --json")
     lines.append(f"Bring one back: synapse-git recover PATH{'' if lost else ' --at TIME'}")
     if not found:
-        lines = ["Nothing was lost here that a copy was kept of." if lost else "No copy is kept of that."]
+        lines = [_NONE_LOST if lost else "No copy is kept of that."]
     context.answer({"lost" if lost else "versions": [_document(one) for one in found]}, "\n".join(lines))
 
 

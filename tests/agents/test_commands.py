@@ -825,3 +825,54 @@ def test_an_index_that_was_left_behind_is_nobodys_work(box: Box, repo: Path) -> 
     box.done("git", "read-tree", "HEAD^", cwd=repo)
     agent = Agent(box, repo)
     assert agent.edit("src/a.py") == agent.run("git commit -qam mine") == FREE
+
+
+@pytest.mark.parametrize(
+    ("begin", "end"),
+    [
+        ("merge", "git merge --abort"),
+        ("cherry-pick", "git cherry-pick --abort"),
+        ("merge", "git commit --no-edit"),
+        ("rebase", "GIT_EDITOR=true git rebase --continue"),
+    ],
+)
+def test_a_file_staged_by_mistake_outlives_a_conflict(box: Box, repo: Path, begin: str, end: str) -> None:
+    """It is neither thrown away nor committed, and the agent is told how to go on without it."""
+    agent = Agent(box, repo)
+    _diverge(box, repo)
+    assert agent.run(f"! git {begin} side") == agent.edit("src/a.py", "both\n") == FREE
+    box.write("notes.txt", cwd=repo)
+    if "--abort" in end:
+        assert "notes.txt (not yours)" in agent.asks(f"git add -A && {end}")
+    assert agent.run("git add -A") == FREE
+    refused = agent.run(f"! {end} 2>.git/said") or (repo / ".git/said").read_text()
+    (way,) = [line.partition(":")[2] for line in refused.splitlines() if line.startswith("Unstage it")]
+    assert agent.run(way) == agent.run(end) == FREE
+    assert box.done("git", "status", "--porcelain", cwd=repo) == "?? notes.txt\n"
+
+
+def test_an_ignored_file_that_a_person_writes_during_a_session_stays(box: Box, repo: Path) -> None:
+    agent = Agent(box, repo)
+    assert agent.edit(".env") == agent.asks("git clean -fdX") == FREE
+    os.utime(box.write("src/.env", cwd=repo), (time.time() + 60,) * 2)
+    assert "work: src/.env (not yours)" in agent.asks("git clean -fdX")
+
+
+def test_an_agent_that_switches_back_is_not_told_of_the_branch_it_left(box: Box, repo: Path) -> None:
+    one, two = Agent(box, repo), Agent(box, repo)
+    assert two.run("ls") == one.run("git switch -q side") == FREE
+    assert two.say("PreToolUse", "shell", command="git switch main") == FREE
+    box.done("git", "switch", "-q", "main", cwd=repo)
+    assert two.say("PostToolUse", "after", path="none") == FREE
+    assert "is on main now" in one.say("PostToolUse", "after", path="none")
+
+
+def test_taking_one_side_of_a_conflict_is_no_loss_of_work(box: Box, repo: Path) -> None:
+    agent = Agent(box, repo)
+    _diverge(box, repo)
+    assert agent.edit("src/a.py") == agent.run("git commit -qam mine") == FREE
+    assert agent.run("! git merge side") == agent.run("git checkout --ours src/a.py") == FREE
+    command = "git add src/a.py && git commit -q --no-edit"
+    assert agent.say("PreToolUse", "shell", command=command) == FREE
+    box.done("bash", "-c", command, cwd=repo, env=agent.env)
+    assert agent.say("PostToolUse", "after", path="none") == FREE

@@ -85,7 +85,7 @@ def test_uninstall_takes_the_guard_off(repo: Path, box: Box) -> None:
     assert ended.code == 0
     assert "uninstalled in" in ended.out
     assert f"kept: {repo}/.git/synapse, {repo}/.git/synapse.worktree" in ended.out
-    assert "there are claims here that need it: ana (task t)" in ended.out
+    assert "these files serve the claims of ana (task t)" in ended.out
     left = {path.name for path in (repo / ".git/synapse").iterdir()}
     assert left <= {"copies", "copying", "hub", "repository", "watching", "worktree"}
     assert not (repo / ".git/hooks/prepare-commit-msg").exists()

@@ -100,7 +100,7 @@ def test_every_content_that_a_file_had_can_be_had_again(box: Box, place: Path) -
         box.write("src/a.py", f"{number}\n")
         keep(place)
         time.sleep(1.01)
-    assert "has not changed since" in refused("src/a.py")
+    assert "is the same as its copy" in refused("src/a.py")
     times = re.findall(r"(\d\d:\d\d:\d\d) +2 B +src/a.py", done("--list", "src/a.py"))
     assert len(times) == 3
     done("src/a.py", "--at", times[2])

@@ -121,9 +121,9 @@ def committed(env: Mapping[str, str], revisions: Sequence[str]) -> list[str]:
     return sorted(_each(_IN_SHARED, [*revisions, "--"], env))
 
 
-def conflicted(env: Mapping[str, str], directory: str = ".") -> frozenset[str]:
+def conflicted(directory: str) -> frozenset[str]:
     """Where a merge, rebase or the like that is under way met conflicts, resolved or not."""
-    asked = ["-C", directory, "ls-files", "-z", "--full-name"]
+    asked, env = ["-C", directory, "ls-files", "-z", "--full-name"], git.scrubbed(os.environ)
     listed = (git.ask([*asked, kind, ":/"], env)[1] for kind in ("--unmerged", "--resolve-undo"))
     return frozenset(line.partition("\t")[2] for found in listed for line in _split(found))
 

@@ -223,8 +223,8 @@ class AfterCommit:
         if branch != before:
             text = f"{here.root} is on {branch} now, not on {before} any more: somebody has switched it."
             for agent in self._sessions.in_checkout(here.root):
-                if not self._work.runs(agent):  # it did so itself
-                    self._sessions.notices.add(agent, text)
+                itself = self._work.runs(agent)
+                self._sessions.notices.add(agent, "" if itself else text, about=f"the branch of {here.root}")
 
     def _near_claims(self, here: Checkout, paths: Sequence[str]) -> list[str]:
         """Those of ``paths`` that claims in ``here`` may be about, as these spell them."""

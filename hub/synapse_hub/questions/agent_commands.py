@@ -23,14 +23,14 @@ from synapse_hub.questions.git_command import GitEffect, effect, losses
 from synapse_hub.questions.git_hooks import GitHooks
 from synapse_hub.questions.hook_call import HookCall
 from synapse_hub.questions.judge import Author, Judge, guarded, worktrees
-from synapse_hub.questions.refusal_text import edit_text, typed
+from synapse_hub.questions.refusal_text import UNSTAGE, typed
 from synapse_hub.questions.sessions import Sessions
 from synapse_hub.questions.shell_command import Command, arguments, joined
 from synapse_hub.questions.work_owners import WorkOwners
 
 _WORKTREE = "Work in a worktree of your own:  git worktree add ../NAME -b BRANCH"
 _PERSON = "the person you work for"
-_BY_HAND = f"If you were asked for just that, have {_PERSON} type it."
+_BY_HAND = f"If {_PERSON} wants the refused command, ask them to run it."
 # What does to single files as these commands do to all.
 _FOR_FILES = {
     **dict.fromkeys(("git reset", "git switch"), "git restore --staged --worktree"),
@@ -234,9 +234,9 @@ class AgentCommands:
             claimed = refused.problem
         others = self._work.of_others(author.name, here, doomed)
         # Git cannot bring back what it ignores, such as settings with passwords in them.
-        began = self._sessions.began(author.name)
         ignored = [path for path in cleaned if path not in changed and not path.endswith(_LITTER)]
-        others |= {path: "" for path in ignored if _older(f"{here.root}/{path}", began)}
+        files = [path for path in ignored if os.path.isfile(f"{here.root}/{path}")]
+        others |= {path: "" for path in files if self._written_by_others(author, here, path)}
         own = [path for path in doomed if path not in others]
         named = [f"{repo_paths.show(path)} ({owner or 'not yours'})" for path, owner in others.items()]
         lines = [f"{found.name} would take away unfinished work: {texts.few(named, 5)}"] if others else []
@@ -247,12 +247,25 @@ class AgentCommands:
             lines.append(f"Only your own files:  {first}{_FOR_FILES[found.name]} -- {typed(paths)}")
         elif others and found.moves_head:
             lines.append(_WORKTREE)
+        elif others and found.aborts and changed_paths.conflicted(here.root).isdisjoint(others):
+            lines.append(f"{UNSTAGE}git -C {texts.shell(here.root)} reset --quiet -- {typed([*others])}")
         if others and not any(others.values()):
             lines.append(_BY_HAND)
         if claimed and not others:
             raise Refused(claimed)
         if others:
-            raise Objection(edit_text(claimed, lines) if claimed else "\n".join(lines))
+            raise Objection("\n".join([*lines, *texts.refusal(claimed)] if claimed else lines))
+
+    def _written_by_others(self, author: Author, here: Checkout, path: str) -> bool:
+        """Of a file that Git ignores. Linked worktrees are filled from outside, so there only its age can tell."""
+        try:
+            at = os.path.getmtime(f"{here.root}/{path}")
+        except OSError:
+            return False
+        if here.git_dir != here.common_dir:
+            return at < self._sessions.began(author.name)
+        makers = self._judge.recall(here, lambda history, _: history.makers(changed_paths.in_tree([path], here)[0], at))
+        return not any(agent_names.related(maker, author.name) for maker in makers)
 
     def _others_there(self, author: Author, here: Checkout) -> list[str]:
         """Who else is at work in ``here``, or has a session open there."""
@@ -414,10 +427,3 @@ def _agents_hooks(here: Checkout, folders: Sequence[str]) -> str:
     """Where in ``folders`` an agent finds our hooks, '' for nowhere."""
     there = (path for name in _HAVE_AGENTS_ASK if os.path.exists(path := f"{here.root}/{name}"))
     return next((path for path in there if any(repo_paths.covers(folder, path) for folder in folders)), "")
-
-
-def _older(path: str, since: float) -> bool:
-    try:
-        return os.path.isfile(path) and os.stat(path).st_mtime < since
-    except OSError:
-        return False

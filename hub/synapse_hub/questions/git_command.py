@@ -42,7 +42,7 @@ class GitEffect(NamedTuple):
     ``stages``: what `git add` would be told to put into the index as it does; ``commits``: it makes a commit, and
     ``only`` of that; ``removes``: a worktree; ``takes_stash``: which entry of the stash it takes or drops;
     ``past_guard``: it has Git look for hooks elsewhere; ``conflicts``: the files at which it would stop half way;
-    ``in_place``: the other branch is a new one that begins at ``HEAD``.
+    ``in_place``: the other branch is a new one that begins at ``HEAD``; ``aborts``: what is staged is thrown away.
     """
 
     directory: str
@@ -63,6 +63,7 @@ class GitEffect(NamedTuple):
     takes_stash: str = ""
     past_guard: bool = False
     conflicts: tuple[str, ...] = ()
+    aborts: bool = False
 
 
 def effect(command: Command) -> GitEffect | None:
@@ -86,14 +87,15 @@ def effect(command: Command) -> GitEffect | None:
 
 
 def losses(found: GitEffect, before: Sequence[GitEffect]) -> Iterator[GitEffect]:
-    """What a command takes away: by itself, and of the new files that those ``before`` it will have staged."""
+    """What a command takes away: by itself, and of the files that those ``before`` it will have staged."""
     if found.discards is not None or found.ignored:
         yield found
     for earlier in takewhile(lambda one: not one.commits, reversed(before)):
         added = arguments(earlier.stages, "")
-        if found.discards == [] and earlier.stages and added.options.isdisjoint(("u", "update")):
+        new = added.options.isdisjoint(("u", "update"))
+        if earlier.stages and (found.aborts or (new and found.discards == [])):
             paths = [path for path in added.operands if path]
-            yield GitEffect(earlier.directory, found.name, discards=paths, tracked=False, untracked=True)
+            yield GitEffect(earlier.directory, found.name, discards=paths, tracked=found.aborts, untracked=new)
 
 
 class _Asked:
@@ -192,13 +194,14 @@ def _move(found: GitEffect, asked: _Asked) -> GitEffect | None:
 
 
 def _give_up(found: GitEffect, asked: _Asked) -> GitEffect | None:
-    """Whatever was resolved until now is gone."""
+    """Whatever was resolved or staged until now is gone."""
     if not asked.has("abort", "skip"):
         return None
     if asked.verb == "rebase":  # it resets all files, not only those that it has changed
         return found._replace(discards=[])
-    conflicts = changed_paths.conflicted(git.scrubbed(os.environ), found.directory)
-    return found._replace(discards=[f":(top,literal){path}" for path in conflicts]) if conflicts else None
+    conflicts = changed_paths.conflicted(found.directory)
+    staged = git.output(found.directory, "diff-index", "--cached", "--name-only", "-z", "HEAD").split("\0")[:-1]
+    return found._replace(discards=[f":(top,literal){path}" for path in {*conflicts, *staged}] or None, aborts=True)
 
 
 def _pull(found: GitEffect, asked: _Asked) -> GitEffect | None:

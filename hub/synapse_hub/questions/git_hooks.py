@@ -83,7 +83,7 @@ class GitHooks:
         others = self._work.of_others(agent, here, change.changed.paths)
         picked, since = git_operation.taken_over(here.git_dir)
         if others and picked:
-            brought = {*changed_paths.committed(call.git_env(), picked)} - changed_paths.conflicted(call.git_env())
+            brought = {*changed_paths.committed(call.git_env(), picked)} - changed_paths.conflicted(here.root)
             resolved = self._judge.recall(here, lambda history, _: history.edited_since(agent, since))
             names = in_tree([*others], here)
             brought |= {path for path, name in zip(others, names, strict=True) if name in resolved}
@@ -162,12 +162,13 @@ class GitHooks:
             change.changed.paths,
             in_tree(change.changed.paths, change.here),
             index,
-            unborn=bool(index) and not _has_commit(call),
+            unborn=bool(index) and git.ask(["rev-parse", "--quiet", "--verify", "HEAD"], call.git_env())[0] != 0,
             root=root,
             by_agent=not change.author.person,
             others=others,
             new=set(git.output(change.here.root, "ls-files", "-z", "--others", "--exclude-standard").split("\0")),
             unstaged=set(git.output(change.here.root, "ls-files", "-z", "--modified").split("\0")),
+            conflicted=changed_paths.conflicted(change.here.root) if others else (),
         )
         told = refusal_text.text(problem, refused)
         if not problem:
@@ -177,10 +178,6 @@ class GitHooks:
 
 class _No(Exception):
     """Git is to stop. The text says why."""
-
-
-def _has_commit(call: HookCall) -> bool:
-    return git.ask(["rev-parse", "--quiet", "--verify", "HEAD"], call.git_env())[0] == 0
 
 
 def _pushed(lines: str) -> tuple[Sequence[str], Sequence[str]]:

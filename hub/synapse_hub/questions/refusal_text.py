@@ -11,6 +11,7 @@ from synapse_hub.checkouts.changed_paths import Paths
 from synapse_hub.questions.git_operation import Operation
 
 OVERRIDE = "SYNAPSE_OVERRIDE"
+UNSTAGE = "Unstage it, and go on without adding it again:  "
 _PATTERNS = frozenset("*?[\\")
 # How many names a command has that people can still read, and one that only agents do.
 _MOST, _MOST_FOR_AGENTS = 10, 100
@@ -22,7 +23,8 @@ class Refused(NamedTuple):
     ``listed``, ``spelled``: its paths as Git and as claims call them, in the same order; ``index_file``: what holds
     them, '' if none does; ``unborn``: it would be the first commit; ``root``: where to run Git, '' for right here;
     ``by_agent``: no person wants to make it; ``others``: those of ``listed`` with unfinished work that is not its
-    author's; ``new``: files that Git does not track yet; ``unstaged``: those that differ from the index.
+    author's; ``new``: files that Git does not track yet; ``unstaged``: those that differ from the index;
+    ``conflicted``: those at which the operation has stopped.
     """
 
     operation: Operation
@@ -35,6 +37,7 @@ class Refused(NamedTuple):
     others: Sequence[str] = ()
     new: Collection[str] = ()
     unstaged: Collection[str] = ()
+    conflicted: Collection[str] = ()
 
 
 def text(problem: Mapping[str, Any], change: Refused) -> str:
@@ -54,16 +57,7 @@ def text(problem: Mapping[str, Any], change: Refused) -> str:
     elif conflicts and change.index_file:
         lines.append(_without_them(held, problem, change))
     if others:
-        named = f"{_git(change, others)} add -- {typed(others, _MOST_FOR_AGENTS)}"
-        if change.operation.way_out:
-            lines.append(f"A {change.operation.name} is under way: leave it to whoever began it.")
-            lines.append(f"If you were asked to finish it, resolve its conflicts, and name what is to go in:  {named}")
-        else:
-            free = [path for path in change.listed if path not in held]
-            every = _commit(free, change) if len(free) <= _MOST_FOR_AGENTS else named
-            if change.index_file.endswith("/index") and not held and any(path in change.unstaged for path in others):
-                every = named.replace(" add -- ", " add --refresh -- ", 1) + "; git commit"  # only what is staged
-            lines.append(f"If you were asked to commit it too, name it:  {every}")
+        lines.append(_way_on(others, held, change))
     if holders := list(dict.fromkeys(str(item["owner"]) for item in conflicts)):
         lines.append(f"Ask {texts.said(holders[0])}:  synapse-git send --to {texts.shell(holders[0])} TEXT")
     if not change.by_agent:
@@ -75,13 +69,28 @@ def text(problem: Mapping[str, Any], change: Refused) -> str:
     return "\n".join(lines)
 
 
+def _way_on(others: Sequence[str], held: Collection[str], change: Refused) -> str:
+    """What an agent does about unfinished work of ``others`` in its commit."""
+    named = f"{_git(change, others)} add -- {typed(others, _MOST_FOR_AGENTS)}"
+    if change.operation.way_out and any(path in change.conflicted for path in others):
+        begun = f"A {change.operation.name} is under way: leave it to whoever began it."
+        return f"{begun}\nIf you were asked to finish it, resolve its conflicts, and name what is to go in:  {named}"
+    if change.operation.way_out:
+        return f"{UNSTAGE}{_git(change, others)} reset --quiet -- {typed(others, _MOST_FOR_AGENTS)}"
+    free = [path for path in change.listed if path not in held]
+    every = _commit(free, change) if len(free) <= _MOST_FOR_AGENTS else named
+    if change.index_file.endswith("/index") and not held and any(path in change.unstaged for path in others):
+        every = named.replace(" add -- ", " add --refresh -- ", 1) + "; git commit"  # only what is staged
+    return f"If you were asked to commit it too, name it:  {every}"
+
+
 def _only_own(left_out: Sequence[str], change: Refused) -> list[str]:
     """How an agent commits what is its own, if there is any."""
     own = [path for path in change.listed if path not in left_out]
     if not own:
         return []
     if len(own) > _MOST >= len(left_out):
-        rest = f"-- :/ {' '.join(map(_excluded, left_out))}"
+        rest = "-- :/ " + typed([f":(top,exclude,literal){path}" for path in left_out])
         new = [path for path in own if path in change.new]
         return [f"Commit only your own:  {f'git add {rest} && ' if new else ''}git commit {rest}"]
     return [f"Commit only your own:  {_commit(own, change)}"]
@@ -93,10 +102,6 @@ def _commit(paths: Sequence[str], change: Refused) -> str:
     git, new = _git(change, paths[:most]), [path for path in paths if path in change.new]
     add = f"{git} add -- {typed(new, most)} && " if new else ""
     return f"{add}{git} commit -- {typed(paths, most) or 'PATH…'}"
-
-
-def _excluded(path: str) -> str:
-    return texts.shell(f":(top,exclude,literal){path}")
 
 
 def typed(paths: Sequence[str], most: int = _MOST) -> str:
@@ -115,12 +120,9 @@ def brief(problem: Mapping[str, Any]) -> str:
     return f"{texts.said(conflicts[0]['owner'])} is working on {path}{more}"
 
 
-def edit_text(problem: Mapping[str, Any], also: Sequence[str] = ()) -> str:
-    """What an agent reads whose tool was refused: who works on what until when, and what it can do instead.
-
-    ``also``: what else stands against it.
-    """
-    lines = [*also, *texts.refusal(problem), "Nothing was changed."]
+def edit_text(problem: Mapping[str, Any]) -> str:
+    """What an agent reads whose tool was refused: who works on what until when, and what it can do instead."""
+    lines = [*texts.refusal(problem), "Nothing was changed."]
     if conflicts := problem.get("conflicts"):
         holder = texts.shell(str(conflicts[0]["owner"]))
         lines.append(f"Work on other files meanwhile, or ask for it:  synapse-git send --to {holder} TEXT")

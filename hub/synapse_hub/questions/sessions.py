@@ -188,7 +188,7 @@ class Notices:
     """By agent, oldest first."""
 
     def __init__(self) -> None:
-        self._waiting: dict[str, list[str]] = {}
+        self._waiting: dict[str, dict[str, str]] = {}
         self._said: dict[tuple[str, str], None] = {}
 
     def first(self, agent: str, about: str) -> bool:
@@ -199,12 +199,12 @@ class Notices:
         trim(self._said, _MOST_SAID)
         return True
 
-    def add(self, agent: str, text: str) -> None:
-        waiting = self._waiting.setdefault(agent, [])
-        if text not in waiting:
-            waiting.append(text)
-        del waiting[:-_MOST_NOTICES]
+    def add(self, agent: str, text: str, about: str = "") -> None:
+        """It replaces what waits ``about`` the same thing."""
+        waiting = self._waiting.setdefault(agent, {})
+        waiting[about or text] = text
+        trim(waiting, _MOST_NOTICES)
         trim(self._waiting, _MOST_AGENTS)
 
     def take(self, agent: str) -> list[str]:
-        return self._waiting.pop(agent, [])
+        return [text for text in self._waiting.pop(agent, {}).values() if text]

@@ -115,7 +115,8 @@ class WorkOwners:
 
         def begun(history: EditHistory, _: float) -> dict[str, float]:
             edited = history.latest(_RECENT_EDITS).get(agent, {})
-            return {path: at for path, at in edited.items() if history.owners.get(path) == agent}
+            own = {path: at for path, at in edited.items() if history.owners.get(path) == agent}
+            return {path: at for path, at in own.items() if at > history.files[path].finished}
 
         return {
             path: at
