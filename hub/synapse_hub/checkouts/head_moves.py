@@ -69,9 +69,7 @@ class HeadMoves:
         try:
             with open(git_dir + "/logs/HEAD", "rb") as log:
                 found = os.fstat(log.fileno())
-                if seen and (found.st_ino, found.st_size) == (seen.inode, seen.size):
-                    return []
-                whole = seen is not None and found.st_ino == seen.inode and found.st_size > seen.size
+                whole = seen is not None and found.st_ino == seen.inode and found.st_size >= seen.size
                 start = seen.size if seen and whole else max(0, found.st_size - 4096)
                 log.seek(start)
                 moves = _parsed(log.read(), start)

@@ -84,7 +84,8 @@ def decide_claim(state: State, command: TakeClaim, now: float) -> Outcome:
     """
     held = state.live((command.namespace, command.task_id), now)
     if held and held.owner != command.agent:
-        return _denied(state, command, now, _lease_live(command, held))
+        taken = Refusal("LEASE_LIVE", *refusals.lease_live(command.task_id, held.owner), [Conflict(held)])
+        return _denied(state, command, now, taken)
     if held and held.revoked:
         return taken_away(held)
     if command.epoch is not None and (held is None or held.epoch != command.epoch):
@@ -226,10 +227,6 @@ def stale(task_id: str, given: int, current: int) -> Refusal:
         f"task {task_id} has moved on: epoch {given} was given, {current} is current",
         f"Look at it again: synapse-git show {task_id}",
     )
-
-
-def _lease_live(command: TakeClaim, held: Claim) -> Refusal:
-    return Refusal("LEASE_LIVE", *refusals.lease_live(command.task_id, held.owner), [Conflict(held)])
 
 
 def _scope_conflict(agent: str, conflicts: list[Conflict]) -> Refusal:

@@ -276,8 +276,8 @@ class AgentCommands:
         """Who else has unfinished work in ``here`` or claims something. New files of a person may just lie about."""
         changed = work_owners.changed(here)
         owners = self._work.of_others(author.name, here, [path for path in changed if path not in committed])
-        lately = [path for path in work_owners.at_work(here, owners) if owners[path] or changed[path]]
-        names = {owners[path] or _PERSON for path in lately}
+        lately = [path for path in owners if work_owners.changed_lately(f"{here.root}/{path}", missing=True)]
+        names = {owners[path] or _PERSON for path in lately if owners[path] or changed[path]}
         claims = self._services.hub.claims_in(here.tree())
         holders = {claim.owner for claim in claims if not agent_names.related(claim.owner, author.name)}
         return agent_names.at_work(sorted(names | holders), self._sessions.env)

@@ -251,9 +251,7 @@ class AgentHooks:
         # A hook before a commit does so too, and brings it back before HEAD moves.
         undone = self._work.undone(author.name, here, before=work_owners.changed_at(here.git_dir, "logs/HEAD"))
         if paths := [path for path, at in undone.items() if self._notices.first(author.name, f"{path} {at}")]:
-            text = (
-                f"Somebody has taken away your unfinished work in {texts.few([*map(repo_paths.show, paths)])}. "
-            )
+            text = f"Somebody has taken away your unfinished work in {texts.few([*map(repo_paths.show, paths)])}. "
             text += "If it is in the stash, wait until it is back. If not, and you need it: synapse-git recover "
             self._notices.add(author.name, text + " ".join(map(texts.shell, paths[:_MOST_WRITTEN])))
 

@@ -128,7 +128,7 @@ class WorkOwners:
         """Who has unfinished work in the same file in other worktrees of the repository, and on which branch."""
         for git_dir in checkout.every(here.common_dir):
             root = checkout.linked(git_dir) if git_dir != here.common_dir else os.path.dirname(git_dir)
-            if git_dir != here.git_dir and _lately(f"{root}/{path}") and _differs(root, path):
+            if git_dir != here.git_dir and changed_lately(f"{root}/{path}") and _differs(root, path):
                 there = checkout.beside(here, git_dir, git.scrubbed(os.environ))
                 yield self.of_others("", there, [path]).get(path, PERSON), checkout.branch(git_dir)
 
@@ -166,12 +166,7 @@ def changed(
     return {repo_paths.from_bytes(entry[3:].rstrip(b"/")): entry[:2] != b"??" for entry in output.split(b"\0")[:-1]}
 
 
-def at_work(here: Checkout, paths: Iterable[str]) -> list[str]:
-    """Of ``paths`` those that were changed lately, or deleted."""
-    return [path for path in paths if _lately(f"{here.root}/{path}", missing=True)]
-
-
-def _lately(path: str, *, missing: bool = False) -> bool:
+def changed_lately(path: str, *, missing: bool = False) -> bool:
     try:
         return os.lstat(path).st_mtime > time.time() - _AT_WORK_S
     except OSError:
