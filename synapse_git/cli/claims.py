@@ -18,7 +18,7 @@ import click
 
 from synapse_git import agent_names, checkout_ids, guard_settings, hub_client, repo_paths, texts
 from synapse_git.checkout import Checkout
-from synapse_git.cli import output, register_worktree
+from synapse_git.cli import output, worktree_setup
 from synapse_git.cli.command import command, complete_files, duration, path, task_option, text
 from synapse_git.cli.context import Context, own_claim, paths_of
 from synapse_git.cli.output import Claim
@@ -74,7 +74,7 @@ def claim(
     for given in paths:
         _refuse_pattern(given, context.directory)
     wanted = repo_paths.declare([name] if name else (here.locate(given, context.directory) for given in paths))
-    register_worktree.ensure_listed(context, here)
+    worktree_setup.ensure_listed(context, here)
     tree = NAMES_TREE if name else "" if shared or here.shares() else here.tree(create=True)
     body: dict[str, object] = {"agent": agent, "namespace": here.namespace(create=True)}
     if add and not task:
@@ -174,7 +174,7 @@ def _consequences(context: Context, granted: Claim) -> list[str]:
         what = "everything" if repo_paths.ROOT in freed else output.listed(freed)
         remarks.append(f"task {granted['task_id']} no longer has {what}. To have both: {both}")
     for other in granted.get("besides", ()):
-        place = register_worktree.root_of(context, other["worktree"]) or "the tree that all worktrees share"
+        place = worktree_setup.root_of(context, other["worktree"]) or "the tree that all worktrees share"
         remarks.append(
             f"{texts.conflict(other, time.time() - granted['now'])}, in {place}. Neither of you can commit it "
             f"{'there' if other['worktree'] else 'here'} before the other has released it. "
@@ -185,7 +185,7 @@ def _consequences(context: Context, granted: Claim) -> list[str]:
 
 def _doubts(context: Context, here: Checkout, wanted: Sequence[str]) -> list[str]:
     root, remarks = here.outer.root, []
-    register_worktree.restore_guard(context, here)
+    worktree_setup.restore_guard(context, here)
     if not here.installed():
         remarks.append("nothing stops others' commits yet, since the hooks are not installed: synapse-git install")
     if not here.folds():

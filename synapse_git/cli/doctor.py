@@ -27,14 +27,14 @@ from synapse_git import (
     texts,
 )
 from synapse_git.checkout import Checkout
-from synapse_git.cli import output, register_worktree, self_test
+from synapse_git.cli import output, self_test, worktree_setup
 from synapse_git.cli.command import command
 from synapse_git.cli.context import Context
 from synapse_git.constants import CLIENT_DEADLINE_SECONDS
 from synapse_git.errors import EXIT_REFUSED, AnotherHub, CheckoutError, SynapseError
 from synapse_hooks.agents.install import act
+from synapse_hooks.git import hook_config
 from synapse_hooks.git import install as git_hooks
-from synapse_hooks.git import user_hooks
 
 _GIT = (2, 34)
 # Slower than this a database holds everybody up; longer a standby is not silent.
@@ -112,17 +112,17 @@ def _findings(context: Context, *, with_trial: bool = False) -> Iterator[Finding
     here = context.checkout_if_any
     known = context.query("/v2/worktrees").document["worktrees"]
     layers = {repo_paths.from_wire(item["root"]): item["layers"] for item in known}
-    seen: dict[str, register_worktree.Hooks] = {}
+    seen: dict[str, worktree_setup.Hooks] = {}
     if here:
         yield from _ids(context, here)
-        seen = register_worktree.hooks_of([here.root, *checkout.all_of(here.root, context.env)], context.env)
+        seen = worktree_setup.hooks_of([here.root, *checkout.all_of(here.root, context.env)], context.env)
         yield from _hooks(context, seen, layers)
         yield from _policy(here)
         yield from _agents(context, here)
         yield from _watchers(known, seen)
-    guarded = [root for root, names in layers.items() if register_worktree.GUARD in names]
+    guarded = [root for root, names in layers.items() if worktree_setup.GUARD in names]
     others = [root for root in guarded if root not in seen and os.path.lexists(f"{root}/.git")]
-    for root, hooks in register_worktree.hooks_of(others, context.env).items():
+    for root, hooks in worktree_setup.hooks_of(others, context.env).items():
         if not hooks.active:
             install = f"synapse-git -C {texts.shell(root)} install"
             yield Finding(False, f"the hooks of {root} do not run: {hooks.wrong}", install)
@@ -264,11 +264,11 @@ def _restore_id(context: Context, git_dir: str, kind: str) -> None:
 
 
 def _hooks(
-    context: Context, found: Mapping[str, register_worktree.Hooks], layers: Mapping[str, Sequence[str]]
+    context: Context, found: Mapping[str, worktree_setup.Hooks], layers: Mapping[str, Sequence[str]]
 ) -> Iterator[Finding]:
     """The hooks of all worktrees and submodules. Where they were never installed, that is the user's decision."""
-    wanted = any(hooks.active or register_worktree.GUARD in layers.get(root, ()) for root, hooks in found.items())
-    inner = register_worktree.hooks_of(register_worktree.submodules(found, context.env), context.env) if wanted else {}
+    wanted = any(hooks.active or worktree_setup.GUARD in layers.get(root, ()) for root, hooks in found.items())
+    inner = worktree_setup.hooks_of(worktree_setup.submodules(found, context.env), context.env) if wanted else {}
     for root, hooks in (*found.items(), *inner.items()):
         install = f"synapse-git -C {texts.shell(root)} install"
         repair = partial(git_hooks.install, root, context.env, strict=False)
@@ -302,7 +302,7 @@ def _agents(context: Context, here: Checkout) -> Iterator[Finding]:
             if one["state"] == "installed":
                 asking.add(name)
                 yield Finding(True, f"{name} asks before it edits ({one['file']})")
-                if name == "gemini" and not user_hooks.git_reads_hooks(context.env):
+                if name == "gemini" and not hook_config.git_reads_hooks(context.env):
                     what = "Gemini CLI has Git run no hooks: its commits are checked, its merges, picks and rebases not"
                     yield Finding(None, what, "install Git 2.54 or newer, which runs them there as well")
             elif one["state"] == "off":
@@ -331,7 +331,7 @@ def _try(context: Context) -> Finding:
     fit = context.checkout_if_any
     if fit:  # a worktree can only be added where there is a commit
         born = git.ask(["-C", fit.root, "rev-parse", "-q", "--verify", "HEAD"], git.scrubbed(context.env))[0] == 0
-        fit = fit if born and register_worktree.hooks(fit.root, context.env).active else None
+        fit = fit if born and worktree_setup.hooks(fit.root, context.env).active else None
     where = f"a scratch worktree of {fit.root}" if fit else "a scratch repository"
     try:
         wrong, fix = self_test.refused_commit(context, fit), "synapse-git install" if fit else ""

@@ -25,7 +25,7 @@ from synapse_git import (
     texts,
 )
 from synapse_git.checkout import Checkout
-from synapse_git.cli import output, register_worktree
+from synapse_git.cli import output, worktree_setup
 from synapse_git.cli.command import command
 from synapse_git.cli.context import Context
 from synapse_git.errors import AnotherHub, CheckoutError, HubUnreachable, Refused, SynapseError, UsageError
@@ -56,10 +56,10 @@ def install(context: Context, strict: bool) -> None:
         name = agent_names.checked(name, "--agent", context.env)
     report = _in_submodules_too(context, here, partial(git_hooks.install, strict=strict))
     _choose_hub(context, here)
-    register_worktree.ensure_listed(context, here)
+    worktree_setup.ensure_listed(context, here)
     if name:
         agent_names.set_default_agent(here.outer.git_dir, name)
-    register_worktree.tell_hub_of_all(context, here)
+    worktree_setup.tell_hub_of_all(context, here)
     _record_overrides(context, here)
     done = "installed" if report["changed"] else "already installed"
     lines = [f"{done} in {_places(here, report)}: commits that change what others claimed are refused"]
@@ -102,7 +102,7 @@ def uninstall(context: Context) -> None:
     agent_names.forget_default_agent(here.outer.git_dir)
     if here.tree():
         try:
-            register_worktree.tell_hub_of_all(context, here)
+            worktree_setup.tell_hub_of_all(context, here)
         except (HubUnreachable, Refused) as error:
             output.message(f"note: the hub could not be told: {error}")
     # What is claimed in a submodule goes by the ids of its superproject.
@@ -120,7 +120,7 @@ def _in_submodules_too(context: Context, here: Checkout, act: Callable[..., dict
     """Do it here and in every submodule, since what is claimed here is committed there. Raises: SynapseError."""
     report = act(here.root, context.env)
     report["submodules"] = []
-    for root in register_worktree.submodules([*_roots(context, here)], context.env):
+    for root in worktree_setup.submodules([*_roots(context, here)], context.env):
         try:
             act(root, context.env)
             report["submodules"].append(repo_paths.show(os.path.relpath(root, here.root)))

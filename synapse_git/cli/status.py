@@ -11,7 +11,7 @@ import click
 
 from synapse_git import agent_names, checkout, checkout_ids, hub_client, hub_process, repo_paths, texts
 from synapse_git.checkout import Checkout
-from synapse_git.cli import agents, log, output, register_worktree, team
+from synapse_git.cli import agents, log, output, team, worktree_setup
 from synapse_git.cli.command import command, complete_tasks, text
 from synapse_git.cli.context import Context, claim_on
 from synapse_git.cli.output import refused
@@ -82,9 +82,9 @@ def _show(context: Context, everywhere: bool, all_hosts: bool) -> int:
         output.message(f"note: {error}")
         here = None
     if here and "core.hookspath" not in here.settings:  # whoever set that may have meant it
-        register_worktree.restore_guard(context, here)
+        worktree_setup.restore_guard(context, here)
     if around and tree:
-        register_worktree.ensure_listed(context, around)
+        worktree_setup.ensure_listed(context, around)
     reply = context.query("/v2/worktrees").document
     claims, known = hub_client.claims(context.hub), reply["worktrees"]
     if here:
@@ -180,12 +180,12 @@ def _as_they_stand(context: Context, known: Sequence[dict[str, Any]]) -> list[di
     updated = []
     for item in known:
         root = _standing(item)
-        layers = [layer for layer in item["layers"] if layer not in (register_worktree.GUARD, TOOLS)]
-        now = register_worktree.hooks(root, env) if root else register_worktree.Hooks(False, "")
-        displaced = now.wrong if root and not now.active and register_worktree.GUARD in item["layers"] else ""
+        layers = [layer for layer in item["layers"] if layer not in (worktree_setup.GUARD, TOOLS)]
+        now = worktree_setup.hooks(root, env) if root else worktree_setup.Hooks(False, "")
+        displaced = now.wrong if root and not now.active and worktree_setup.GUARD in item["layers"] else ""
         # Without our hooks no edit is judged, whoever asks.
         asking = agents.asking(root, env) if now.active or displaced else []
-        layers = [register_worktree.GUARD] * now.active + [TOOLS] * bool(asking) + layers
+        layers = [worktree_setup.GUARD] * now.active + [TOOLS] * bool(asking) + layers
         updated.append(
             {
                 **item,
@@ -258,7 +258,7 @@ def _checked_by(item: Worktree) -> str:
         return ""
     watch, names = (
         item.get("watch") or {},
-        {register_worktree.GUARD: "Git hooks", TOOLS: f"tools ({', '.join(item['tools'])})"},
+        {worktree_setup.GUARD: "Git hooks", TOOLS: f"tools ({', '.join(item['tools'])})"},
     )
     if watch.get("reason"):
         names[WATCHER] = f"watcher ({watch['state']}: {watch['reason']})"
@@ -282,7 +282,7 @@ def _show_task(context: Context, task: str) -> None:
         raise refused("NOT_HELD", f"nobody works on task {task}", way)
     board = context.query("/v2/notes", namespace=claim["namespace"], task_id=task).document
     now = board["now"]
-    place = register_worktree.root_of(context, claim["worktree"]) or claim["worktree"] or "all worktrees of the project"
+    place = worktree_setup.root_of(context, claim["worktree"]) or claim["worktree"] or "all worktrees of the project"
     rows = [
         ("task", claim["task_id"]),
         ("agent", claim["owner"] + (f", as {claim['host']} said" if "host" in claim else "")),

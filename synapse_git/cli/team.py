@@ -10,7 +10,7 @@ from typing import Any
 import click
 
 from synapse_git import hub_client, hub_process, texts
-from synapse_git.cli import output, register_worktree
+from synapse_git.cli import output, worktree_setup
 from synapse_git.cli.command import Group, text
 from synapse_git.cli.context import Context
 from synapse_git.cli.hub import journal as run_journal
@@ -149,7 +149,7 @@ def _list_worktrees(context: Context, namespace: str) -> None:
     try:
         if here.namespace() == namespace:
             if here.outer.tree():
-                register_worktree.tell_hub_of_all(context, here)
+                worktree_setup.tell_hub_of_all(context, here)
             return
     except CheckoutError as error:
         output.message(f"note: {error}")

@@ -17,7 +17,7 @@ from pathlib import Path
 import pytest
 
 from synapse_hooks import start_hub
-from synapse_hooks.git import hook_files, user_hooks
+from synapse_hooks.git import hook_config, hook_files
 from tests.box import Box, Result
 from tests.faults.scale import timed
 from tests.hooking import act, allowed, claim, refused, script
@@ -199,7 +199,7 @@ def test_a_socket_that_others_could_use_is_not_trusted(held: Box) -> None:
 
 def _replace(box: Box, old: str, new: str) -> None:
     """In all hooks, those that Git finds in its configuration among them."""
-    for hook in (*(box.cwd / ".git/hooks").iterdir(), *Path(user_hooks.configured_directory(box.env)).glob("*")):
+    for hook in (*(box.cwd / ".git/hooks").iterdir(), *Path(hook_config.configured_directory(box.env)).glob("*")):
         hook.write_bytes(hook.read_bytes().replace(os.fsencode(old), os.fsencode(new)))
 
 

@@ -12,7 +12,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from synapse_git.errors import CheckoutError
-from synapse_hooks.git import user_hooks
+from synapse_hooks.git import hook_config
 
 ENV = {"HOME": "/home/ana", "XDG_DATA_HOME": '/home/ana/with "quotes" \\ and more'}
 LINES = st.sampled_from(
@@ -23,7 +23,7 @@ LINES = st.sampled_from(
 def _on(content: bytes, tmp_path: Path) -> bytes:
     file = tmp_path / "config"
     file.write_bytes(content)
-    assert user_hooks.switch_on(str(file), user_hooks.config(ENV))
+    assert hook_config.switch_on(str(file), hook_config.config(ENV))
     return file.read_bytes()
 
 
@@ -34,9 +34,9 @@ def test_what_was_added_is_cut_to_the_byte(tmp_path_factory: pytest.TempPathFact
     tmp_path = tmp_path_factory.mktemp("config")
     file = tmp_path / "config"
     assert _on(text.encode(), tmp_path).startswith(text.encode())
-    assert user_hooks.switch_off(str(file))
+    assert hook_config.switch_off(str(file))
     assert file.read_bytes() == text.encode()
-    assert not user_hooks.switch_off(str(file))
+    assert not hook_config.switch_off(str(file))
 
 
 def test_git_reads_the_path_as_it_is_meant(tmp_path: Path) -> None:
@@ -45,7 +45,7 @@ def test_git_reads_the_path_as_it_is_meant(tmp_path: Path) -> None:
     ended = subprocess.run(
         ["git", "config", "--file", tmp_path / "config", "include.path"], capture_output=True, text=True, check=True
     )
-    assert ended.stdout.removesuffix("\n") == user_hooks.config(ENV)
+    assert ended.stdout.removesuffix("\n") == hook_config.config(ENV)
 
 
 def test_switching_on_twice_leaves_one_include(tmp_path: Path) -> None:
@@ -53,7 +53,7 @@ def test_switching_on_twice_leaves_one_include(tmp_path: Path) -> None:
     once = _on(b"[core]\n", tmp_path)
     with (tmp_path / "config").open("ab") as file:
         file.write(b"[user]\n\tname = T\n")
-    assert user_hooks.switch_on(str(tmp_path / "config"), user_hooks.config(ENV))
+    assert hook_config.switch_on(str(tmp_path / "config"), hook_config.config(ENV))
     assert (tmp_path / "config").read_bytes() == b"[core]\n[user]\n\tname = T\n" + once.removeprefix(b"[core]\n")
 
 
@@ -62,7 +62,7 @@ def test_what_git_put_into_our_section_stays(tmp_path: Path) -> None:
     _on(b"[core]\n\tbare = false\n", tmp_path)
     file = tmp_path / "config"
     subprocess.run(["git", "config", "--file", file, "--add", "include.path", "theirs"], check=True)
-    assert user_hooks.switch_off(str(file))
+    assert hook_config.switch_off(str(file))
     assert file.read_bytes() == b"[core]\n\tbare = false\n[include]\n\tpath = theirs\n"
 
 
@@ -72,7 +72,7 @@ def test_mode_and_link_are_kept(tmp_path: Path) -> None:
     real.write_text("[core]\n")
     real.chmod(0o640)
     (tmp_path / "config").symlink_to("real")
-    assert user_hooks.switch_on(str(tmp_path / "config"), user_hooks.config(ENV))
+    assert hook_config.switch_on(str(tmp_path / "config"), hook_config.config(ENV))
     assert (tmp_path / "config").is_symlink()
     assert real.stat().st_mode & 0o777 == 0o640
     assert sorted(os.listdir(tmp_path)) == ["config", "real"]
@@ -80,12 +80,12 @@ def test_mode_and_link_are_kept(tmp_path: Path) -> None:
 
 def test_a_lock_that_stays_is_respected(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """While another git command holds the file, nothing is written, and the way out is named."""
-    monkeypatch.setattr(user_hooks, "_PATIENCE_S", 0.05)
+    monkeypatch.setattr(hook_config, "_PATIENCE_S", 0.05)
     file = tmp_path / "config"
     file.write_text("[core]\n")
     (tmp_path / "config.lock").touch()
     with pytest.raises(CheckoutError, match="another git command"):
-        user_hooks.switch_on(str(file), user_hooks.config(ENV))
+        hook_config.switch_on(str(file), hook_config.config(ENV))
     assert file.read_text() == "[core]\n"
     assert (tmp_path / "config.lock").exists()
 
@@ -98,7 +98,7 @@ def test_a_lock_that_goes_is_waited_for(tmp_path: Path) -> None:
     lock.touch()
     timer = threading.Timer(0.1, lock.unlink)
     timer.start()
-    assert user_hooks.switch_on(str(file), user_hooks.config(ENV))
+    assert hook_config.switch_on(str(file), hook_config.config(ENV))
     timer.join()
     assert not lock.exists()
 
@@ -106,6 +106,6 @@ def test_a_lock_that_goes_is_waited_for(tmp_path: Path) -> None:
 def test_only_the_include_that_is_meant_counts(tmp_path: Path) -> None:
     """Of the two files that can be included each is known by its name."""
     _on(b"[core]\n", tmp_path)
-    assert user_hooks.switched_on(str(tmp_path / "config"), user_hooks.config(ENV))
-    assert not user_hooks.switched_on(str(tmp_path / "config"), user_hooks.configured_config(ENV))
-    assert not user_hooks.switched_on(str(tmp_path / "none"), user_hooks.config(ENV))
+    assert hook_config.switched_on(str(tmp_path / "config"), hook_config.config(ENV))
+    assert not hook_config.switched_on(str(tmp_path / "config"), hook_config.configured_config(ENV))
+    assert not hook_config.switched_on(str(tmp_path / "none"), hook_config.config(ENV))

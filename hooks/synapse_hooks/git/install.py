@@ -14,7 +14,7 @@ from typing import Any
 
 from synapse_git import checkout, checkout_ids, files
 from synapse_git.errors import CheckoutError, SynapseError
-from synapse_hooks.git import hook_files, user_hooks
+from synapse_hooks.git import hook_config, hook_files
 from synapse_hooks.git.hook_files import Hook
 
 _MANIFEST_BYTES = 1_048_576
@@ -56,20 +56,20 @@ class Repository:
 
         ``everywhere``: what a single worktree has set for itself does not count.
         """
-        ours, found = user_hooks.directory(self.env), user_hooks.settings(self.root, self.env)
+        ours, found = hook_config.directory(self.env), hook_config.settings(self.root, self.env)
         others = [path for scope, path in found if path != ours and not (everywhere and scope == "worktree")]
         return os.path.join(self.root, others[-1]) if others else ""
 
     def mode(self) -> str:
         """Where Git finds its hooks here: ``include``, ``hooks``, or '' for a directory that is not ours to fill."""
-        found = user_hooks.settings(self.root, self.env)
+        found = hook_config.settings(self.root, self.env)
         if not found:
             return "hooks"
-        return "include" if found[-1][1] == user_hooks.directory(self.env) else ""
+        return "include" if found[-1][1] == hook_config.directory(self.env) else ""
 
     def directory(self, mode: str) -> str:
         """The directory of hooks that belongs to a `mode`."""
-        return {"hooks": self.hooks_dir, "include": user_hooks.directory(self.env)}.get(mode) or self.displaced()
+        return {"hooks": self.hooks_dir, "include": hook_config.directory(self.env)}.get(mode) or self.displaced()
 
     def others(self) -> list[str]:
         """The hooks that ours stand in for where ``core.hooksPath`` leads to them, as they are called."""
@@ -129,7 +129,7 @@ def uninstall(cwd: str, env: Mapping[str, str]) -> dict[str, Any]:
     mode = repository.mode()
     with hook_files.alone(repository.common_dir):
         own = [git_dir + "/config.worktree" for git_dir in checkout.every(repository.common_dir)]
-        written = [*filter(user_hooks.switch_off, [repository.config, *own]), *_put_beside(repository, ())]
+        written = [*filter(hook_config.switch_off, [repository.config, *own]), *_put_beside(repository, ())]
     return {**_report(repository, mode, written), "chained": []}
 
 
@@ -157,20 +157,21 @@ def _put_beside(repository: Repository, names: Sequence[str]) -> list[str]:
 
 def _guard_worktree(repository: Repository, config: str, *, strict: bool) -> list[str]:
     """A worktree whose own configuration sets ``core.hooksPath`` needs an include of its own."""
-    ours = user_hooks.directory(repository.env)
-    if any(value != ours for value in user_hooks.in_file(config, repository.env)):
+    ours = hook_config.directory(repository.env)
+    if any(value != ours for value in hook_config.in_file(config, repository.env)):
         return _include(repository, config, strict=strict)
-    return [config] if user_hooks.switch_off(config) else []
+    return [config] if hook_config.switch_off(config) else []
 
 
 def _configure(repository: Repository) -> list[str]:
     """Have the repository's configuration name hooks where Git looks for them there too; what was written."""
-    wanted, env = user_hooks.configured_config(repository.env), repository.env
-    if user_hooks.switched_on(repository.config, wanted):
-        return user_hooks.write_configured(env)
-    if user_hooks.git_reads_hooks(env):
-        return user_hooks.write_configured(env) + [repository.config] * user_hooks.switch_on(repository.config, wanted)
-    return [repository.config] if user_hooks.switch_off(repository.config) else []
+    wanted, env = hook_config.configured_config(repository.env), repository.env
+    if hook_config.switched_on(repository.config, wanted):
+        return hook_config.write_configured(env)
+    if hook_config.git_reads_hooks(env):
+        written = hook_config.write_configured(env)
+        return written + [repository.config] * hook_config.switch_on(repository.config, wanted)
+    return [repository.config] if hook_config.switch_off(repository.config) else []
 
 
 def _include(repository: Repository, config: str, *, strict: bool) -> list[str]:
@@ -179,10 +180,10 @@ def _include(repository: Repository, config: str, *, strict: bool) -> list[str]:
     if strict or repository.strict():
         wanted.add(hook_files.STRICT)
     names = [name for name in hook_files.EVERY if name in wanted or name not in hook_files.FREQUENT]
-    written = user_hooks.write_hooks(repository.env, names)
-    values = user_hooks.in_file(config, repository.env)
-    if not values or values[-1] != user_hooks.directory(repository.env):
-        written += [config] if user_hooks.switch_on(config, user_hooks.config(repository.env)) else []
+    written = hook_config.write_hooks(repository.env, names)
+    values = hook_config.in_file(config, repository.env)
+    if not values or values[-1] != hook_config.directory(repository.env):
+        written += [config] if hook_config.switch_on(config, hook_config.config(repository.env)) else []
     return written
 
 
@@ -215,7 +216,7 @@ def _states(repository: Repository, mode: str) -> dict[str, str]:
     if mode == "hooks":
         found |= {hook.name: hook.state() for hook in repository.hooks() if hook.name in found}
     elif mode == "include":
-        here = user_hooks.directory(repository.env)
+        here = hook_config.directory(repository.env)
         text = hook_files.text(repository.env, here=here)
         found = {name: hook_files.state(f"{here}/{name}", text) for name in found}
     return found
@@ -223,12 +224,12 @@ def _states(repository: Repository, mode: str) -> dict[str, str]:
 
 def _configured(repository: Repository) -> str:
     env = repository.env
-    if not user_hooks.git_reads_hooks(env):
+    if not hook_config.git_reads_hooks(env):
         return ""
-    included = (user_hooks.configured_config(env), user_hooks.config(env))
-    if not any(user_hooks.switched_on(repository.config, file) for file in included):
+    included = (hook_config.configured_config(env), hook_config.config(env))
+    if not any(hook_config.switched_on(repository.config, file) for file in included):
         return "missing"
-    here, text = user_hooks.configured_directory(env), hook_files.text(env)
+    here, text = hook_config.configured_directory(env), hook_files.text(env)
     found = [hook_files.state(f"{here}/{name}", text) for name in hook_files.DECISIVE]
     return next((state for state in found if state != "current"), "current")
 

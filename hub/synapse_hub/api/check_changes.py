@@ -32,7 +32,7 @@ from synapse_hub.core.commands import Action, Body, ClaimEdit, Command, ExtendLe
 from synapse_hub.core.events import made_from
 from synapse_hub.core.refusals import Decided
 from synapse_hub.core.verdict import Question, Verdict
-from synapse_hub.team.forwarded_responses import RemoteVerdict
+from synapse_hub.team.remote_claims import RemoteVerdict
 from synapse_hub.writer import Answered
 
 # A refusal waits this long for its evidence to be written, and stands without.

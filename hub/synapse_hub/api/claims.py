@@ -24,8 +24,8 @@ from synapse_hub.core.commands import (
     TaskCommand,
 )
 from synapse_hub.core.state import State
-from synapse_hub.team.forwarded_responses import forwarded, with_claims_elsewhere
 from synapse_hub.team.forwarding import ForwardedRequest
+from synapse_hub.team.remote_claims import forwarded, with_claims_elsewhere
 
 Handler = Callable[[Services, Request], Awaitable[Response]]
 DEFAULT_PAGE = "100"

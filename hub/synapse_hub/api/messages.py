@@ -17,7 +17,7 @@ from synapse_hub.api.responses import UNMET
 from synapse_hub.api.services import Services
 from synapse_hub.core.commands import SendMessage
 from synapse_hub.core.messages import offer_document
-from synapse_hub.team.forwarded_responses import of_reply
+from synapse_hub.team.remote_claims import of_reply
 
 # ---- messages ----
 

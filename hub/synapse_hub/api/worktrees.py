@@ -27,7 +27,7 @@ from synapse_hub.core.commands import (
 from synapse_hub.core.edit_history import Finding, Place, Seen, claims_at, evidence, find
 from synapse_hub.core.events import ForeignEditSeen, Holder, WorktreeRegistered, made_from
 from synapse_hub.core.state import State
-from synapse_hub.team.moving_claims import relocate
+from synapse_hub.team.namespace_change import relocate
 
 GUARD = "guard"
 WATCHER = "watcher"

@@ -25,7 +25,7 @@ from synapse_hub.questions.hook_call import HookCall
 from synapse_hub.questions.judge import Author, Judge, guarded, worktrees
 from synapse_hub.questions.refusal_text import UNSTAGE, typed
 from synapse_hub.questions.sessions import Sessions
-from synapse_hub.questions.shell_command import Command, arguments, joined
+from synapse_hub.questions.shell_parser import Command, arguments, joined
 from synapse_hub.questions.work_owners import WorkOwners
 
 _WORKTREE = "Work in a worktree of your own:  git worktree add ../NAME -b BRANCH"

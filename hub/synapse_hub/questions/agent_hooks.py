@@ -37,7 +37,7 @@ from synapse_hub.questions.hook_call import HookCall
 from synapse_hub.questions.judge import Author, Judge, guarded
 from synapse_hub.questions.refusal_text import edit_text
 from synapse_hub.questions.sessions import Sessions
-from synapse_hub.questions.shell_command import only_reads, only_tests, read
+from synapse_hub.questions.shell_parser import only_reads, only_tests, read
 from synapse_hub.questions.work_owners import WorkOwners
 
 # How long a conflict has to last before agents are told of it: many are over soon.

@@ -12,7 +12,7 @@ import pygit2
 
 from synapse_git import git
 from synapse_hub.checkouts import changed_paths
-from synapse_hub.questions.shell_command import Command, arguments, joined
+from synapse_hub.questions.shell_parser import Command, arguments, joined
 
 _OWN_OPTIONS = "C c git-dir work-tree namespace exec-path config-env"
 # A word that only the shell knows may be any path or commit. Of these verbs nothing can be told then.
