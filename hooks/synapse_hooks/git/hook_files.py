@@ -8,6 +8,7 @@ the hooks. At no instant is there no hook, and a run that was interrupted is com
 from __future__ import annotations
 
 import os
+import re
 import sys
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
@@ -60,16 +61,10 @@ def text(env: Mapping[str, str], *, kept: str = "", here: str = "") -> bytes:
         "ask": source + "/start_hub.py",
         "git": git.program(env),
     }
-    lines = []
-    for line in template.split(b"\n"):
-        variable, _, rest = line.partition(b"=")
-        name = variable.decode("ascii", "replace")
-        if line == _FIRST and kept:
-            line += _BEFORE + os.fsencode(kept)
-        elif rest[:2] == b"''" and name in values:
-            line = variable + b"=" + quoted(values.pop(name))
-        lines.append(line)
-    return b"\n".join(lines)
+    if kept:
+        template = template.replace(_FIRST, _FIRST + _BEFORE + os.fsencode(kept), 1)
+    blanks = f"\n({'|'.join(values)})=''.*".encode()
+    return re.sub(blanks, lambda blank: b"\n%s=%s" % (blank[1], quoted(values[blank[1].decode()])), template)
 
 
 @contextmanager
