@@ -298,6 +298,14 @@ uninstall_program() {
 
 # ---- testing ----
 
+# Once, in two halves, instead of in each process of the run. What is wrong with them the run will say.
+compile_tests() (
+    cd "$checkout"
+    "$environment/bin/python" -I -m pytest --collect-only tests/[a-h]*/ &
+    "$environment/bin/python" -I -m pytest --collect-only tests/[i-z]*/ || true
+    wait
+) >/dev/null 2>&1
+
 run_tests() {
     find_python
     check_git
@@ -311,6 +319,7 @@ print(hashlib.sha256(open(sys.argv[1], "rb").read() + sys.executable.encode()).h
         "$environment/bin/python" -I -c 'import sys, tomllib
 print(*tomllib.load(open(sys.argv[1], "rb"))["dependency-groups"]["test"], sep="\n")' "$checkout/pyproject.toml" >"$environment/test.txt"
         install_into "$environment" "$fingerprint" -e "$checkout" -r "$environment/test.txt"
+        compile_tests
     fi
     rm -f "$log"
     trap - EXIT INT TERM HUP

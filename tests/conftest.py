@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import gc
 import os
+import shutil
 import signal
+import sys
+import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -13,11 +16,27 @@ from hypothesis import HealthCheck, settings
 
 from tests import postgres
 from tests.box import Box
+from tests.faults.scale import LONG
 from tests.preloaded_hub import forked_hubs
 
 # How long an example takes says more about the other tests that run meanwhile.
 settings.register_profile("patient", deadline=None, suppress_health_check=[HealthCheck.too_slow])
 settings.load_profile("patient")
+
+_MEMORY = "/dev/shm"
+# Four times what a run leaves.
+_ROOM_BYTES = 2 << 30
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_configure(config: pytest.Config) -> None:
+    """The tests' files lie in memory where there is room and hooks can run. ``--basetemp DIR`` keeps them on a disk."""
+    if config.option.basetemp or LONG or sys.platform != "linux" or not os.access(_MEMORY, os.W_OK):
+        return
+    if shutil.disk_usage(_MEMORY).free > _ROOM_BYTES and not os.statvfs(_MEMORY).f_flag & os.ST_NOEXEC:
+        folder = tempfile.TemporaryDirectory(prefix="synapse-tests-", dir=_MEMORY, ignore_cleanup_errors=True)
+        config.option.basetemp = f"{folder.name}/run"
+        config.add_cleanup(folder.cleanup)
 
 
 def pytest_collection_finish() -> None:

@@ -61,9 +61,11 @@ def forked_hubs() -> Iterator[None]:
 def _serve(line: socket.socket) -> int:
     """Fork a hub for each message: its environment and, as a file, its log. Returns when the tests end."""
     from synapse_hub.__main__ import main
+    from synapse_hub.api.app import make_app
 
     for module in _OF_TEAMS:
         import_module(module)
+    make_app(mock.Mock())  # compiles the patterns of the routes
     gc.freeze()
     while True:
         text, files, _, _ = socket.recv_fds(line, _MESSAGE_BYTES, 1)
