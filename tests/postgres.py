@@ -71,6 +71,7 @@ class Server:
         found = programs()
         assert found is not None
         words = [f"port={self.port}", f"unix_socket_directories={self.directory}", "max_connections=50"]
+        words.append("dynamic_shared_memory_type=mmap")  # a server that is killed would leave files in /dev/shm
         command: list[str | Path] = [
             found / "postgres",
             "-D",
