@@ -876,3 +876,12 @@ def test_taking_one_side_of_a_conflict_is_no_loss_of_work(box: Box, repo: Path) 
     assert agent.say("PreToolUse", "shell", command=command) == FREE
     box.done("bash", "-c", command, cwd=repo, env=agent.env)
     assert agent.say("PostToolUse", "after", path="none") == FREE
+
+
+def test_what_a_merge_has_staged_itself_does_not_keep_it_from_being_given_up(box: Box, repo: Path) -> None:
+    agent = Agent(box, repo)
+    _diverge(box, repo)
+    box.done("git", "merge", "--no-commit", "-Xtheirs", "side", cwd=repo)
+    time.sleep(0.2)
+    assert agent.run("git merge --abort") == FREE
+    assert box.done("git", "status", "--porcelain", cwd=repo) == ""

@@ -12,6 +12,7 @@ import pygit2
 
 from synapse_git import git
 from synapse_hub.checkouts import changed_paths
+from synapse_hub.questions.git_operation import taken_over
 from synapse_hub.questions.shell_parser import Command, arguments, joined
 
 _OWN_OPTIONS = "C c git-dir work-tree namespace exec-path config-env"
@@ -199,9 +200,12 @@ def _give_up(found: GitEffect, asked: _Asked) -> GitEffect | None:
         return None
     if asked.verb == "rebase":  # it resets all files, not only those that it has changed
         return found._replace(discards=[])
-    conflicts = changed_paths.conflicted(found.directory)
-    staged = git.output(found.directory, "diff-index", "--cached", "--name-only", "-z", "HEAD").split("\0")[:-1]
-    return found._replace(discards=[f":(top,literal){path}" for path in {*conflicts, *staged}] or None, aborts=True)
+    lost = {*changed_paths.conflicted(found.directory)}
+    git_dir = git.output(found.directory, "rev-parse", "--absolute-git-dir")
+    if picked := taken_over(git_dir)[0]:
+        staged = git.output(found.directory, "diff-index", "--cached", "--name-only", "-z", "HEAD").split("\0")[:-1]
+        lost |= {*staged} - {*changed_paths.committed(git.scrubbed(os.environ) | {"GIT_DIR": git_dir}, picked)}
+    return found._replace(discards=[f":(top,literal){path}" for path in lost] or None, aborts=bool(picked))
 
 
 def _pull(found: GitEffect, asked: _Asked) -> GitEffect | None:
