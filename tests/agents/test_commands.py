@@ -854,7 +854,7 @@ def test_a_file_staged_by_mistake_outlives_a_conflict(box: Box, repo: Path, begi
 def test_an_ignored_file_that_a_person_writes_during_a_session_stays(box: Box, repo: Path) -> None:
     agent = Agent(box, repo)
     assert agent.edit(".env") == agent.asks("git clean -fdX") == FREE
-    os.utime(box.write("src/.env", cwd=repo), (time.time() + 60,) * 2)
+    os.utime(box.write("src/.env", cwd=repo), (0, time.time() + 60))
     assert "work: src/.env (not yours)" in agent.asks("git clean -fdX")
 
 
