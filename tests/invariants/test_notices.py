@@ -205,10 +205,10 @@ def test_an_expiry_is_told_to_its_owner(rig: Rig) -> None:
     rig.answer(take("b2", "ben", ("b2",), ttl_s=30.0))
     rig.clock.at += 30
     rig.answer(take("b1", "cyd", ("b1",)))
-    rig.answer(ExpireDue(tasks=tuple(rig.hub.state.claims)))
+    rig.answer(ExpireDue(tasks=tuple(sorted(rig.hub.state.claims))))
     (text,) = told(rig, "ana")
-    assert text.startswith("your lease ran out on tasks t")
-    assert "d00" in text and " and 2 more. If you are still at it, claim again: synapse-git claim -t t" in text
+    assert text.startswith("your lease ran out on tasks t00 (d00), t01 (d01), ")
+    assert text.endswith("t09 (d09) and 2 more. If you are still at it, claim again: synapse-git claim -t t00 d00")
     one, other = sorted(told(rig, "ben"))
     assert one == (
         "your lease ran out on task b1 (b1). cyd holds the task now; ask before you go on: "

@@ -143,7 +143,7 @@ class CoreMachine(RuleBasedStateMachine):
     @rule()
     def sweep(self) -> None:
         """INV-LL-2: writing expiries down changes nothing that anyone can see."""
-        self.do(ExpireDue(tasks=tuple(self.state.claims)))
+        self.do(ExpireDue(tasks=tuple(sorted(self.state.claims))))
         assert all(claim.live(self.now) for claim in self.state.claims.values())
 
     @rule(agent=AGENTS, key=KEYS, paths=SCOPES, idem=st.sampled_from(["k1", "k2"]))
@@ -226,7 +226,7 @@ class CoreMachine(RuleBasedStateMachine):
         """At the end everything expires, and the rows alone tell the same state (INV-RR-1)."""
         assert apply_all(State(), (row.event() for row in self.rows)) == self.state
         self.now += 10_000.0
-        self.do(ExpireDue(tasks=tuple(self.state.claims)))
+        self.do(ExpireDue(tasks=tuple(sorted(self.state.claims))))
         assert (
             not self.state.claims and not self.state.trees and not self.state.by_owner and not self.state.by_principal
         )

@@ -283,7 +283,7 @@ class HubMachine(CoreMachine):
             self.settle()
             self.now += 10_000.0
             self.clock.at = self.now
-            self.do(ExpireDue(tasks=tuple(self.state.claims)))
+            self.do(ExpireDue(tasks=tuple(sorted(self.state.claims))))
             assert not self.state.claims and not self.state.trees
             self.restart()
             assert self.state.epoch == self.shadow.epoch
