@@ -28,6 +28,13 @@ def read(path: str, most: int) -> bytes:
         os.close(descriptor)
 
 
+def written_at(path: str, missing: float = 0.0) -> float:
+    try:
+        return os.lstat(path).st_mtime
+    except OSError:
+        return missing
+
+
 def make_folder(path: str) -> None:
     """Have a folder at ``path``, in one that is there: a repository that somebody deletes does not come back."""
     with suppress(FileExistsError):

@@ -62,8 +62,7 @@ def is_ours(text: object, name: str) -> bool:
     return isinstance(text, str) and f'/synapse-git/{LAUNCHER}" {name} ' in text
 
 
-def _claude(event: str, line: str, tools: str) -> Entry:
-    del event
+def _claude(_event: str, line: str, tools: str) -> Entry:
     matcher = {"matcher": tools} if tools else {}
     return {**matcher, "hooks": [{"type": "command", "command": line, "timeout": _TIMEOUT_S}]}
 
@@ -81,13 +80,11 @@ def _gemini(event: str, line: str, tools: str) -> Entry:
     return {**matcher, "hooks": [hook]}
 
 
-def _cursor(event: str, line: str, tools: str) -> Entry:
-    del event
+def _cursor(_event: str, line: str, tools: str) -> Entry:
     return {"command": f"sh -c '{line}'", "timeout": _TIMEOUT_S, **({"matcher": tools} if tools else {})}
 
 
-def _copilot(event: str, line: str, tools: str) -> Entry:
-    del event
+def _copilot(_event: str, line: str, tools: str) -> Entry:
     return {"type": "command", "bash": line, "timeoutSec": _TIMEOUT_S, **({"matcher": tools} if tools else {})}
 
 

@@ -9,9 +9,11 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from synapse_git import hub_process
+from synapse_git.files import written_at
+from synapse_hub.questions.shell_parser import arguments
 
 # Options of Git itself that take their value from the next word.
-_VALUED = ("-C", "-c", "--git-dir", "--work-tree", "--namespace", "--exec-path", "--config-env", "--super-prefix")
+GIT_OPTIONS = "C c git-dir work-tree namespace exec-path config-env super-prefix"
 
 # What Git keeps in the git dir while an operation waits for its author, how it is given up, and how it goes on.
 _WAITING = (
@@ -67,9 +69,7 @@ def in_steps(git_dir: str) -> bool:
 
 def index_lags(git_dir: str) -> bool:
     """Has a commit moved ``HEAD``, and not put its index in place yet? Until then its files look unfinished."""
-    with suppress(OSError):
-        return os.stat(git_dir + "/index.lock").st_mtime < os.stat(git_dir + "/logs/HEAD").st_mtime
-    return False
+    return 0 < written_at(git_dir + "/index.lock") < written_at(git_dir + "/logs/HEAD")
 
 
 def merged_heads(git_dir: str) -> list[str]:
@@ -82,8 +82,7 @@ def merged_heads(git_dir: str) -> list[str]:
 def taken_over(git_dir: str) -> tuple[list[str], float]:
     """Of an operation that waits for its author: the commits whose changes it takes over, and since when it waits."""
     for name in ("MERGE_HEAD", "CHERRY_PICK_HEAD", "REVERT_HEAD", "REBASE_HEAD"):
-        with suppress(OSError):
-            since = os.stat(f"{git_dir}/{name}").st_mtime
+        if since := written_at(f"{git_dir}/{name}"):
             return [*merged_heads(git_dir), "^HEAD"] if name == "MERGE_HEAD" else [f"{name}^!"], since
     return [], 0.0
 
@@ -104,15 +103,8 @@ def subcommand(line: Sequence[str]) -> str:
     program = os.path.basename(line[0])
     if program.startswith("git-"):
         return program.removeprefix("git-")
-    if program != "git":
-        return ""
-    rest = iter(line[1:])
-    for word in rest:
-        if word in _VALUED:
-            next(rest, "")
-        elif not word.startswith("-"):
-            return word
-    return ""
+    operands = arguments(line[1:], GIT_OPTIONS).operands if program == "git" else []
+    return next(filter(None, operands), "")
 
 
 def _joins(git_dir: str) -> bool:
