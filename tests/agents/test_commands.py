@@ -16,6 +16,7 @@ from synapse_git import backups, hub_client
 from tests.agents.harness import Session, named
 from tests.box import Box
 from tests.hooking import PAST, claim
+from tests.watch.test_supervisor import until
 
 FREE = ""
 _NUMBERS = count()
@@ -885,3 +886,64 @@ def test_what_a_merge_has_staged_itself_does_not_keep_it_from_being_given_up(box
     time.sleep(0.2)
     assert agent.run("git merge --abort") == FREE
     assert box.done("git", "status", "--porcelain", cwd=repo) == ""
+
+
+def _edit_what_is_brought(box: Box, repo: Path, verb: str, name: str = "src/b.py") -> Agent:
+    """An agent resolves the conflict of its operation, and a person adds to a file that came without one."""
+    agent = Agent(box, repo)
+    box.write("src/b.py", "brought\n", cwd=repo)
+    _diverge(box, repo)
+    (repo / "src/b.py").rename(repo / name)
+    box.done("git", "add", "src", cwd=repo)
+    box.done("git", *PAST, "commit", "-q", "--amend", "--no-edit", cwd=repo)
+    assert agent.run(f"! git {verb} side") == agent.edit("src/a.py", "both\n") == agent.run("git status") == FREE
+    time.sleep(0.2)
+    box.write(name, "brought\nunfinished\n", cwd=repo)
+    time.sleep(0.2)
+    until(lambda: agent.asks(f"git restore {name}"))  # the watcher has seen it
+    return agent
+
+
+@pytest.mark.parametrize("verb", ["merge", "cherry-pick"])
+def test_a_persons_edit_of_what_a_merge_brings_stays_out_of_its_commit(box: Box, repo: Path, verb: str) -> None:
+    agent = _edit_what_is_brought(box, repo, verb)
+    assert "not yours: src/b.py" in agent.asks("git add -A && git commit -qm merged")
+    assert agent.run("git add src/a.py && git commit -qm merged") == FREE
+    assert box.done("git", "show", "HEAD:src/a.py", "HEAD:src/b.py", cwd=repo) == "both\nbrought\n"
+    assert (repo / "src/b.py").read_text() == "brought\nunfinished\n"
+
+
+@pytest.mark.parametrize("name", ["src/b.py", "src/renamed.py"])
+def test_nobody_is_told_to_unstage_what_a_merge_brings(box: Box, repo: Path, name: str) -> None:
+    """The commit would lack it, and Git would count it as merged."""
+    agent = _edit_what_is_brought(box, repo, "merge", name)
+    refused = agent.asks("git add -A && git commit -qm merged")
+    assert f"not yours: {name}" in refused and "reset" not in refused
+    assert agent.run(refused.rpartition(":  ")[2]) == agent.run("git commit -qam merged") == FREE
+    assert box.done("git", "show", f"HEAD:{name}", cwd=repo) == "brought\nunfinished\n"
+
+
+def test_an_agent_formats_what_a_persons_merge_brings(box: Box, repo: Path) -> None:
+    agent = Agent(box, repo)
+    _diverge(box, repo)
+    box.done("git", "merge", "--no-commit", "-Xtheirs", "side", cwd=repo)
+    box.write(".git/format", "echo formatted >src/a.py\n", cwd=repo)
+    time.sleep(0.2)
+    assert agent.run(". .git/format") == agent.run("git add -A && git commit -qm merged") == FREE
+
+
+def test_a_persons_edit_of_what_a_merge_brings_outlives_its_abort(box: Box, repo: Path) -> None:
+    agent = _edit_what_is_brought(box, repo, "merge")
+    assert agent.run("git add -A") == FREE
+    why, way, _ = agent.asks("git merge --abort").splitlines()
+    assert why.endswith("git merge --abort would take away unfinished work: src/b.py (not yours)")
+    assert agent.run(way.rpartition(":  ")[2]) == agent.run("git merge --abort") == FREE
+    assert (repo / "src/b.py").read_text() == "brought\nunfinished\n"
+
+
+@pytest.mark.parametrize("end", ["git rebase --abort", "git add -A && git -c core.editor=true rebase --continue"])
+def test_an_agent_is_not_warned_of_its_own_rebase(box: Box, repo: Path, end: str) -> None:
+    agent = Agent(box, repo)
+    _diverge(box, repo)
+    assert agent.run("! git rebase side") == agent.edit("src/a.py", "both\n") == agent.run(end) == FREE
+    assert "changed under you" not in box.done("synapse-git", "inbox", cwd=repo, env=agent.env)

@@ -160,6 +160,15 @@ def test_who_writes_into_an_agents_file_loses_nothing(history: EditHistory) -> N
     assert history.of_others("claude-1", {"a": NOW + 20}) == {"a": PERSON}
 
 
+def test_who_writes_into_what_a_command_has_just_made_loses_nothing(history: EditHistory) -> None:
+    history.begin_command("claude-1", {}, NOW)
+    history.saw("a", NOW + 1, "generated")
+    history.command_ended("claude-1", NOW + 2)
+    assert history.of_others("claude-1", {"a": NOW + 1}) == {}
+    history.saw("a", NOW + 20, "generated, and more")
+    assert history.of_others("claude-1", {"a": NOW + 20}) == {"a": PERSON}
+
+
 def test_what_a_command_did_not_touch_is_that_of_whoever_else_wrote_last(history: EditHistory) -> None:
     """The person's where nobody did."""
     history.begin_command("claude-3", {}, NOW)

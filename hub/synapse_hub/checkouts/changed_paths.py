@@ -22,6 +22,7 @@ _LIST = ("rev-list", "--ignore-missing")
 # A merge changes a checkout by all that it brings, in whatever order its parents stand; a shared tree only by what it
 # adds to them.
 _IN_TREE, _IN_SHARED = "-m", "-c"
+_MERGED = "AUTO_MERGE"  # the last result of Git's usual merge strategy
 
 
 class Paths:
@@ -119,6 +120,16 @@ def committed(env: Mapping[str, str], revisions: Sequence[str]) -> list[str]:
         CheckoutError: Git cannot tell.
     """
     return sorted(_each(_IN_SHARED, [*revisions, "--"], env))
+
+
+def merged_in(env: Mapping[str, str], picked: Sequence[str]) -> set[str]:
+    """What an operation that is under way has taken over from ``picked``, also into files that were renamed."""
+    return {*committed(env, picked), *_split(git.ask([*_BETWEEN, "HEAD", _MERGED, "--"], env)[1])} if picked else set()
+
+
+def staged_as_merged(env: Mapping[str, str], picked: Sequence[str]) -> set[str]:
+    """The files of ``picked`` over which nobody has staged anything since, as far as Git can tell."""
+    return {*committed(env, picked)} - {*_split(git.ask([*_STAGED, _MERGED, "--"], env)[1])}
 
 
 def conflicted(directory: str) -> frozenset[str]:

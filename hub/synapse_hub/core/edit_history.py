@@ -169,7 +169,8 @@ class EditHistory(msgspec.Struct):
         if content is None and changes and changes[-1].content is None:
             del changes[-1]  # the later one counts
         if not changes or changes[-1].content != content:
-            if content and self.owners.get(path) and not self.makers(path, at) and not self.had(path, content, at):
+            by_agent = self.owners.get(path) or (changes and changes[-1].content and self.makers(path, changes[-1].at))
+            if content and by_agent and not self.makers(path, at) and not self.had(path, content, at):
                 self.owners[path] = PERSON  # who writes into an agent's file is to lose nothing by that
             _append(changes, Change(at, content))
             changes.sort(key=lambda change: change.at)  # a commit may be told of before what was committed

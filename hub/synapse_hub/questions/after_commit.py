@@ -20,6 +20,7 @@ from synapse_git import agent_names, checkout, checkout_ids, git, guard_settings
 from synapse_git.checkout import Checkout
 from synapse_git.constants import AUTOMATIC
 from synapse_git.errors import SynapseError
+from synapse_git.files import written_at
 from synapse_git.repo_paths import from_wire
 from synapse_hub.api.check_changes import Trial
 from synapse_hub.api.requests import of_user
@@ -183,9 +184,7 @@ class AfterCommit:
         if not moved and not committed and not known:
             return
         since, left = time.time(), changed(here)
-        committed_at = since
-        with suppress(OSError):
-            committed_at = os.stat(here.git_dir + "/logs/HEAD").st_mtime
+        committed_at = written_at(here.git_dir + "/logs/HEAD", missing=since)
         # What was written since is new work, even where nobody looked in between.
         done = [path for path in made if path not in left or changed_at(here.root, path) > committed_at]
         finished = changed_paths.in_tree(done, here)
@@ -195,7 +194,9 @@ class AfterCommit:
         # What was committed unasked went past the guard; what only moved was nobody's edit.
         if author is None:
             self._tell(here, "commit", committed)
-            self._tell(here, "ref", moved - unfinished - committed)
+            running = [self._work.runs(agent) for agent in self._sessions.in_checkout(here.root)]
+            if running != [True] or not all("rebase" in move.how for move in moves):  # a lone agent knows of its own
+                self._tell(here, "ref", moved - unfinished - committed)
 
     def _end_merged(self, here: Checkout, env: dict[str, str], moves: Sequence[Move], author: Author | None) -> None:
         """Work whose branch was taken in here is finished for those who keep their claims until then."""

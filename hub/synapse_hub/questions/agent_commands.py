@@ -15,6 +15,7 @@ from itertools import groupby
 from synapse_git import agent_names, backups, checkout, git, repo_paths, texts
 from synapse_git.checkout import Checkout
 from synapse_git.errors import EXIT_REFUSED, CheckoutError, Refused
+from synapse_git.files import written_at
 from synapse_git.repo_paths import from_wire
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.questions import work_owners
@@ -23,7 +24,7 @@ from synapse_hub.questions.git_command import GitEffect, effect, losses
 from synapse_hub.questions.git_hooks import GitHooks
 from synapse_hub.questions.hook_call import HookCall
 from synapse_hub.questions.judge import Author, Judge, guarded, worktrees
-from synapse_hub.questions.refusal_text import UNSTAGE, typed
+from synapse_hub.questions.refusal_text import typed
 from synapse_hub.questions.sessions import Sessions
 from synapse_hub.questions.shell_parser import Command, arguments, joined
 from synapse_hub.questions.work_owners import WorkOwners
@@ -102,26 +103,20 @@ class AgentCommands:
                         endangered[here.root] = found.name
                     written += [f"{here.root}/{path}" for path in _stashed(here, found) if found.name in _UNSTASHING]
                 before.append(found)
-            writes, removes = touched(command)
-            written += writes
-            endangered |= self._check_files(author, home, command, places, writes, removes)
+            written += touched(command)[0]
+            endangered |= self._check_files(author, home, command, places)
         for root, name in endangered.items():
             if root in places:
                 backups.keep_copy(root, places[root].git_dir, f"before {name}")
         return [*places.values()], written, bool(endangered)
 
     def _check_files(
-        self,
-        author: Author,
-        home: Checkout | None,
-        command: Command,
-        places: dict[str, Checkout],
-        writes: Sequence[str],
-        removes: list[str],
+        self, author: Author, home: Checkout | None, command: Command, places: dict[str, Checkout]
     ) -> dict[str, str]:
         """The checkouts in which the command may take something away, each with what does. ``places`` get those that
         it is about.
         """
+        writes, removes = touched(command)
         endangered = {}
         for path in writes:
             for here, _ in guarded(self._judge, [path]):
@@ -248,7 +243,8 @@ class AgentCommands:
         elif others and found.moves_head:
             lines.append(_WORKTREE)
         elif others and found.aborts and changed_paths.conflicted(here.root).isdisjoint(others):
-            lines.append(f"{UNSTAGE}git -C {texts.shell(here.root)} reset --quiet -- {typed([*others])}")
+            unstage = f"git -C {texts.shell(here.root)} reset --quiet -- {typed([*others])}"
+            lines.append(f"Unstage it, then repeat {found.name} and commit nothing in between:  {unstage}")
         if others and not any(others.values()):
             lines.append(_BY_HAND)
         if claimed and not others:
@@ -258,14 +254,10 @@ class AgentCommands:
 
     def _written_by_others(self, author: Author, here: Checkout, path: str) -> bool:
         """Of a file that Git ignores. Linked worktrees are filled from outside, so there only its age can tell."""
-        try:
-            at = os.path.getmtime(f"{here.root}/{path}")
-        except OSError:
-            return False
+        at = written_at(f"{here.root}/{path}")
         if here.git_dir != here.common_dir:
             return at < self._sessions.began(author.name)
-        makers = self._judge.recall(here, lambda history, _: history.makers(changed_paths.in_tree([path], here)[0], at))
-        return not any(agent_names.related(maker, author.name) for maker in makers)
+        return not self._work.wrote(author.name, here, path, at)
 
     def _others_there(self, author: Author, here: Checkout) -> list[str]:
         """Who else is at work in ``here``, or has a session open there."""
@@ -416,9 +408,8 @@ def _is_hook(here: Checkout, path: str) -> bool:
 
 def _ignored(here: Checkout, pathspecs: Sequence[str]) -> tuple[str, ...]:
     """The files among them that Git ignores, unless it ignores the whole directory around them."""
-    asked = ["-C", here.root, "ls-files", "-z", "--others", "--ignored", "--exclude-standard", "--directory", "--"]
-    output = git.ask([*asked, *pathspecs], git.scrubbed(os.environ))[1]
-    found = [repo_paths.from_bytes(path) for path in output.split(b"\0")[:-1]]
+    asked = ["ls-files", "-z", "--others", "--ignored", "--exclude-standard", "--directory", "--", *pathspecs]
+    found = git.output(here.root, *asked).split("\0")[:-1]
     folders = tuple(path for path in found if path.endswith("/"))
     return tuple(path for path in found if not path.startswith(folders))
 

@@ -12,10 +12,9 @@ import pygit2
 
 from synapse_git import git
 from synapse_hub.checkouts import changed_paths
-from synapse_hub.questions.git_operation import taken_over
+from synapse_hub.questions.git_operation import GIT_OPTIONS, taken_over
 from synapse_hub.questions.shell_parser import Command, arguments, joined
 
-_OWN_OPTIONS = "C c git-dir work-tree namespace exec-path config-env"
 # A word that only the shell knows may be any path or commit. Of these verbs nothing can be told then.
 _NEED_NAMES = ("add", "stage", "commit", "branch", "worktree")
 # Options of verbs that take a value, so that it is no path.
@@ -73,7 +72,7 @@ def effect(command: Command) -> GitEffect | None:
     if command.program == "gh" and words[:2] == ["pr", "checkout"]:
         return GitEffect(directory, "gh pr checkout", moves_head=True)
     while command.program == "git" and words and (words[0] or "").startswith("-"):
-        given = arguments([words[0], *words[1:2]], _OWN_OPTIONS)
+        given = arguments([words[0], *words[1:2]], GIT_OPTIONS)
         if given.options & {"git-dir", "work-tree"}:
             return None  # another repository, or other files
         if there := given.values.get("C"):
@@ -198,13 +197,14 @@ def _give_up(found: GitEffect, asked: _Asked) -> GitEffect | None:
     """Whatever was resolved or staged until now is gone."""
     if not asked.has("abort", "skip"):
         return None
+    found = found._replace(name=f"{found.name} --{'abort' if asked.has('abort') else 'skip'}")
     if asked.verb == "rebase":  # it resets all files, not only those that it has changed
         return found._replace(discards=[])
     lost = {*changed_paths.conflicted(found.directory)}
     git_dir = git.output(found.directory, "rev-parse", "--absolute-git-dir")
     if picked := taken_over(git_dir)[0]:
         staged = git.output(found.directory, "diff-index", "--cached", "--name-only", "-z", "HEAD").split("\0")[:-1]
-        lost |= {*staged} - {*changed_paths.committed(git.scrubbed(os.environ) | {"GIT_DIR": git_dir}, picked)}
+        lost |= {*staged} - changed_paths.staged_as_merged(git.scrubbed(os.environ) | {"GIT_DIR": git_dir}, picked)
     return found._replace(discards=[f":(top,literal){path}" for path in lost] or None, aborts=bool(picked))
 
 

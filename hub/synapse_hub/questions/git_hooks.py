@@ -16,7 +16,7 @@ from synapse_hub.questions.hook_call import HookCall
 from synapse_hub.questions.judge import Change, Judge, overriding
 from synapse_hub.questions.refusal_text import Refused
 from synapse_hub.questions.sessions import Sessions
-from synapse_hub.questions.work_owners import WorkOwners
+from synapse_hub.questions.work_owners import WorkOwners, changed_at
 
 # Operations of which it is remembered what was let through in spite of the guard.
 _MOST_OVERRIDDEN = 256
@@ -83,11 +83,14 @@ class GitHooks:
         others = self._work.of_others(agent, here, change.changed.paths)
         picked, since = git_operation.taken_over(here.git_dir)
         if others and picked:
-            brought = {*changed_paths.committed(call.git_env(), picked)} - changed_paths.conflicted(here.root)
+            env, conflicted = call.git_env(), changed_paths.conflicted(here.root)
+            untouched = changed_paths.staged_as_merged(env, picked) - conflicted
+            brought = changed_paths.merged_in(env, picked) - conflicted
             resolved = self._judge.recall(here, lambda history, _: history.edited_since(agent, since))
-            names = in_tree([*others], here)
-            brought |= {path for path, name in zip(others, names, strict=True) if name in resolved}
-            others = {path: owner for path, owner in others.items() if path not in brought}
+            for path, name in zip([*others], in_tree([*others], here), strict=True):
+                belongs = path in brought or name in resolved
+                if path in untouched or (belongs and self._work.wrote(agent, here, path, changed_at(here.root, path))):
+                    del others[path]
         named = self._work.named(agent, here, [*others])
         return [path for path in others if path not in named], named
 
@@ -169,6 +172,7 @@ class GitHooks:
             new=set(git.output(change.here.root, "ls-files", "-z", "--others", "--exclude-standard").split("\0")),
             unstaged=set(git.output(change.here.root, "ls-files", "-z", "--modified").split("\0")),
             conflicted=changed_paths.conflicted(change.here.root) if others else (),
+            brought=changed_paths.merged_in(call.git_env(), git_operation.taken_over(change.here.git_dir)[0]),
         )
         told = refusal_text.text(problem, refused)
         if not problem:

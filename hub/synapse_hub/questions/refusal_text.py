@@ -11,7 +11,6 @@ from synapse_hub.checkouts.changed_paths import Paths
 from synapse_hub.questions.git_operation import Operation
 
 OVERRIDE = "SYNAPSE_OVERRIDE"
-UNSTAGE = "Unstage it, and go on without adding it again:  "
 _PATTERNS = frozenset("*?[\\")
 # How many names a command has that people can still read, and one that only agents do.
 _MOST, _MOST_FOR_AGENTS = 10, 100
@@ -24,7 +23,7 @@ class Refused(NamedTuple):
     them, '' if none does; ``unborn``: it would be the first commit; ``root``: where to run Git, '' for right here;
     ``by_agent``: no person wants to make it; ``others``: those of ``listed`` with unfinished work that is not its
     author's; ``new``: files that Git does not track yet; ``unstaged``: those that differ from the index;
-    ``conflicted``: those at which the operation has stopped.
+    ``conflicted``: those at which the operation has stopped; ``brought``: all that it has changed.
     """
 
     operation: Operation
@@ -38,6 +37,7 @@ class Refused(NamedTuple):
     new: Collection[str] = ()
     unstaged: Collection[str] = ()
     conflicted: Collection[str] = ()
+    brought: Collection[str] = ()
 
 
 def text(problem: Mapping[str, Any], change: Refused) -> str:
@@ -75,8 +75,12 @@ def _way_on(others: Sequence[str], held: Collection[str], change: Refused) -> st
     if change.operation.way_out and any(path in change.conflicted for path in others):
         begun = f"A {change.operation.name} is under way: leave it to whoever began it."
         return f"{begun}\nIf you were asked to finish it, resolve its conflicts, and name what is to go in:  {named}"
+    if change.operation.way_out and (apart := [path for path in others if path not in change.brought]):
+        unstage = f"{_git(change, apart)} reset --quiet -- {typed(apart, _MOST_FOR_AGENTS)}"
+        return f"Unstage it, and go on without adding it again:  {unstage}"
     if change.operation.way_out:
-        return f"{UNSTAGE}{_git(change, others)} reset --quiet -- {typed(others, _MOST_FOR_AGENTS)}"
+        mixed = f"The {change.operation.name} has changed it too, and unstaging it would take that out."
+        return f"{mixed}\nAsk the person you work for. If their edit is to go in, name it:  {named}"
     free = [path for path in change.listed if path not in held]
     every = _commit(free, change) if len(free) <= _MOST_FOR_AGENTS else named
     if change.index_file.endswith("/index") and not held and any(path in change.unstaged for path in others):

@@ -14,10 +14,9 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 import pygit2
 from pygit2.enums import FileStatus
 
-from synapse_git import checkout, git, repo_paths
+from synapse_git import agent_names, checkout, git, repo_paths, uncommitted
 from synapse_git.checkout import Checkout
-from synapse_git.errors import CheckoutError
-from synapse_git.uncommitted import directory_changed_at
+from synapse_git.files import written_at
 from synapse_hub.checkouts.changed_paths import in_tree
 from synapse_hub.core.edit_history import PERSON, EditHistory
 from synapse_hub.questions.judge import Judge
@@ -107,6 +106,11 @@ class WorkOwners:
         found = self._judge.recall(here, lambda history, _: history.of_others(agent, unfinished))
         return {path: found[name] for path, name in zip(names, unfinished, strict=True) if name in found}
 
+    def wrote(self, agent: str, here: Checkout, path: str, at: float) -> bool:
+        """Can a change of the file at that instant be the agent's?"""
+        makers = self._judge.recall(here, lambda history, _: history.makers(in_tree([path], here)[0], at))
+        return any(agent_names.related(maker, agent) for maker in makers)
+
     def undone(self, agent: str, here: Checkout, before: float = math.inf) -> dict[str, float]:
         """What ``agent`` has edited and not committed, and is as ``HEAD`` has it again; with the time of the edit.
 
@@ -147,7 +151,7 @@ def changed_at(root: str, path: str) -> float:
         if stat.S_ISDIR(found.st_mode):  # a submodule, whose HEAD has moved
             return os.stat(checkout.at(os.fsdecode(full)) + "/logs/HEAD").st_mtime
     except OSError:
-        return directory_changed_at(full)
+        return uncommitted.directory_changed_at(full)
     return found.st_ctime
 
 
@@ -159,18 +163,12 @@ def changed(
     ``pathspecs``: only there, seen from ``directory``. Raises: CheckoutError.
     """
     which = f"--untracked-files={'all' if untracked else 'no'}"
-    asked = ["-C", directory or here.root, *_STATUS, which, "--", *pathspecs]
-    status, output, complaint = git.ask(asked, git.scrubbed(os.environ))
-    if status:
-        raise CheckoutError(complaint.removeprefix("fatal: "))
+    output = uncommitted.ask(directory or here.root, [*_STATUS, which, "--", *pathspecs])
     return {repo_paths.from_bytes(entry[3:].rstrip(b"/")): entry[:2] != b"??" for entry in output.split(b"\0")[:-1]}
 
 
 def changed_lately(path: str, *, missing: bool = False) -> bool:
-    try:
-        return os.lstat(path).st_mtime > time.time() - _AT_WORK_S
-    except OSError:
-        return missing
+    return written_at(path, math.inf if missing else 0.0) > time.time() - _AT_WORK_S
 
 
 def _differs(root: str, path: str) -> bool:

@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from synapse_git import backups, checkout, repo_paths, uncommitted
 from synapse_git.backups import Copies, Copy
+from synapse_git.files import written_at
 
 # A lock file older than this was left behind by a Git that died.
 _STALE_LOCK_S = 60.0
@@ -17,6 +18,7 @@ _MOMENT_S = 0.1
 _PATIENCE_S = 1.0
 _LOCKS = ("index.lock", "HEAD.lock")
 _OPERATIONS = ("MERGE_HEAD", "CHERRY_PICK_HEAD", "REVERT_HEAD", "SQUASH_MSG", "rebase-merge", "rebase-apply")
+_STOPS = ("MERGE_HEAD", "CHERRY_PICK_HEAD", "REVERT_HEAD", "REBASE_HEAD")
 
 DIFFERS, GONE, RESTORED, COMMITTED = "differs", "gone", "restored", "committed"
 
@@ -61,13 +63,13 @@ class Tree:
     def busy(self, waited_s: float) -> bool:
         """Is Git in the midst of moving files, index or HEAD? ``waited_s``: since that was asked first."""
         now = time.time()
-        if any(now - _written_at(f"{self.git_dir}/{name}") < _STALE_LOCK_S for name in _LOCKS):
+        if any(now - written_at(f"{self.git_dir}/{name}") < _STALE_LOCK_S for name in _LOCKS):
             return True
-        return waited_s < _PATIENCE_S and 0 <= now - _written_at(f"{self.git_dir}/index") < _MOMENT_S
+        return waited_s < _PATIENCE_S and 0 <= now - written_at(f"{self.git_dir}/index") < _MOMENT_S
 
     def head(self) -> tuple[float, ...]:
         """Changes whenever HEAD may have moved."""
-        return tuple(_written_at(f"{self.git_dir}/{name}") for name in ("HEAD", "logs/HEAD", "reftable/tables.list"))
+        return tuple(written_at(f"{self.git_dir}/{name}") for name in ("HEAD", "logs/HEAD", "reftable/tables.list"))
 
     def look(self, touched: Collection[str] = ()) -> list[Change]:
         """Keep a copy, and tell what has changed since the last look; at first, all that differs from HEAD.
@@ -83,12 +85,14 @@ class Tree:
     def _written(self, old: Copy, new: Copy) -> Iterator[Change]:
         # What an operation leaves is nobody's edit: it ends in a commit, which is judged.
         busy = any(os.path.lexists(f"{self.git_dir}/{name}") for name in _OPERATIONS)
+        stopped = max(written_at(f"{self.git_dir}/{name}") for name in _STOPS)
         for path, file in new.files.items():
             before = old.files.get(path)
             if before and (before.mode, _content(before)) == (file.mode, _content(file)):
                 continue
             untouched = file.changed_at <= old.at
-            if (busy and not file.new) or (untouched and old.head != new.head):
+            edited = stopped and file.changed_at > stopped + _MOMENT_S
+            if (busy and not file.new and not edited) or (untouched and old.head != new.head):
                 continue
             at = self._arrived_at(path, old.at, new.at) if untouched else file.changed_at
             yield Change(path, at, DIFFERS, _content(file))
@@ -121,13 +125,6 @@ class Tree:
 def _content(file: backups.File) -> str:
     """A file that is not kept goes by its time."""
     return file.blob or str(file.changed_at)
-
-
-def _written_at(path: str) -> float:
-    try:
-        return os.stat(path).st_mtime
-    except OSError:
-        return 0.0
 
 
 def _changed_at(path: str | bytes) -> float:
