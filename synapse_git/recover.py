@@ -50,17 +50,17 @@ class Recovered(NamedTuple):
 # ---- what there is ----
 
 
-def find_lost(here: Checkout) -> list[Version]:
+def find_lost(here: Checkout, within: str = repo_paths.ROOT) -> list[Version]:
     """The last content of each file that is neither in its worktree nor in any branch, newest loss first.
 
     Of all worktrees of the repository, also of removed ones.
     """
     found: list[Version] = []
     for one in backups.of_repository(here.common_dir):
-        last = list(_last_versions(one, here=one.git_dir == here.git_dir))
+        last = _last_versions(one, here.root, within, here=one.git_dir == here.git_dir)
         if root := _root(one):
             last = [version for version in last if uncommitted.blob_at(_full(root, version.path)) != version.file.blob]
-            last = [version for version in last if not _in_head(root, version)]
+            last = [version for version in last if not _in_commit(root, "HEAD", version.path, version.file)]
         found += [version for version in last if not _TEMPORARY.fullmatch(os.path.basename(version.path))]
     committed = _committed(here.root, found)
     lost = [version for version in found if (version.path, version.file.blob) not in committed]
@@ -83,13 +83,15 @@ def _with_next(of: Copies) -> Iterator[tuple[Stored, float]]:
         until = stored.at
 
 
-def _last_versions(of: Copies, *, here: bool) -> Iterator[Version]:
+def _last_versions(of: Copies, root: str, within: str, *, here: bool) -> list[Version]:
+    """Not what ``HEAD`` had at the time: that gets into a copy which a reset overtakes, and would hide what is lost."""
     found = dict[str, Version]()
-    known = set[tuple[str, pygit2.Oid]]()
+    known = dict[str, set[tuple[str, pygit2.Oid]]]()
     for stored, until in _with_next(of):
-        for path, file in stored.files(known):
-            found.setdefault(path, Version(path, stored.at, until, here, stored, file))
-    yield from found.values()
+        for path, file in stored.files(known.setdefault(stored.head, set())):
+            if path not in found and repo_paths.covers(within, path) and not _in_commit(root, stored.head, path, file):
+                found[path] = Version(path, stored.at, until, here, stored, file)
+    return [*found.values()]
 
 
 def _versions(of: Copies, path: str, *, here: bool) -> Iterator[Version]:
@@ -111,12 +113,11 @@ def _root(of: Copies) -> str:
     return "" if root == of.git_dir else root
 
 
-def _in_head(root: str, version: Version) -> bool:
+def _in_commit(root: str, commit: str, path: str, file: File) -> bool:
     try:
-        found = pygit2.Repository(root).head.peel(pygit2.Tree) / version.path
+        return str((pygit2.Repository(root).revparse_single(commit).peel(pygit2.Tree) / path).id) == file.blob
     except (pygit2.GitError, KeyError, ValueError):  # there is no commit yet, or no such file in it
         return False
-    return str(found.id) == version.file.blob
 
 
 def _committed(root: str, found: list[Version]) -> set[tuple[str, str]]:
@@ -146,7 +147,9 @@ def bring_back(here: Checkout, path: str, at: float = 0.0) -> list[Recovered]:
 
     Raises: CheckoutError, where there is nothing to bring back, or something is in the way.
     """
-    chosen = _of_file(here, path, at) or _of_directory(here, path, at)
+    lost = [] if at else [one for one in find_lost(here, path) if one.here]
+    chosen = [one for one in lost if one.until == lost[0].until]
+    chosen = chosen or _of_file(here, path, at) or _of_directory(here, path, at)
     if not chosen:
         raise CheckoutError(f"no copy of {repo_paths.show(path)} is kept. See what was lost: synapse-git recover")
     wanted = [version for version in chosen if uncommitted.blob_at(_full(here.root, version.path)) != version.file.blob]
@@ -172,9 +175,6 @@ def _of_file(here: Checkout, path: str, at: float) -> list[Version]:
 
 
 def _of_directory(here: Checkout, path: str, at: float) -> list[Version]:
-    if not at:
-        lost = [version for version in find_lost(here) if version.here and repo_paths.covers(path, version.path)]
-        return [version for version in lost if version.until == lost[0].until]
     for stored, until in _with_next(Copies(here.common_dir, here.git_dir)):
         if stored.at <= at:
             beneath = [(name, file) for name, file in stored.files() if repo_paths.covers(path, name)]

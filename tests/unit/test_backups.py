@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from synapse_git import backups, checkout, conflicts, uncommitted
+from synapse_git import backups, checkout, conflicts, recover, uncommitted
 from synapse_git.backups import Copies, Copy, keep_copy
 from tests.box import Box
 from tests.hooking import picture
@@ -269,3 +269,15 @@ def test_tidying_after_merges_that_left_objects(box: Box, place: Path) -> None:
     box.done("git", "-C", place / ".git/synapse/copies", "gc", "--quiet", "--prune=now")
     assert kept(place) == {"src/a.py": b"here\n"}
     assert len(conflicts.find(here, conflicts.main_branch(here), sides).conflicts) == 1
+
+
+def test_a_copy_that_a_reset_has_overtaken_does_not_hide_the_lost_work(box: Box, place: Path) -> None:
+    """The watcher has not heard of the reset yet, and keeps the file as HEAD has it."""
+    file = box.write("src/a.py", "unfinished\n")
+    keep(place)
+    box.done("git", "reset", "-q", "--hard")
+    keep(place, "docs/guide.md")
+    here = checkout.around_hook(str(place), box.env)
+    assert [version.content() for version in recover.find_lost(here)] == [b"unfinished\n"]
+    recover.bring_back(here, "src/a.py")
+    assert file.read_text() == "unfinished\n"
