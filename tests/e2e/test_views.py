@@ -190,7 +190,9 @@ def test_the_desktop_tells_of_a_refusal_if_that_is_wanted(repo: Path, box: Box) 
     box.env["PATH"] = f"{program.parent}:{box.env['PATH']}"
     box.done("synapse-git", "claim", "src", agent="ana")
     assert box.synapse("claim", "src/a.py", agent="claude-1").code == 1
+    box.cwd = box.init("wanted")  # the hub may not have read the first one's setting yet
     box.done("git", "config", "synapse.notify", "true")
+    box.done("synapse-git", "claim", "src", "-t", "other", agent="ana")
     assert box.synapse("claim", "src/b.py", agent="claude-1").code == 1
     end = time.monotonic() + 10
     while not said.exists() or not said.read_text().endswith("|"):
