@@ -153,6 +153,11 @@ def test_whatever_is_combined_is_read_like_bash(command: str) -> None:
     check(command, strict=False)
 
 
+@pytest.mark.parametrize(("typed", "word"), [(r"é\t€\x41", "é\t€A"), (r"C:\users", None), (r"\;", None), (r"\0", None)])
+def test_an_odd_escape_does_not_hide_the_rest_of_the_line(typed: str, word: str | None) -> None:
+    assert [one.words for one in read(f"echo $'{typed}'; rm a", "/r")] == [["echo", word], ["rm", "a"]]
+
+
 @given(st.text(alphabet="rm >|&;'\"\\$ab\n<(){}=-*[~", max_size=40))
 def test_any_text_is_read_to_its_end(command: str) -> None:
     """No command, however broken, does more than name nothing."""

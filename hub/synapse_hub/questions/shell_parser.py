@@ -6,7 +6,6 @@ itself, what a program prints or finds) is None. Nothing is run.
 
 from __future__ import annotations
 
-import codecs
 import glob
 import os
 import re
@@ -55,6 +54,8 @@ _TESTS = re.compile(
     r"(\S*[/_.-])?(pytest|unittest|jest|vitest|mocha|tox|rspec|phpunit|tests?|check|verify|vet)([:.]\S*)?"
     r"(?!\S|.* (-u|--fix|--write|--update|--snapshot-update|--bless)\b)"
 )
+# Between $' and ': text, and the escapes that mean the same to the shell and to Python.
+_ESCAPED = re.compile(r"([^\\]|\\([abfnrtv\\'\"]|x[1-7][0-9a-fA-F]|1[0-7]{2}))*")
 # Between double quotes: an escaped character, a variable, something that is run or worked out, or text.
 _QUOTED = re.compile(r"\\([\"\\$`\n])|\$(\w+|\{\w+\})|(\$[({]|`)|([^\\$`]+|.)", re.DOTALL)
 
@@ -316,8 +317,8 @@ class _Reading:
                 return re.sub(r"\\(\n|.)", lambda found: found[1].strip("\n"), raw, flags=re.DOTALL)
             case "raw_string":
                 return raw[1:-1]
-            case "ansi_c_string":
-                return codecs.decode(raw[2:-1], "unicode_escape")
+            case "ansi_c_string" if _ESCAPED.fullmatch(raw[2:-1]):
+                return raw[2:-1].encode("ascii", "backslashreplace").decode("unicode_escape")
             case "simple_expansion" | "expansion" if re.fullmatch(r"\$\{?\w+\}?", raw):
                 return self._variable(raw.strip("${}"))
             case "string":
