@@ -24,7 +24,7 @@ _INSTRUCTIONS = (
 def mcp(context: Context) -> None:
     """Serve claims and messages as MCP tools, for agents that have no hooks.
 
-    An agent starts it, as its configuration says. It needs another package: pip install 'synapse-git[mcp]'
+    An agent starts it, as its configuration says. It needs another package, and says how to install that.
 
     \b
       synapse-git mcp              # the agent gets a name such as mcp-1
@@ -34,7 +34,7 @@ def mcp(context: Context) -> None:
         from mcp.server import MCPServer
         from mcp.server.mcpserver.exceptions import ToolError
     except ImportError:
-        raise UsageError("this needs another package: pip install 'synapse-git[mcp]'") from None
+        raise UsageError(f"this needs a package: pip --python '{sys.executable}' install 'synapse-git[mcp]'") from None
     server = MCPServer("synapse-git", version=__version__, instructions=_INSTRUCTIONS, log_level="WARNING")
     named = ["--agent", context.agent_option] if context.agent_option else []
     _introduce(context)
