@@ -138,7 +138,7 @@ CODING_AGENTS: dict[str, CodingAgent] = {
         home=".codex",
         file="hooks.json",
         variable="CODEX_HOME",
-        events=_tools("PreToolUse", "PostToolUse", "apply_patch", "Edit", "Write", "Bash")
+        events=_tools("PreToolUse", "PostToolUse", "apply_patch", "Edit", "Write", "Bash", "mcp__.*")
         | dict.fromkeys(("SessionStart", "Stop", "SubagentStop", "SessionEnd"), ""),
         entry=_codex,
         settings=("config.toml",),
