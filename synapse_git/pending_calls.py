@@ -26,7 +26,7 @@ _LOCK_TIMEOUT_S = 2.0
 
 BY_ALLOW = (
     "Only the person you work for can allow this. They can type `synapse-git allow` in a terminal of their own. "
-    "Then repeat exactly the same call, within ten minutes."
+    "Then repeat exactly the same call, in this session and within ten minutes."
 )
 _BY_PROMPT = "If the person you work for wants this, repeat exactly the same command: they will be asked."
 _BY_HAND = "If the person you work for wants this, ask them to run the command themselves."
@@ -38,6 +38,7 @@ class PendingCall(NamedTuple):
     ``reason``: what is at stake. ``at``: when it was refused, or when it was ``allowed``; in Unix seconds.
     ``late``: it was refused only while it ran, by Git's hook or by one of our commands.
     ``moved_on``: its agent has gone on with other work since. The call can still be allowed.
+    ``prompted``: the agent program has shown the question in its own prompt.
     """
 
     agent: str
@@ -49,6 +50,7 @@ class PendingCall(NamedTuple):
     allowed: bool = False
     late: bool = False
     moved_on: bool = False
+    prompted: bool = False
 
     @property
     def id(self) -> str:
@@ -71,11 +73,6 @@ def awaited(env: Mapping[str, str]) -> list[PendingCall]:
     return [one for one in waiting(env) if not one.moved_on]
 
 
-def expected(env: Mapping[str, str]) -> list[PendingCall]:
-    """The calls that an agent will probably repeat: those with a yes, and the `awaited` ones."""
-    return [one for one in _stored(env) if one.allowed or not one.moved_on]
-
-
 def _stored(env: Mapping[str, str]) -> list[PendingCall]:
     """All calls that have not expired, with or without a yes; oldest first."""
     return sorted(filter(None, map(_read, versioned_files.in_folder(_folder(env)))), key=lambda one: one.at)
@@ -86,6 +83,24 @@ def move_on(env: Mapping[str, str], agent: str, command: str = "") -> None:
     for call in awaited(env):
         if call.agent == agent and call.command != command:
             stop_awaiting(env, call)
+
+
+def end_prompted(env: Mapping[str, str], session: str) -> None:
+    """The person has typed the next prompt in ``session``, so the questions that they saw there are over."""
+    for call in waiting(env):
+        if call.prompted and _is_of(call, session):
+            remove(env, call)
+
+
+def end_session(env: Mapping[str, str], session: str) -> None:
+    """The questions of ``session`` and its subagents end with it, and so does a yes that was not used."""
+    for call in _stored(env):
+        if _is_of(call, session):
+            remove(env, call)
+
+
+def _is_of(call: PendingCall, session: str) -> bool:
+    return call.agent == session or agent_names.acts_for(session, call.agent)
 
 
 def stop_awaiting(env: Mapping[str, str], call: PendingCall) -> None:
@@ -104,10 +119,15 @@ def allow(env: Mapping[str, str], call: PendingCall) -> None:
     """Let ``call`` through once, if its agent repeats it within ten minutes.
 
     Raises:
-        Refused: NOT_AUTHORISED, if a coding agent runs this process.
+        Refused: NOT_AUTHORISED, if a coding agent runs this process. NOT_HELD, if the question has ended or changed
+            since ``call`` was read.
         CheckoutError: the yes cannot be stored.
     """
     require_person(env)
+    current = find(env, call)
+    if not current or current.reason != call.reason:
+        detail = "this question has ended or changed meanwhile, so nothing was allowed"
+        raise Refused({"reason": "NOT_HELD", "detail": detail, "fix": "See what waits now: synapse-git allow"})
     try:
         put(env, call._replace(allowed=True))
     except OSError as error:
@@ -169,9 +189,9 @@ def remove(env: Mapping[str, str], call: PendingCall) -> bool:
 def _read(path: str) -> PendingCall | None:
     try:
         document = FORMAT.read(path)
-        found = PendingCall(*(document[name] for name in PendingCall._fields))
+        found = PendingCall(**{name: document[name] for name in PendingCall._fields if name in document})
         return found if abs(time.time() - found.at) < ALLOW_SECONDS else None
-    except (NewerFormat, LookupError, TypeError):
+    except (NewerFormat, TypeError):
         return None
 
 

@@ -10,27 +10,31 @@ from typing import Any
 import click
 
 from synapse_git import checkout, pending_calls, repo_paths, texts
-from synapse_git.cli import output
+from synapse_git.cli import confirmation, output
 from synapse_git.cli.command import command, text
 from synapse_git.cli.context import Context
 from synapse_git.cli.output import refused
 from synapse_git.errors import EXIT_REFUSED, CheckoutError
 from synapse_git.pending_calls import PendingCall
 
+_HOW_LONG = "A call waits for ten minutes at most, and only while its session runs"
+
 
 @command()
 @click.argument("which", metavar="[ID]", required=False, type=text)
 @click.option("--list", "only_list", is_flag=True, help="Only show the calls that wait.")
-def allow(context: Context, which: str | None, only_list: bool) -> int:
+@click.option("-y", "--yes", is_flag=True, help="Do not ask on a terminal.")
+def allow(context: Context, which: str | None, only_list: bool, yes: bool) -> int:
     """Say yes to an agent's call that needs you.
 
-    A call that would discard or commit only your own work waits for your yes. This shows the call and lets it through
-    once: that session, exactly that command, within ten minutes. Then tell the agent to repeat it. If several wait,
-    they are listed and none is allowed. Agents cannot run this, and it lifts no refusal that protects another agent.
+    A call that would discard or commit only your own work waits for your yes. This shows the call and asks; in a script
+    it does not ask. A yes lets it through once: that session, exactly that command, within ten minutes. Then tell the
+    agent to repeat it. If several wait, they are listed and none is allowed. Agents cannot run this, and it lifts no
+    refusal that protects another agent.
 
     \b
-      synapse-git allow         # the call that waits
-      synapse-git allow --list  # look first
+      synapse-git allow         # see the call that waits, and decide
+      synapse-git allow --list  # only look
       synapse-git allow 3f9a1c  # one of several, by its ID or its agent's name
     """
     env = context.hub
@@ -50,16 +54,25 @@ def allow(context: Context, which: str | None, only_list: bool) -> int:
         return 0
     if not chosen:
         what = f"no call {texts.said(which)} waits" if which else "no call waits"
-        fix = "See which do: synapse-git allow --list" if waiting else "A refused call waits for ten minutes"
+        fix = "See which do: synapse-git allow --list" if waiting else _HOW_LONG
         raise refused("NOT_HELD", f"{what} for your yes", fix)
     if len(chosen) > 1:
         heading = f"{len(chosen)} calls wait for your yes, so none was allowed. Choose one:"
         context.answer(_document(None, chosen), f"{heading}\n\n{_listed(chosen)}")
         return EXIT_REFUSED
-    (call,) = chosen
-    pending_calls.allow(env, call)
-    then = f"Allowed once. Tell {texts.said(call.agent)} to repeat it within ten minutes."
-    context.answer(_document(call, [one for one in waiting if one is not call]), f"{_shown(call)}\n{then}")
+    return _decide(context, chosen[0], waiting, asks=not yes and confirmation.is_interactive())
+
+
+def _decide(context: Context, call: PendingCall, waiting: Sequence[PendingCall], *, asks: bool) -> int:
+    if asks:
+        output.message(_shown(call))
+        if not confirmation.confirm("Allow it once?"):
+            context.answer(_document(None, waiting), "Not allowed.")
+            return EXIT_REFUSED
+    pending_calls.allow(context.hub, call)
+    allowed = f"Allowed once. Tell {texts.said(call.agent)} to repeat it within ten minutes."
+    others = [other for other in waiting if other is not call]
+    context.answer(_document(call, others), allowed if asks else f"{_shown(call)}\n{allowed}")
     return 0
 
 

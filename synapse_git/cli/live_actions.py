@@ -5,11 +5,11 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
-import termios
 from collections.abc import Sequence
 
 from synapse_git import agent_names, git, pending_calls, repo_paths, texts
 from synapse_git.cli import output
+from synapse_git.cli.confirmation import confirm
 from synapse_git.cli.context import Context
 from synapse_git.cli.live_screen import Row, Screen
 from synapse_git.errors import SynapseError
@@ -90,7 +90,7 @@ class Actions:
             return False
         if row.agent["state"] == "working":
             output.result(f"{name} is still working.")
-        return _confirm(f"{verb} these changes? Everybody else's stay as they are.")
+        return confirm(f"{verb} these changes? Everybody else's stay as they are.")
 
     def _run(self, row: Row, *words: str) -> str:
         """On the terminal, since it may open an editor, and all that it prints matters."""
@@ -128,7 +128,7 @@ class Actions:
             output.result(f"  | {texts.said(line, most=None)}")
         for line in call.reason.split("\n"):
             output.result(texts.said(line, most=None))
-        if not _confirm("Allow it once?"):
+        if not confirm("Allow it once?"):
             return "Not allowed"
         pending_calls.allow(self._context.hub, call)
         return f"Allowed. Tell {agent} to try again"
@@ -160,12 +160,6 @@ class Actions:
             ended = subprocess.run([*_PROGRAM, *words], env=env, capture_output=True, text=True, check=False)
             said = _first_line(ended.stdout + ended.stderr)
         return said
-
-
-def _confirm(question: str) -> bool:
-    output.flush()
-    termios.tcflush(sys.stdin, termios.TCIFLUSH)  # what was typed ahead is no answer
-    return input(f"{question} [y/N] ").strip().lower() in ("y", "yes")
 
 
 def _pause() -> None:

@@ -3,12 +3,20 @@
 from __future__ import annotations
 
 import json
+import os
+import pty
+import subprocess
 import time
+from contextlib import suppress
+from functools import partial
+
+import pytest
 
 from synapse_git import pending_calls
 from synapse_git.constants import ALLOW_SECONDS
 from synapse_git.pending_calls import PendingCall
 from tests.agents.agents import agent
+from tests.box import PROGRAMS
 from tests.team.hosts import until
 
 RESET = "git reset -q --hard"
@@ -129,14 +137,82 @@ def test_an_agent_that_has_gone_on_is_not_shown_as_waiting_and_can_still_be_allo
     session.runs(RESET)
 
 
-def test_an_ended_session_keeps_its_name_for_the_call_that_it_may_repeat(box, repo, claude):
-    first = claude("one")
+@pytest.mark.parametrize("how", ["exit", "kill", "clear"])
+def test_questions_and_an_unused_yes_end_with_their_session(box, repo, claude, how):
+    first, other = claude("one"), claude("other")
     box.write("src/a.py", "by hand\n")
     assert first.tries(RESET).asked
-    first.end()
-    assert claude("other").tries("git stash").asked
-    box.done("synapse-git", "allow", "claude-1")
-    claude("one", "resume").runs(RESET)
+    box.done("synapse-git", "allow")
+    assert first.tries("git stash", agent_id="sub").asked
+    assert other.tries(RESET).asked
+    if how == "clear":
+        first.event("SessionEnd", reason="clear")
+    else:
+        first.end(suddenly=how == "kill")
+    until(lambda: [call.session for call in pending_calls.waiting(box.env)] == ["other"])
+    assert claude("one", "resume").tries(RESET).asked
+
+
+@pytest.mark.parametrize(("attended", "left"), [("1", []), ("0", ["git stash"])])
+def test_only_a_question_that_the_person_has_seen_ends_with_their_next_prompt(box, claude, monkeypatch, attended, left):
+    monkeypatch.setitem(box.env, "CLAUDE_CODE_SESSION_ATTENDED", attended)
+    session = claude("one")
+    box.write("src/a.py", "by hand\n")
+    assert session.tries(RESET).asked
+    box.done("synapse-git", "allow")
+    assert session.tries("git stash").asked
+    session.event("Stop")
+    session.event("UserPromptSubmit", prompt="<task-notification>done")
+    assert len(pending_calls.waiting(box.env)) == 1
+    session.event("UserPromptSubmit", prompt="go on")
+    assert [call.command for call in pending_calls.waiting(box.env)] == left
+    session.runs(RESET)
+
+
+def typed_at_a_terminal(box, *arguments, answer, meanwhile=lambda: None):
+    """The exit status of ``allow``, and what it showed. ``answer`` is typed if it asks."""
+    ours, theirs = pty.openpty()
+    command = [PROGRAMS / "synapse-git", "allow", *arguments]
+    with subprocess.Popen(command, env=box.env, cwd=box.home, stdin=theirs, stdout=theirs, stderr=theirs) as process:
+        os.close(theirs)
+        shown = b""
+        with open(ours, "r+b", buffering=0) as terminal, suppress(OSError):  # Linux ends a terminal with EIO
+            while more := terminal.read(4096):
+                shown += more
+                if shown.endswith(b"[y/N] "):
+                    meanwhile()
+                    terminal.write(answer)
+    return process.returncode, shown.decode()
+
+
+@pytest.mark.parametrize(
+    ("arguments", "answer", "allowed"),
+    [((), b"\n", False), (("--json",), b"\x04", False), ((), b"Y\n", True), (("--yes",), b"n\n", True)],
+)
+def test_on_a_terminal_allow_shows_the_call_and_asks(box, arguments, answer, allowed):
+    call = PendingCall("codex-1", "one", "/somewhere", "rm a", "a is yours")
+    pending_calls.put(box.env, call)
+    status, shown = typed_at_a_terminal(box, *arguments, answer=answer)
+    assert shown.count("$ rm a") == 1
+    assert (status, pending_calls.find(box.env, call).allowed) == (0 if allowed else 1, allowed)
+
+
+def test_a_yes_counts_only_for_the_question_that_was_shown(box):
+    call = PendingCall("codex-1", "one", "/somewhere", "rm a", "a is yours")
+    pending_calls.put(box.env, call)
+    more_at_stake = partial(pending_calls.put, box.env, call._replace(reason="a and b are yours"))
+    status, shown = typed_at_a_terminal(box, answer=b"y\n", meanwhile=more_at_stake)
+    assert (status, pending_calls.find(box.env, call).allowed) == (1, False)
+    assert "changed meanwhile" in shown
+
+
+def test_a_question_of_the_previous_release_still_waits(box):
+    pending_calls.put(box.env, PendingCall("codex-1", "one", "/somewhere", "rm a"))
+    (file,) = box.home.glob("**/pending-calls/*")
+    file.write_text(
+        json.dumps({key: value for key, value in json.loads(file.read_text()).items() if key != "prompted"})
+    )
+    assert "$ rm a" in box.done("synapse-git", "allow")
 
 
 def test_allow_takes_the_call_of_the_repository_where_it_is_typed(box, repo):

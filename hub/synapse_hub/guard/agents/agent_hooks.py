@@ -234,6 +234,7 @@ class AgentHooks:
         if found.moment == "prompt" and not found.subagent:
             self._turns.prompted(author.name, found, home)
             if found.prompt:
+                pending_calls.end_prompted(self._sessions.env, author.name)
                 pending_calls.move_on(self._sessions.env, author.name)
         elif found.moment == "turn end":
             self._end_turn(author.name, home, found)

@@ -106,7 +106,7 @@ class Approvals:
             raise self._refusal(call, earlier.reason)  # a parallel call has used the yes
         if check.needs_prompt:
             with suppress(OSError, NewerFormat):  # the prompt denies where nobody attends the session
-                pending_calls.put(self._env, pending_calls.of_call(call, check.question))
+                pending_calls.put(self._env, pending_calls.of_call(call, check.question)._replace(prompted=attended))
         if event.command or event.tool or check.reasons:
             self._open(call._replace(reasons=check.reasons, attended=attended))
 

@@ -165,6 +165,7 @@ class Sessions:
         else:
             for name in self.subagents_of(agent):
                 self._known.pop(name, None)
+            pending_calls.end_session(self.env, agent)
             self._ended[agent] = None
             trim(self._ended, _MAX_ENDED)
             self._loop.call_soon_threadsafe(self._services.checkouts.leave, agent)
@@ -201,13 +202,11 @@ class Sessions:
                 self._services.hub.transact(YieldClaims(tasks=(claim.key,)))
 
     def _free(self, name: str) -> None:
-        """Free the name, unless it still has a claim, a message, or a call that a resumed session may repeat."""
+        """Free the name, unless it still has a claim or a message."""
         state, now = self._services.hub.state, self._services.hub.now()
         box = state.mail.box(name)
         letters = (one for one in box if not one.notice and not (one.sent.client_msg_id or "").startswith(LANDING))
         if any(letters) or any(state.owned(name, now)):
-            return
-        if any(top(call.agent) == name for call in pending_calls.expected(self.env)):
             return
         if box:
             self._services.hub.transact(Acknowledge(agent=name, seq=box[-1].seq))

@@ -42,6 +42,7 @@ class Succession:
     # ---- the same agent under a new id ----
 
     def expect_successor(self, agent: str) -> None:
+        pending_calls.end_session(self._sessions.env, agent)
         if pid := self._sessions.pid_of(agent):
             self._replaced[pid] = agent
 
@@ -125,7 +126,7 @@ class Succession:
                 self._sessions.put(AgentSession(one.name, event.session, OVER, made=one.made, began=time.time()))
                 agent_tasks.forget(self._sessions.env, one.name)
                 self._sessions.notices.forget(one.name)
-                pending_calls.move_on(self._sessions.env, one.name)
+                pending_calls.end_session(self._sessions.env, one.name)
                 return
 
     def begin(self, agent: str, event: AgentEvent, home: Checkout) -> None:
