@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import time
 
+from msgspec.structs import replace
+
 from synapse_git.history import file_owners
 from synapse_git.history.drafts import Draft
 from synapse_git.history.file_owners import Ownership
@@ -63,10 +65,10 @@ class Copier:
 def _copy(one: Reading, blob: str) -> Copy:
     """Without a new copy, the earlier one is kept and marked as outdated."""
     earlier = one.old.copy if one.old else Copy()
+    copy = Copy(one.mode, one.size, blob, time.time(), private=one.private, fingerprint=one.fingerprint)
     if earlier.blob and one.mode and not blob and not one.excluded:
-        return Copy(one.mode, one.size, earlier.blob, earlier.at, outdated=True, private=one.private)
-    since = earlier.at if blob and blob == earlier.blob else time.time()
-    return Copy(one.mode, one.size, blob, since, private=one.private)
+        return replace(copy, blob=earlier.blob, at=earlier.at, outdated=True)
+    return replace(copy, at=earlier.at) if blob and blob == earlier.blob else copy
 
 
 def _streak(one: Reading, copy: Copy) -> int:

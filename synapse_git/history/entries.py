@@ -53,14 +53,17 @@ class Entries:
             call=cause.call,
             reason=cause.reason,
             branch=self._branch,
-            after=state.copy if state else Copy(one.mode, one.size, one.blob, time.time()),
+            after=_without_placeholder(state.copy) if state else Copy(one.mode, one.size, one.blob, time.time()),
             clean=one.clean,
             ignored=old.ignored if old else one.ignored,
         )
         known = self._had_before(one.path, one.blob)
         if old and draft.changed:
             rebased, generated = old.base != one.base_key, _is_generated(draft)
-            entry = replace(entry, before=old.copy, owners=old.ownership.owners, generated=generated, rebased=rebased)
+            before = _without_placeholder(old.copy)
+            entry = replace(entry, before=before, owners=old.ownership.owners, generated=generated, rebased=rebased)
+            if one.nested_in:  # no loss, but the copy may be all that is left if that repository goes
+                entry = replace(entry, removal=bool(before.blob))
             if draft.undone:
                 entry = self._with_losses(replace(entry, base=old.base), draft, old, put_back=known)
         return Change(one.path, one.changed_at, entry, known)
@@ -95,9 +98,16 @@ class Entries:
 def is_worth_keeping(draft: Draft, entry: Entry) -> bool:
     """Not each change of a file that is sampled or too large."""
     one = draft.reading
-    if one.excluded or GITLINK in (one.mode, entry.before and entry.before.mode):
+    if one.excluded:
         return False
+    if GITLINK in (one.mode, entry.before and entry.before.mode):
+        return bool(entry.lost)
     return entry.is_open or one.old is None or not one.pending or one.clean
+
+
+def _without_placeholder(copy: Copy) -> Copy:
+    """The blob of a nested repository only stands for it, and must never be written back."""
+    return replace(copy, blob="") if copy.mode == GITLINK else copy
 
 
 def _matters(hunks: list[Undone]) -> bool:

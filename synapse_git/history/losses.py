@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import time
 from collections import Counter
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from synapse_git import git, repo_paths, texts
+from synapse_git.history.git_objects import GITLINK
 from synapse_git.history.other_files import OtherFiles
 from synapse_git.history.recorder import Recorder
+from synapse_git.history.records import Copy
 from synapse_git.history.store import REPORTED, Store, Stored
 from synapse_git.history.survival import Survival
 from synapse_git.history.writers import Cause, Writer, names
@@ -45,19 +47,37 @@ class Loss(NamedTuple):
     def files(self) -> str:
         return texts.few([*map(repo_paths.show, self.paths)], 5)
 
+    @property
+    def kept(self) -> dict[str, Copy]:
+        """By path, the copies that can be brought back."""
+        copies = ((one.path, one.entry.before) for one in self.entries)
+        return {path: copy for path, copy in copies if copy and (copy.blob or not copy.mode)}
+
     def way_back(self) -> str:
-        """The command that brings it back, from any directory."""
-        paths = self.paths
-        copies = [one.entry.before for one in self.entries if one.entry.before]
-        if not any(copy.blob or not copy.mode for copy in copies):
-            return "No copy was kept: it was over a limit of the history"
+        """What has no copy, and the command that brings the rest back, from any directory."""
+        kept = self.kept
+        uncopied = {one.path: one.entry.before for one in self.entries if one.path not in kept}
+        if not uncopied:
+            return self._command(kept)
+        why = " or ".join(sorted(set(map(_why_uncopied, uncopied.values()))))
+        if not kept:
+            return f"No copy was kept: it was {why}"
+        files = texts.few([*map(repo_paths.show, sorted(uncopied))], 5)
+        return f"No copy was kept of {files}: it was {why}. The rest has one. {self._command(kept)}"
+
+    def _command(self, kept: Mapping[str, Copy]) -> str:
+        paths = sorted(kept)
         if len(paths) > _MAX_TYPED_PATHS:
             above = (one for one in repo_paths.upwards(paths[0]) if repo_paths.covers(one, paths[-1]))
             paths = [next(above)]
         typed = " ".join(texts.shell(f"{self.root}/{path}".rstrip("/")) for path in paths)
-        if all(copy.outdated for copy in copies):
+        if all(copy.outdated for copy in kept.values()):
             return f"Only an earlier copy was kept. Bring that back: synapse-git recover {typed}"
         return f"Bring it back: synapse-git recover {typed}"
+
+
+def _why_uncopied(copy: Copy | None) -> str:
+    return "a repository of its own" if copy and copy.mode == GITLINK else "over a limit of the history"
 
 
 def grouped(store: Store, entries: Iterable[Stored]) -> list[Loss]:

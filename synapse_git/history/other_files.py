@@ -11,7 +11,7 @@ from synapse_git import repo_paths
 from synapse_git.history.drafts import recorded_content
 from synapse_git.history.line_matching import fingerprint
 from synapse_git.history.line_owners import Undone
-from synapse_git.history.records import FileState
+from synapse_git.history.records import Copy, FileState
 from synapse_git.history.store import Store
 from synapse_git.history.survival import divide
 from synapse_git.history.writers import Writer, Writers
@@ -34,11 +34,8 @@ class OtherFiles:
 
         Any other file with the same content is a coincidence, and nobody would look for the lost one there.
         """
-        if not state.copy.size or not state.copy.blob or state.copy.outdated:
-            return False
         roots = {one.id: one.root for one in self._store.worktrees()}
-        query = "SELECT worktree, path FROM files WHERE blob = ? LIMIT ?"
-        for number, name in self._store.execute(query, state.copy.blob, _MAX_TWINS):
+        for number, name in self._with_same_content(state.copy):
             if (number, name) == (self._worktree, repo_paths.to_bytes(path)):
                 continue
             twin = self._store.file(number, repo_paths.from_bytes(name))
@@ -46,12 +43,24 @@ class OtherFiles:
                 found = os.lstat(os.fsencode(roots[number]) + b"/" + name)
             except OSError:
                 continue
-            if not twin or twin.pending or found.st_ctime_ns != twin.stamp.changed_ns:
+            if not twin or (twin.pending and not state.copy.fingerprint) or found.st_ctime_ns != twin.stamp.changed_ns:
                 continue
             is_namesake = os.path.basename(path) in os.path.basename(repo_paths.from_bytes(name))
             if is_namesake or any(map(by.overlaps, twin.ownership.owners)):
                 return True
         return False
+
+    def _with_same_content(self, copy: Copy) -> list[tuple[int, bytes]]:
+        """The worktree and the path of each. Large files are compared by their fingerprints."""
+        if copy.size and copy.fingerprint:
+            return [
+                (self._worktree, repo_paths.to_bytes(path))
+                for path, state in self._store.files(self._worktree, "pending != ''").items()
+                if (state.copy.size, state.copy.fingerprint) == (copy.size, copy.fingerprint)
+            ]
+        if not copy.size or not copy.blob or copy.outdated:
+            return []
+        return self._store.execute("SELECT worktree, path FROM files WHERE blob = ? LIMIT ?", copy.blob, _MAX_TWINS)
 
     def not_copied(self, path: str, hunks: Sequence[Undone], by: Writer | None = None) -> list[Undone]:
         """What is left of ``hunks`` without the lines that were added to another file lately, as in copy, then cut.

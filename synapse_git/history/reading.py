@@ -12,7 +12,7 @@ from typing import BinaryIO, Literal
 
 from synapse_git import checkout, refs, repo_paths, uncommitted
 from synapse_git.constants import HISTORY_MAX_FILE_BYTES, HISTORY_MAX_NAMED_FILE_BYTES
-from synapse_git.history import selection
+from synapse_git.history import fingerprints, selection
 from synapse_git.history.blobs import blob_id
 from synapse_git.history.git_objects import GITLINK, TreeEntry
 from synapse_git.history.records import FileState, Stamp
@@ -37,7 +37,7 @@ class Reading:
     """One path as it is now. ``old``: its last recorded state; ``base``: what HEAD has there; ``mode``: 0 if missing.
 
     ``raw``: the content, if it was read; ``stored``: the same as Git would store it. ``pending``: see `FileState`.
-    ``private``: see `Copy`.
+    ``private``, ``fingerprint``: see `Copy`. ``nested_in``: the directory above it that has become a repository.
     """
 
     path: str
@@ -54,6 +54,8 @@ class Reading:
     pending: Literal["", "due", "refused"] = ""
     clean: bool = False
     private: tuple[int, ...] = ()
+    fingerprint: bytes = b""
+    nested_in: str = ""
 
     @property
     def base_key(self) -> str:
@@ -117,7 +119,8 @@ class Reader:
         if found and stat.S_ISDIR(found.st_mode):
             return self._directory(Reading(path, old, base, time.time()))
         if found is None or not (stat.S_ISREG(found.st_mode) or stat.S_ISLNK(found.st_mode)):
-            return Reading(path, old, base, uncommitted.directory_changed_at(os.fsencode(full)))
+            changed_at = uncommitted.directory_changed_at(os.fsencode(full))
+            return Reading(path, old, base, changed_at, nested_in=self._repository_above(path) if old else "")
         return Reading(path, old, base, found.st_ctime, found.st_mode, found.st_size, _stamp(found))
 
     def _directory(self, one: Reading) -> Reading:
@@ -125,20 +128,28 @@ class Reader:
         stays with whoever made it. A plain directory is no file.
         """
         full = self._tree.full(one.path)
-        is_repository = os.path.lexists(f"{full}/.git")
+        is_repository = self._tree.is_nested(one.path, self._head)
         content = "a repository" if is_repository else ""
         if one.base and one.base.mode == GITLINK:
             content = (is_repository and refs.head(checkout.at(full))) or one.base.id
         if content:
             one.mode, one.raw, one.stamp = GITLINK, content.encode(), Stamp(settled=False)
+            one.fingerprint = b"" if one.base else fingerprints.of_repository(full)
         return one
+
+    def _repository_above(self, path: str) -> str:
+        """The outermost nested repository that holds ``path``; '' if there is none, or the file is gone."""
+        directories = reversed([*repo_paths.upwards(path.rpartition("/")[0])])
+        outside = next((directory for directory in directories if not self._is_plain(directory)), "")
+        is_held = self._tree.is_nested(outside, self._head) and os.path.lexists(self._tree.full(path))
+        return outside if is_held else ""
 
     def _is_plain(self, directory: str) -> bool:
         """Is it part of this checkout, neither beyond a link nor in another repository?"""
         if directory not in self._plain:
             full = self._tree.full(directory)
             above = self._is_plain(directory.rpartition("/")[0])
-            nested = os.path.lexists(f"{full}/.git") and not self._tree.objects.directory(self._head, directory)
+            nested = self._tree.is_nested(directory, self._head)
             self._plain[directory] = above and not os.path.islink(full) and not nested
         return self._plain[directory]
 
@@ -174,7 +185,9 @@ class Reader:
         if not one.mode:
             return True
         copy_wanted = (old.pending == "due" and not self._is_sampled(one)) or (old.pending and one.path in self._named)
-        return old.stamp.settled and old.ignored == one.ignored and not copy_wanted
+        # Earlier releases took no fingerprints.
+        fingerprint_wanted = old.pending and _is_large(one) and not old.copy.fingerprint
+        return old.stamp.settled and old.ignored == one.ignored and not copy_wanted and not fingerprint_wanted
 
     def _is_sampled(self, one: Reading) -> bool:
         old = one.old
@@ -197,6 +210,7 @@ class Reader:
             pass_is_full = (is_counted and new_files >= _MAX_NEW_FILES) or new_bytes >= _MAX_NEW_BYTES
             if one.size > HISTORY_MAX_FILE_BYTES:
                 one.pending = "" if named and one.size <= HISTORY_MAX_NAMED_FILE_BYTES else "refused"
+                self._take_fingerprint(one)
             elif unknown and one.ignored and one.old is None and too_many:
                 one.pending = "refused"
             elif self._is_sampled(one) or (unknown and pass_is_full):
@@ -205,6 +219,11 @@ class Reader:
                 new_files += unknown and is_counted
                 new_bytes += unknown * one.size
                 self._read_content(one)
+
+    def _take_fingerprint(self, one: Reading) -> None:
+        if _is_large(one):
+            with suppress(OSError), open_file(self._tree.full(one.path)) as file:
+                one.fingerprint = fingerprints.of_file(file, one.size)
 
     def _urgency(self, one: Reading) -> tuple[bool, bool, int, int]:
         return one.ignored, one.ignored and selection.is_generated(one.path), one.path.count("/"), one.size
@@ -258,6 +277,11 @@ class Reader:
         if one.base is None or one.base.mode == GITLINK:
             return None
         return self._tree.objects.read(one.base.id, HISTORY_MAX_FILE_BYTES)
+
+
+def _is_large(one: Reading) -> bool:
+    """Is it a file of which the history keeps a fingerprint?"""
+    return one.size > HISTORY_MAX_FILE_BYTES and not one.excluded
 
 
 def _stamp(found: os.stat_result) -> Stamp:

@@ -1,6 +1,6 @@
 """Bring the history of one checkout up to date: find what changed, and store it in one transaction.
 
-A file passes through `reading`, `drafts`, `returns`, `copies` and `entries`, in that order.
+A file passes through `reading`, `drafts`, `uncopied`, `returns`, `copies` and `entries`, in that order.
 """
 
 from __future__ import annotations
@@ -12,11 +12,12 @@ from collections.abc import Callable, Collection, Iterator
 from msgspec.structs import replace
 
 from synapse_git import git, refs, texts
-from synapse_git.history import entries, returns
+from synapse_git.history import entries, returns, uncopied
 from synapse_git.history.copies import Copier
 from synapse_git.history.drafts import Draft, draft, recorded_content
 from synapse_git.history.entries import Change, Entries
 from synapse_git.history.file_owners import Owned
+from synapse_git.history.git_objects import GITLINK
 from synapse_git.history.other_files import OtherFiles
 from synapse_git.history.reading import Reader, Reading, has_content
 from synapse_git.history.records import FileState
@@ -149,7 +150,8 @@ class Recorder:
         yield from self.store.paths_beneath(self.id, path)
         if os.path.isdir(full) and not os.path.islink(full):
             for directory in self.tree.directories(path):
-                yield from (inner for inner, _ in self.tree.listing(directory))
+                if not self.tree.is_nested(directory, head):
+                    yield from (inner for inner, _ in self.tree.listing(directory))
 
     def _merge_result(self) -> str:
         """While an operation waits for its author: the tree that Git wrote into the checkout."""
@@ -166,8 +168,9 @@ class Recorder:
         return cause._replace(writer=replace(cause.writer, how="git")) if untouched else cause
 
     def _save(self, drafts: list[Draft], survival: Survival | None, head: str) -> list[Change]:
+        uncopied.find_losses(drafts, self.tree, self.store.blobs)
         changed = [one for one in drafts if one.changed]
-        returns.follow_moves(drafts)
+        returns.follow_moves([one for one in drafts if GITLINK not in (one.old.mode, one.new.mode)])
         returning = returns.Returns(self.store, self.id)
         for one in changed:
             returning.follow(one)

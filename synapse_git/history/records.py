@@ -17,6 +17,7 @@ class Copy(msgspec.Struct, frozen=True, omit_defaults=True):
 
     ``blob``: '' if the content was never read. ``outdated``: it is the blob of an earlier content.
     ``private``: the directories above it that only their owner could enter, by depth; 0 is the worktree's root.
+    ``fingerprint``: of a nested repository, or of a file that is too large to read; see `fingerprints`.
     """
 
     mode: int = 0
@@ -25,6 +26,7 @@ class Copy(msgspec.Struct, frozen=True, omit_defaults=True):
     at: float = 0.0
     outdated: bool = False
     private: tuple[int, ...] = ()
+    fingerprint: bytes = b""
 
     @property
     def is_mount_point(self) -> bool:

@@ -144,6 +144,8 @@ def _is_reversed(stored: Stored, draft: Draft) -> bool:
 def _has_content(draft: Draft, copy: Copy | None) -> bool:
     if copy is None or not copy.mode or not draft.reading.mode:
         return copy is not None and copy.mode == draft.reading.mode
+    if copy.fingerprint:
+        return (copy.size, copy.fingerprint) == (draft.reading.size, draft.reading.fingerprint)
     return bool(copy.blob) and copy.blob == draft.reading.blob
 
 

@@ -66,13 +66,16 @@ class Patterns(NamedTuple):
 
 
 class Selection(NamedTuple):
+    """``ignore_file``: Git's ``core.excludesFile`` as it is set, '' if it is not."""
+
     excluded: Patterns
     rebuildable: Patterns
+    ignore_file: str
 
     @classmethod
     def read(cls, root: str) -> Selection:
         """The settings of the checkout at ``root``. Each may be set several times. Raises: CheckoutError."""
-        listed = git.output(root, "config", "-z", "--get-regexp", r"^synapse\.", ok=(0, 1))
+        listed = git.output(root, "config", "-z", "--get-regexp", r"^(synapse\.|core\.excludesfile$)", ok=(0, 1))
         settings = [entry.partition("\n") for entry in listed.split("\0")]
 
         def values(key: str) -> list[str]:
@@ -80,7 +83,8 @@ class Selection(NamedTuple):
             return [*given, *(word for value in given for word in re.split(r"[\s,]+", value))]
 
         rebuildable = [*_REBUILDABLE.split(), *values(HISTORY_REBUILDABLE)]
-        return cls(Patterns.of(values(HISTORY_EXCLUDE)), Patterns.of(rebuildable))
+        ignore_file = next((value for name, _, value in reversed(settings) if name == "core.excludesfile"), "")
+        return cls(Patterns.of(values(HISTORY_EXCLUDE)), Patterns.of(rebuildable), ignore_file)
 
     def looks_rebuildable(self, root: str, directory: str) -> bool:
         """It is, if Git also ignores it."""

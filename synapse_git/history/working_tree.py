@@ -36,6 +36,7 @@ class WorkingTree:
         self.objects = objects
         self._selection: tuple[object, Selection] | None = None
         self._hidden: tuple[object, frozenset[str]] | None = None
+        self._added: tuple[object, frozenset[str]] | None = None
 
     def exists(self) -> bool:
         return os.path.lexists(f"{self.root}/.git") and os.path.lexists(f"{self.git_dir}/HEAD")
@@ -50,6 +51,29 @@ class WorkingTree:
         if self._selection is None or self._selection[0] != stamp:
             self._selection = stamp, Selection.read(self.root)
         return self._selection[1]
+
+    def rules_stamp(self) -> tuple[object, ...]:
+        """A value that changes with the ignore rules and settings that lie outside the checkout's files."""
+        selection = self.selection()
+        users_file = os.path.expanduser(selection.ignore_file) or f"{_user_directory()}/ignore"
+        places = (f"{self.common_dir}/info/exclude", os.path.join(self.root, users_file))
+        return selection, *map(_file_stamp, places)
+
+    def is_nested(self, directory: str, head: str) -> bool:
+        """Is it the top of another repository? Where ``head`` has files, Git goes on tracking them regardless."""
+        has_git = bool(directory) and os.path.lexists(f"{self.full(directory)}/.git")
+        return has_git and not self.objects.directory(head, directory)
+
+    def added(self) -> frozenset[str]:
+        """The files that the index has and HEAD lacks, and the directories above them."""
+        head = refs.head(self.git_dir)
+        stamp = head, _file_stamp(f"{self.git_dir}/index")
+        if self._added is None or self._added[0] != stamp:
+            new = ["diff-index", "--cached", "-z", "--name-only", "--no-renames", "--diff-filter=A", head, "--"]
+            listed = uncommitted.ask(self.root, new if head else ["ls-files", "-z"]).split(b"\0")[:-1]
+            paths = map(repo_paths.from_bytes, listed)
+            self._added = stamp, frozenset(above for path in paths for above in repo_paths.upwards(path))
+        return self._added[1]
 
     def scan(self) -> tuple[set[str], set[str]]:
         """Every file that may differ from HEAD, hidden ones included; and the ignored files worth recording."""
@@ -83,7 +107,7 @@ class WorkingTree:
         return [repo_paths.from_bytes(path) for path in output.split(b"\0")[:-1]]
 
     def ignored(self, paths: Collection[str]) -> set[str]:
-        """Those of ``paths`` that match an ignore rule. None may lie beyond a symbolic link."""
+        """Those of ``paths`` that match an ignore rule, but for what was added by force. None may lie beyond a link."""
         if not paths:
             return set()
         with tempfile.TemporaryFile() as listed:
@@ -91,7 +115,8 @@ class WorkingTree:
             listed.seek(0)
             arguments = ["-C", self.root, "check-ignore", "--no-index", "--stdin", "-z"]
             output = git.Question(arguments, git.scrubbed(os.environ), stdin=listed).result(ok=(0, 1))
-        return {repo_paths.from_bytes(path[2:]) for path in output.split(b"\0")[:-1]}
+        matching = {repo_paths.from_bytes(path[2:]) for path in output.split(b"\0")[:-1]}
+        return matching and matching - self.added()
 
     def is_left_out(self, path: str) -> bool:
         """Does a sparse checkout leave out this tracked file? Then it is missing, but not deleted."""
@@ -124,8 +149,8 @@ class WorkingTree:
     def directories(self, top: str, skipped: list[str] | None = None) -> Iterator[str]:
         """``top`` and the directories below it that are worth watching. Each is yielded before it is listed.
 
-        Left out are links, other checkouts, and rebuildable directories unless HEAD has files there. The last are
-        added to ``skipped``.
+        Left out are links, the directories in another repository, and rebuildable ones unless Git tracks files there.
+        The last are added to ``skipped``.
         """
         selection, head = self.selection(), refs.head(self.git_dir)
         waiting = deque([top])
@@ -136,7 +161,7 @@ class WorkingTree:
             if not waiting:
                 ignored = self.ignored(doubtful)
                 tracked = [one for one in ignored if self.objects.directory(head, one)]
-                rebuilt += tracked
+                rebuilt += [*tracked, *(self.added().intersection(doubtful) - ignored)]
                 if skipped is not None:
                     skipped += ignored.difference(tracked, skipped)
                 cleared.update(doubtful)
@@ -145,15 +170,13 @@ class WorkingTree:
                 continue
             directory = waiting.popleft()
             if directory and directory not in cleared:
-                if os.path.lexists(f"{self.full(directory)}/.git"):
-                    continue
-                if selection.looks_rebuildable(self.root, directory) or any(
-                    repo_paths.covers(one, directory) for one in rebuilt
-                ):
+                in_rebuilt = any(repo_paths.covers(one, directory) for one in rebuilt)
+                if in_rebuilt or selection.looks_rebuildable(self.root, directory):
                     doubtful.append(directory)
                     continue
             yield directory
-            waiting.extend(path for path, is_directory in self.listing(directory) if is_directory)
+            if not self.is_nested(directory, head):
+                waiting.extend(path for path, is_directory in self.listing(directory) if is_directory)
 
     def listing(self, directory: str) -> list[tuple[str, bool]]:
         """The paths in a directory, each with whether it is a directory itself. Empty if it cannot be read."""
@@ -182,7 +205,11 @@ class WorkingTree:
         selection, waiting, listed = self.selection(), deque(directories), 0
         while waiting and listed < MAX_LISTED_IGNORED:
             directory = waiting.popleft()
-            if selection.looks_rebuildable(self.root, directory) or os.path.lexists(f"{self.full(directory)}/.git"):
+            if selection.looks_rebuildable(self.root, directory):
+                continue
+            if os.path.lexists(f"{self.full(directory)}/.git"):
+                if os.path.isdir(f"{self.full(directory)}/.git"):  # a linked worktree has a history of its own
+                    yield directory
                 continue
             for path, is_directory in self.listing(directory)[: MAX_LISTED_IGNORED - listed]:
                 listed += 1
@@ -234,6 +261,15 @@ class WorkingTree:
 def git_mode(mode: int) -> int:
     """The mode that Git would record for a file with this one."""
     return 0o100755 if stat.S_ISREG(mode) and mode & 0o100 else 0o100644 if stat.S_ISREG(mode) else stat.S_IFMT(mode)
+
+
+def _file_stamp(path: str) -> tuple[int, ...]:
+    """Follows links, as to a directory of dotfiles. Empty if the file is missing."""
+    try:
+        status = os.stat(path)
+    except OSError:
+        return ()
+    return status.st_mtime_ns, status.st_size, status.st_ino
 
 
 def _user_directory() -> str:

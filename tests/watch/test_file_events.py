@@ -9,12 +9,12 @@ from contextlib import closing
 
 import pytest
 
-from synapse_git import checkout
+from synapse_git import checkout, shared_mounts
 from synapse_git.history import upkeep
 from synapse_git.history.attribution import Call
 from synapse_git.history.working_tree import WorkingTree
-from synapse_git.history.writers import PERSON
-from synapse_hub.watch import file_events, marker_events
+from synapse_git.history.writers import PERSON, names
+from synapse_hub.watch import file_events, marker_events, watched_checkout
 from synapse_hub.watch.histories import Histories
 from tests.hooking import claim
 from tests.watch.in_process import copies
@@ -54,6 +54,21 @@ class Watched:
     def sync(self):
         self.checkout.sync()
         return copies(self._box.env, self._box.cwd)
+
+    def by_agent(self, script, meanwhile=lambda: None):
+        """A command of claude-1 between its two sync points."""
+        began = time.time()
+        self.checkout.sync()
+        call = Call("1", "claude-1", began + 0.03, "a script", writes="anything", running_since=began, synced=began)
+        until(lambda: time.time() > call.began)  # later than the clock of the file system can err
+        self.history.calls.put(call)
+        self._box.done("sh", "-ec", script)
+        meanwhile()
+        self.checkout.sync()
+        self.history.calls.close(call)
+
+    def owners(self, path):
+        return names(self.history.store.file(self.checkout.recorder.id, path).ownership.owners)
 
 
 @pytest.fixture
@@ -121,6 +136,125 @@ def test_a_new_clone_at_the_same_path_is_watched(box, place, watched):
         for text in ("first\n", "second\n"):
             box.write("src/a.py", text)
             assert watched.sync() == {"src/a.py": text.encode()}
+
+
+NESTED = "git clone -q . web"
+SUBMODULE = "git -c protocol.file.allow=always submodule -q add ./ web; git commit -qm web"
+IGNORED = "mkdir -p build/src; echo old >build/src/a.py"
+UNCOVERED = {
+    "loses its .git": ("web", NESTED, "rm -rf web/.git"),
+    "loses its .git, and is committed": ("web", NESTED, "rm -rf web/.git; git add -A; git commit -qm web"),
+    "an ignored clone loses its .git": ("junk", "git clone -q . junk", "rm -rf junk/.git"),
+    "an absorbed submodule": ("web", SUBMODULE, "git rm -q --cached web; rm web/.git; git add web; git commit -qm in"),
+    "a deinitialised submodule": ("web", SUBMODULE, "git submodule -q deinit web; mkdir web/src"),
+    ".gitignore": ("build", f"echo build >.gitignore; {IGNORED}", ": >.gitignore"),
+    "info/exclude": ("build", f"echo build >.git/info/exclude; {IGNORED}", ": >.git/info/exclude"),
+    "the user's file": (
+        "build",
+        f"git config core.excludesFile '~/rules'; echo build >~/rules; {IGNORED}",
+        ": >~/rules",
+    ),
+    "added by force": ("build", f"echo build >.gitignore; {IGNORED}", "git add -f build/src/a.py"),
+    "tracked, and gets a .git": (
+        "web",
+        f"{NESTED}; rm -rf web/.git; git add web; git commit -qm web",
+        "git init -q web",
+    ),
+}
+
+
+@pytest.mark.parametrize(
+    ("watched", "case"),
+    [("markers", "loses its .git"), *(("inotify", case) for case in UNCOVERED if LINUX)],
+    indirect=["watched"],
+)
+def test_a_directory_that_comes_into_view_is_watched(box, watched, case):
+    directory, hide, uncover = UNCOVERED[case]
+    box.done("sh", "-ec", hide)
+    if watched.checkout._events.ordered:
+        watched.checkout._events._watch_anew()  # as a new hub would find it
+    watched.settle()
+    box.done("sh", "-ec", uncover)
+    watched.sync()
+    watched.settle()
+    for text in ("first\n", "second\n"):
+        box.write(f"{directory}/src/a.py", text)
+        assert watched.sync()[f"{directory}/src/a.py"] == text.encode()
+    assert watched.scans == 0
+
+
+@INOTIFY
+def test_who_brings_files_into_view_has_not_written_them(box, watched):
+    box.done("sh", "-ec", "git clone -q . mine; mkdir -p lib/build; echo x >lib/build/x; git add lib; git commit -qm x")
+    watched.by_agent("git clone -q . its")
+    watched.by_agent("rm -rf mine/.git its/.git; echo new >mine/new; mv lib moved; : >.git/info/exclude")
+    paths = ("mine/src/a.py", "node_modules/left/out.js", "its/src/a.py", "mine/new", "moved/build/x")
+    assert [watched.owners(path) for path in paths] == [[""], [""], ["claude-1"], ["claude-1"], ["claude-1"]]
+
+
+class OtherSide:
+    """Writes of another machine: they reach the disk, and their events are dropped."""
+
+    def __init__(self, box, watched, monkeypatch):
+        self._box = box
+        self._paths = set()
+        take = watched.checkout._events.take
+        monkeypatch.setattr(watched.checkout._events, "take", lambda: (seen := take()) and seen - self._paths)
+
+    def write(self, path):
+        self._paths.add(path)
+        self._box.write(path, "from the other side\n")
+
+
+@pytest.fixture
+def on_a_shared_mount(monkeypatch):
+    """One on which scans are too slow for every sync point."""
+    monkeypatch.setattr(shared_mounts, "kind_at", lambda root: "9p")
+    monkeypatch.setattr(watched_checkout, "_QUICK_SCAN_S", 0.0)
+    monkeypatch.setattr(watched_checkout, "DEGRADED_SCAN_EVERY_S", 900.0)
+
+
+@INOTIFY
+def test_on_a_shared_mount_a_call_that_discards_scans_first(box, on_a_shared_mount, watched, monkeypatch):
+    assert "(9p) sends no events" in watched.checkout.problem
+    other_side = OtherSide(box, watched, monkeypatch)
+    other_side.write("src/a.py")
+    assert watched.sync() == {}
+    watched.checkout.sync(thorough=True)
+    assert watched.sync() == {"src/a.py": b"from the other side\n"}
+    monkeypatch.setattr(watched_checkout, "_QUICK_SCAN_S", 900.0)
+    other_side.write("src/b.py")
+    assert watched.sync().keys() == {"src/a.py", "src/b.py"}
+
+
+@INOTIFY
+def test_earlier_writes_of_the_other_side_are_not_the_next_calls(box, on_a_shared_mount, watched, monkeypatch):
+    other_side = OtherSide(box, watched, monkeypatch)
+    other_side.write("src/a.py")
+    other_side.write("src/b.py")
+
+    def commit_hook_then_scan():
+        watched.checkout.sync_files(also=["src/a.py"])
+        watched.checkout.sync(thorough=True)
+
+    watched.by_agent("mv docs moved", commit_hook_then_scan)
+    assert [watched.owners(path) for path in ("src/a.py", "src/b.py", "moved/guide.md")] == [[""], [""], ["claude-1"]]
+
+
+@pytest.mark.parametrize(
+    ("mounts", "kind"),
+    [
+        *(({"/mnt": kind}, kind) for kind in ("9p", "drvfs", "nfs4", "cifs", "smbfs", "virtiofs", "AppleVirtIOFS")),
+        *(({"/mnt": kind}, kind) for kind in ("fuse", "fuse.sshfs", "macfuse", "fakeowner", "vboxsf")),
+        *(({"/mnt": kind}, "") for kind in ("apfs", "overlay", "fuseblk", "fuse.fuse-overlayfs")),
+        ({"/": "nfs"}, "nfs"),
+        ({"/mnt": "nfs", "/mnt/repo": "ext4"}, ""),
+        ({"/mnt/re": "nfs", "/mnt/repository": "nfs"}, ""),
+        ({"/mnt/repo/src": "virtiofs"}, "virtiofs"),
+    ],
+)
+def test_shared_mounts_are_known_by_their_type(mounts, kind):
+    assert shared_mounts.kind_among({"/": "ext4"} | mounts, "/mnt/repo") == kind
 
 
 @INOTIFY

@@ -101,7 +101,8 @@ class LossReports:
     def _tell_causer(self, loss: Loss, listeners: Sequence[str], way: str, *, restored: bool) -> None:
         owners = (name if name in listeners else "the person you work for" for name in loss.victims)
         whose = " and ".join(dict.fromkeys(owners))
-        advice = "" if restored else "Unless you were asked to discard it, undo that. "
+        remedy = "undo that" if loss.kept else "tell the person you work for"
+        advice = "" if restored else f"Unless you were asked to discard it, {remedy}. "
         self._tell(
             loss.writer.agents, loss, f"This call took away uncommitted work of {whose}: {loss.files()}. {advice}{way}"
         )

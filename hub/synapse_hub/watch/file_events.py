@@ -21,6 +21,9 @@ class FileEvents(Protocol):
     def head_moved(self, head: str) -> None:
         """A directory that was left out may have tracked files now."""
 
+    def rules_changed(self) -> None:
+        """A directory that was left out may not be ignored any more."""
+
     def close(self) -> None: ...
 
 

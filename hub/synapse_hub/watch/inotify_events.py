@@ -16,7 +16,7 @@ from contextlib import suppress
 
 from inotify_simple import Event, INotify, flags
 
-from synapse_git import repo_paths
+from synapse_git import refs, repo_paths
 from synapse_git.errors import CheckoutError
 from synapse_git.history.working_tree import WorkingTree
 from synapse_hub.watch.root_inode import inode
@@ -51,6 +51,8 @@ class InotifyEvents:
         self._inotify: INotify | None = None
         self._directories: dict[int, str] = {}
         self._skipped: list[str] = []
+        # Other repositories. Only the top directory of each is watched, to see its `.git` go.
+        self._nested: set[str] = set()
         self._touched: set[str] | None = None
         self._root_inode = 0
         # Wakes the thread. It has a lock of its own, so that nobody writes to it once it is closed.
@@ -60,7 +62,7 @@ class InotifyEvents:
         self._complete.wait(_START_WAIT_S)
 
     def take(self) -> set[str] | None:
-        if inode(self._tree.root) != self._root_inode:
+        if inode(self._tree.root) != self._root_inode or self._has_added_to_skipped():
             self._watch_anew()
         if not self._complete.is_set():
             return None
@@ -70,12 +72,21 @@ class InotifyEvents:
         return touched
 
     def head_moved(self, head: str) -> None:
-        if any(self._tree.objects.directory(head, directory) for directory in list(self._skipped)):
+        if any(self._tree.objects.directory(head, directory) for directory in (*self._skipped, *self._nested)):
+            self._watch_anew()
+
+    def rules_changed(self) -> None:
+        if self._skipped:
             self._watch_anew()
 
     def close(self) -> None:
         self._closed.set()
         self._watch_anew()
+
+    def _has_added_to_skipped(self) -> bool:
+        """`git add --force` causes no event in the checkout."""
+        skipped = list(self._skipped) if self._complete.is_set() else []
+        return bool(skipped) and self._tree.exists() and not self._tree.added().isdisjoint(skipped)
 
     def _watch_anew(self) -> None:
         self._complete.clear()
@@ -134,17 +145,28 @@ class InotifyEvents:
         self._complete.clear()
         self._directories.clear()
         self._skipped.clear()
+        self._nested.clear()
         if self._inotify:
             self._inotify.close()
             self._inotify = None
 
     def _watch_beneath(self, inotify: INotify, top: str) -> None:
+        head = refs.head(self._tree.git_dir)
         for directory in self._tree.directories(top, self._skipped):
             try:
                 self._directories[inotify.add_watch(self._tree.full(directory), _MASK)] = directory
             except (FileNotFoundError, NotADirectoryError, PermissionError):
                 if not directory:
                     raise
+            if self._tree.is_nested(directory, head):
+                self._nested.add(directory)
+
+    def _unwatch(self, inotify: INotify, top: str) -> None:
+        self._nested = {directory for directory in self._nested if not repo_paths.covers(top, directory)}
+        for watch in [watch for watch, directory in self._directories.items() if repo_paths.covers(top, directory)]:
+            del self._directories[watch]
+            with suppress(OSError):
+                inotify.rm_watch(watch)
 
     def _drain(self) -> None:
         try:
@@ -160,23 +182,24 @@ class InotifyEvents:
         directory = self._directories.get(event.wd)
         name = repo_paths.from_bytes(os.fsencode(event.name))
         root_is_gone = directory == "" and event.mask & (flags.MOVE_SELF | flags.DELETE_SELF | flags.UNMOUNT)
+        if directory in self._nested and name not in ("", ".git"):
+            return
         if event.mask & flags.Q_OVERFLOW or root_is_gone or (name == ".gitignore" and self._skipped):
             self._watch_anew()
         elif event.mask & flags.IGNORED:
-            self._directories.pop(event.wd, None)
+            self._nested.discard(self._directories.pop(event.wd, ""))
         elif name == ".gitignore" or (directory == "" and name == ".git"):
             self._touched = None
-        elif directory and name == ".git":
+        elif directory and name == ".git":  # it becomes a repository, or stops being one
+            self._unwatch(inotify, directory)
+            self._watch_beneath(inotify, directory)
             self._touch(directory)
         elif directory is not None and name not in ("", ".git"):
             self._handle_entry(inotify, f"{directory}/{name}" if directory else name, event.mask)
 
     def _handle_entry(self, inotify: INotify, path: str, mask: int) -> None:
         if mask & flags.ISDIR and mask & flags.MOVED_FROM:
-            for watch in [watch for watch, one in self._directories.items() if repo_paths.covers(path, one)]:
-                del self._directories[watch]
-                with suppress(OSError):
-                    inotify.rm_watch(watch)
+            self._unwatch(inotify, path)
         elif mask & flags.ISDIR and mask & (flags.CREATE | flags.MOVED_TO):
             self._watch_beneath(inotify, path)
         elif mask & flags.ISDIR and not mask & flags.DELETE:

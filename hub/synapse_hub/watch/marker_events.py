@@ -60,6 +60,9 @@ class MarkerEvents:
     def head_moved(self, head: str) -> None:
         """No directory is left out."""
 
+    def rules_changed(self) -> None:
+        """No directory is left out."""
+
     def close(self) -> None:
         self._closed.set()
         self._stop.set()
@@ -121,11 +124,14 @@ class MarkerEvents:
 def inside(root: str, reported: Iterable[str]) -> Iterator[str]:
     """Those of the absolute paths that lie in the checkout at ``root``, as Git calls them; '' for the root itself.
 
+    The ``.git`` of a nested repository stands for its directory, whose files come or go with it.
     FSEvents spells the root as the disk does, which may differ from ours in letter case and in the form of accents.
     """
     depth = root.count("/") + 1
     for full in reported:
         parts = full.split("/")
+        if parts[-1] == ".git" and len(parts) > depth + 1:
+            del parts[-1]
         if _folded("/".join(parts[:depth])) == _folded(root) and ".git" not in parts[depth:]:
             path = repo_paths.from_bytes(os.fsencode("/".join(parts[depth:])))
             # Git on macOS composes accents, whichever form the file system reports.

@@ -7,11 +7,12 @@ import threading
 import time
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import suppress
+from functools import partial
 
 from synapse_git import checkout, checkout_ids, files, git, refs
 from synapse_git.checkout import Checkout
 from synapse_git.errors import CheckoutError
-from synapse_git.history import losses, selection
+from synapse_git.history import losses, selection, uncovered
 from synapse_git.history.calls import Calls
 from synapse_git.history.git_objects import GitObjects
 from synapse_git.history.reading import Reading
@@ -67,7 +68,8 @@ class RepositoryHistory:
         The checkouts in ``named`` must succeed. The others are given some time, and tell their problems in `status`.
         """
         every = self.discover()
-        scans = [in_thread(one.sync) for one in every if one.root not in named and not one.is_live]
+        slow = (one for one in every if one.root not in named and not one.is_live)
+        scans = [in_thread(partial(one.sync, thorough=thorough)) for one in slow]
         deadline = time.monotonic() + min(_OTHERS_WAIT_S, git.time_left() / 2)
         for one in every:
             if one.root in named:
@@ -138,7 +140,12 @@ class RepositoryHistory:
             return Cause(reason="restored", restores=True)
         if not reading.old and (agent := self._earlier.owner(self._trees[checkout.root], reading)):
             return Cause(Writer((agent,)))
-        return self.calls.cause_of(full, reading, checkout.synced_at)
+        cause = self.calls.cause_of(full, reading, checkout.complete_at)
+        is_old = reading.changed_at < checkout.synced_at
+        if is_old and (writer := uncovered.earlier_writer(checkout.recorder, reading, checkout.synced_at)):
+            cause = self.calls.cause_of(full, reading, 0.0)
+            return cause if cause.writer.agents else Cause(writer)
+        return cause
 
     def before_recording(self) -> None:
         self.calls.poll_jobs()

@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from typing import Protocol
 
-from synapse_git import files, git, refs
+from synapse_git import files, git, refs, shared_mounts
 from synapse_git.errors import CheckoutError
 from synapse_git.history import periods
 from synapse_git.history.reading import Reading
@@ -27,6 +27,8 @@ _COPYING_S = 5.0
 SCAN_EVERY_S = 900.0
 DEGRADED_SCAN_EVERY_S = 5.0
 _SCAN_SHARE = 20
+# On a shared file system every sync point scans, as long as a scan is this quick.
+_QUICK_SCAN_S = 0.3
 # Git's lock file counts as left behind after this time.
 _STALE_LOCK_S = 60.0
 _LOCK_WAIT_S = 10.0
@@ -76,6 +78,15 @@ class WatchedCheckout:
         self._scan_due = 0.0
         self._period: int | None = None
         self._held_rounds = 0
+        self._rules: object = None
+        self._shared_mount = ""
+        self._scan_took_s = 0.0
+        self._finds_late_writes = False
+
+    @property
+    def complete_at(self) -> float:
+        """Every earlier change is recorded. 0 while a pass looks for the writes that caused no event."""
+        return 0.0 if self._finds_late_writes else self.synced_at
 
     @property
     def is_started(self) -> bool:
@@ -84,18 +95,19 @@ class WatchedCheckout:
     @property
     def is_live(self) -> bool:
         """Is a sync cheap now?"""
-        return self._events is not None and not self._events.problem and not self._needs_scan
+        return self._events is not None and not (self._events.problem or self._needs_scan or self._shared_mount)
 
     @property
     def problem(self) -> str:
         """Why changes are not seen as they happen, '' if they are."""
         if self._events and self._events.problem:
             return f"{self._events.problem}. Looking at all files every {DEGRADED_SCAN_EVERY_S:.0f} s"
-        return self._failure
+        return self._failure or (self._shared_mount and shared_mounts.warning(self._shared_mount))
 
     def start(self) -> None:
         with self.lock:
             if self._events is None and not self._closed.is_set():
+                self._shared_mount = shared_mounts.kind_at(self.root)
                 scratch = f"{self.recorder.store.folder}/markers"
                 self._events = file_events.watch(self.recorder.tree, scratch, self._news.set)
                 self._news.set()
@@ -117,12 +129,18 @@ class WatchedCheckout:
         ``thorough``: the call discards or commits, so no event may be late.
         """
         with self.locked():
-            self._sync(named, also, thorough=thorough)
+            self.start()
+            late = thorough and not (self._events and self._events.ordered)
+            unseen = bool(self._shared_mount) and (thorough or self._scan_took_s < _QUICK_SCAN_S)
+            self._sync(named, also, scans=late or unseen)
 
     def sync_files(self, named: Collection[str] = (), *, also: Collection[str] = ()) -> None:
         """The same where only these files matter, such as for an edit. It scans only if they are many."""
         if self.is_live and self._events and self._events.ordered:
             self.sync(named, also=also)
+        elif self._shared_mount and self._events and not (self._events.problem or self._needs_scan):
+            with self.locked():
+                self._sync(named, also, scans=False)
         else:
             self.start()
             with self.locked():
@@ -138,27 +156,44 @@ class WatchedCheckout:
         finally:
             self.lock.release()
 
-    def _sync(self, named: Collection[str], also: Collection[str], *, thorough: bool) -> None:
-        self.start()
+    def _sync(self, named: Collection[str], also: Collection[str], *, scans: bool) -> None:
         began = time.time()
+        self._follow_rules()
         touched = self._events.take() if self._events else None
-        late = thorough and not (self._events and self._events.ordered)
-        if touched is None or late or self._needs_scan:
-            self._needs_scan = True
-            self._record(None, named)
-            took_s = time.time() - began
-            pause_s = DEGRADED_SCAN_EVERY_S if self.problem else SCAN_EVERY_S
-            self._scan_due = time.monotonic() + max(pause_s, _SCAN_SHARE * took_s)
-        else:
-            try:
-                self._record({*touched, *also, *self.recorder.tree.submodules()}, named)
-            except BaseException:
-                self._needs_scan = True  # the events are consumed
-                raise
-        self._needs_scan = False
+        scans = scans or self._needs_scan or touched is None
+        try:
+            if self._shared_mount and touched is not None:
+                self._record(touched, ())  # these are this machine's writes
+                self._finds_late_writes, touched = True, set()
+            if scans:
+                self._scan(named)
+            else:
+                self._record({*(touched or ()), *also, *self.recorder.tree.submodules()}, named)
+        except BaseException:
+            self._needs_scan = True  # the events are consumed
+            raise
+        finally:
+            self._finds_late_writes = False
         self.synced_at = began
         if self._period is None:
             self._period = periods.begin(self.recorder.store, self.recorder.id, began)
+
+    def _scan(self, named: Collection[str]) -> None:
+        began = time.monotonic()
+        self._needs_scan = True
+        self._record(None, named)
+        self._needs_scan = False
+        self._scan_took_s = time.monotonic() - began
+        pause_s = DEGRADED_SCAN_EVERY_S if self.problem else SCAN_EVERY_S
+        self._scan_due = time.monotonic() + max(pause_s, _SCAN_SHARE * self._scan_took_s)
+
+    def _follow_rules(self) -> None:
+        """No event tells of a change to ``info/exclude``, the user's ignore file or the settings."""
+        tree = self.recorder.tree
+        if tree.exists() and (rules := tree.rules_stamp()) != self._rules:
+            if self._events and self._rules:
+                self._events.rules_changed()
+            self._rules, self._needs_scan = rules, True
 
     def _record(self, touched: Collection[str] | None, named: Collection[str]) -> None:
         head = self.recorder.head
@@ -231,8 +266,7 @@ class WatchedCheckout:
         scan_is_due = time.monotonic() >= self._scan_due
         if scan_is_due or not (self._events and self._events.problem):
             with self.lock:
-                self._needs_scan = self._needs_scan or scan_is_due
-                self.sync()
+                self._sync((), (), scans=scan_is_due)
         # Copies come before reports: a file without one can be lost for good.
         copy_until = time.monotonic() + _COPYING_S
         while (copied := self.copy_what_is_due()) and time.monotonic() < copy_until:
