@@ -168,14 +168,17 @@ class Reader:
         new = [one.path for one in found if not one.old and not one.base and not selection.is_temporary(one.path)]
         above = {directory for path in new for directory in repo_paths.upwards(path.rpartition("/")[0]) if directory}
         scanned = ignored is not None
-        doubtful = [] if scanned else [one for one in above if self._selection.looks_rebuildable(self._tree.root, one)]
-        matching = self._tree.ignored([*new, *doubtful]) if ignored is None else ignored
+        doubtful = [one for one in above if self._selection.looks_rebuildable(self._tree.root, one)]
+        # A scan lists the files of a rebuildable directory too, if Git tracks one of them.
+        matching = {*(ignored or ()), *self._tree.ignored(doubtful if scanned else [*new, *doubtful])}
         rebuildable = {directory for directory in doubtful if directory in matching}
+        forced = self._tree.added() if matching and not scanned else frozenset()
         for one in found:
-            one.ignored = not one.base and (one.path in matching or bool(one.old and one.old.ignored and not scanned))
+            is_tracked = bool(one.base) or one.path in forced
+            one.ignored = not is_tracked and (one.path in matching or bool(one.old and one.old.ignored and not scanned))
             one.excluded = self._selection.excluded.cover(one.path)
             worthless = selection.is_temporary(one.path) or (one.ignored and selection.is_compiled(one.path))
-            if one.old or one.base or not (worthless or rebuildable.intersection(repo_paths.upwards(one.path))):
+            if one.old or is_tracked or not (worthless or rebuildable.intersection(repo_paths.upwards(one.path))):
                 yield one
 
     def _is_as_recorded(self, one: Reading) -> bool:

@@ -107,7 +107,7 @@ class WorkingTree:
         return [repo_paths.from_bytes(path) for path in output.split(b"\0")[:-1]]
 
     def ignored(self, paths: Collection[str]) -> set[str]:
-        """Those of ``paths`` that match an ignore rule, but for what was added by force. None may lie beyond a link."""
+        """Those of ``paths`` that match an ignore rule. None may lie beyond a symbolic link."""
         if not paths:
             return set()
         with tempfile.TemporaryFile() as listed:
@@ -115,8 +115,7 @@ class WorkingTree:
             listed.seek(0)
             arguments = ["-C", self.root, "check-ignore", "--no-index", "--stdin", "-z"]
             output = git.Question(arguments, git.scrubbed(os.environ), stdin=listed).result(ok=(0, 1))
-        matching = {repo_paths.from_bytes(path[2:]) for path in output.split(b"\0")[:-1]}
-        return matching and matching - self.added()
+        return {repo_paths.from_bytes(path[2:]) for path in output.split(b"\0")[:-1]}
 
     def is_left_out(self, path: str) -> bool:
         """Does a sparse checkout leave out this tracked file? Then it is missing, but not deleted."""
@@ -160,8 +159,8 @@ class WorkingTree:
         while waiting or doubtful:
             if not waiting:
                 ignored = self.ignored(doubtful)
-                tracked = [one for one in ignored if self.objects.directory(head, one)]
-                rebuilt += [*tracked, *(self.added().intersection(doubtful) - ignored)]
+                tracked = [one for one in ignored if self.objects.directory(head, one) or one in self.added()]
+                rebuilt += tracked
                 if skipped is not None:
                     skipped += ignored.difference(tracked, skipped)
                 cleared.update(doubtful)

@@ -184,6 +184,15 @@ def test_a_directory_that_comes_into_view_is_watched(box, watched, case):
 
 
 @INOTIFY
+def test_a_file_that_is_added_by_force_is_recorded_without_the_build_output_around_it(box, watched):
+    box.done("sh", "-ec", "touch node_modules/kept; git add -f node_modules/kept")
+    watched.sync()
+    watched.settle()
+    box.done("sh", "-ec", "echo built >node_modules/built; echo new >node_modules/new; git add -f node_modules/new")
+    assert watched.sync() == {"node_modules/kept": b"", "node_modules/new": b"new\n"}
+
+
+@INOTIFY
 def test_who_brings_files_into_view_has_not_written_them(box, watched):
     box.done("sh", "-ec", "git clone -q . mine; mkdir -p lib/build; echo x >lib/build/x; git add lib; git commit -qm x")
     watched.by_agent("git clone -q . its")
