@@ -172,7 +172,7 @@ class Reader:
         # A scan lists the files of a rebuildable directory too, if Git tracks one of them.
         matching = {*(ignored or ()), *self._tree.ignored(doubtful if scanned else [*new, *doubtful])}
         rebuildable = {directory for directory in doubtful if directory in matching}
-        forced = self._tree.added() if matching and not scanned else frozenset()
+        forced = self._tree.added() if matching else frozenset()
         for one in found:
             is_tracked = bool(one.base) or one.path in forced
             one.ignored = not is_tracked and (one.path in matching or bool(one.old and one.old.ignored and not scanned))
