@@ -7,13 +7,22 @@ inputs:
 runs:
   using: composite
   steps:
-    - uses: actions/setup-python@v5
+    # The caller's later steps keep their own Python, PATH and packages.
+    - uses: actions/setup-python@v7
+      id: python
+      continue-on-error: true
       with:
         python-version: "3.13"
-    - run: pip install --quiet "$GITHUB_ACTION_PATH"
+        update-environment: false
+    - run: |
+        "$PYTHON" -I -m venv "$RUNNER_TEMP/synapse-git"
+        "$RUNNER_TEMP/synapse-git/bin/python" -I -m pip install --quiet "$GITHUB_ACTION_PATH"
       shell: bash
       continue-on-error: true
-    - run: python "$GITHUB_ACTION_PATH/.github/comment_on_conflicts.py"
+      env:
+        PYTHON: ${{ steps.python.outputs.python-path }}
+    - run: |
+        "$RUNNER_TEMP/synapse-git/bin/python" -I "$GITHUB_ACTION_PATH/.github/comment_on_conflicts.py"
       shell: bash
       continue-on-error: true
       env:

@@ -58,7 +58,7 @@ def compare(base: str, numbers: list[int]) -> dict[str, Any]:
     git("fetch", "--quiet", "--no-tags", "origin", f"+refs/heads/{base}:refs/remotes/origin/{base}", *heads)
     # So that they are compared with the branch that they are to be merged into.
     git("symbolic-ref", "refs/remotes/origin/HEAD", f"refs/remotes/origin/{base}")
-    words = ["synapse-git", "conflicts", "--refs", "refs/pull", "--json"]
+    words = [sys.executable, "-I", "-m", "synapse_git", "conflicts", "--refs", "refs/pull", "--json"]
     found: dict[str, Any] = json.loads(subprocess.run(words, stdout=subprocess.PIPE, check=False).stdout)
     if "conflicts" not in found:
         raise ValueError(found.get("detail"))

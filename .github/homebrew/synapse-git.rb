@@ -10,6 +10,9 @@ class SynapseGit < Formula
   depends_on "pygit2"
   depends_on "python@3.13"
 
+  # The extension module of watchfiles is a dylib whose header has no room for the longer ID that Homebrew would write.
+  preserve_rpath
+
   def install
     system "python3.13", "-m", "venv", "--system-site-packages", libexec
     system libexec/"bin/python", "-m", "pip", "install", buildpath

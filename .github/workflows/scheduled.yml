@@ -19,10 +19,10 @@ jobs:
       matrix:
         session: [faults, git-versions, agents]
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # the upgrade tests check out earlier releases
-      - uses: actions/setup-python@v5
+      - uses: actions/setup-python@v7
         with:
           python-version: "3.13"
           cache: pip
@@ -34,7 +34,7 @@ jobs:
         name: Install the keys of Debian's archive, which has the newer Git versions
         run: sudo apt-get update -qq && sudo apt-get install -y -qq debian-archive-keyring
       - if: matrix.session == 'agents'
-        uses: actions/setup-node@v4
+        uses: actions/setup-node@v7
         with:
           node-version: "22"
       - run: pip install nox
