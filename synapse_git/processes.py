@@ -65,8 +65,10 @@ def command_line(pid: int) -> list[str]:
             return [""]
     import psutil
 
+    from synapse_git import process_table
+
     try:
-        return psutil.Process(pid).cmdline() or [""]
+        return process_table.Entry(pid).cmdline() or [""]
     except (psutil.Error, OSError, ValueError):
         return [""]
 
@@ -103,8 +105,10 @@ def _from_proc(pid: int) -> Process | None:
 def _from_psutil(pid: int) -> Process | None:
     import psutil
 
+    from synapse_git import process_table
+
     try:
-        process = psutil.Process(pid)
+        process = process_table.Entry(pid)
         with process.oneshot():
             if process.status() == psutil.STATUS_ZOMBIE:
                 return None

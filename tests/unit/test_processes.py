@@ -9,6 +9,7 @@ import psutil
 import pytest
 
 from synapse_git import processes
+from synapse_hub.watch import other_processes
 from tests.team.hosts import until
 
 
@@ -63,3 +64,18 @@ def test_a_process_that_a_sandbox_hides_is_not_taken_for_gone(without_proc, monk
     monkeypatch.setattr(psutil.Process, "status", denied)
     assert processes.look_up(os.getpid()) is None
     assert processes.is_running(os.getpid(), "any")
+
+
+def test_a_system_error_from_psutil_only_hides_the_command_line(without_proc, monkeypatch, tmp_path):
+    """psutil 7.2.2 raises it on macOS. It also reads the command line for a name of 15 characters or more."""
+
+    def broken(_):
+        raise SystemError("<built-in function proc_cmdline> returned a result with an exception set")
+
+    monkeypatch.setattr(psutil._psplatform.Process, "cmdline", broken)
+    monkeypatch.setattr(psutil._psplatform.Process, "name", lambda _: "a-long-program-name")
+    before = other_processes.snapshot() - {os.getppid()}
+    assert processes.command_line(os.getpid()) == [""]
+    assert processes.look_up(os.getpid()).program == "a-long-program-name"
+    assert not other_processes.hooks_are_running(os.getcwd(), str(tmp_path))
+    assert other_processes.left_running(before, str(tmp_path), -1) == []

@@ -9,7 +9,7 @@ from contextlib import suppress
 
 import psutil
 
-from synapse_git import files, processes, repo_paths
+from synapse_git import files, process_table, processes, repo_paths
 
 # On Linux, start times count from a boot time that has whole seconds.
 START_PRECISION_S = 1.0
@@ -63,12 +63,11 @@ def hooks_are_running(root: str, git_dir: str) -> bool:
 
 
 def _in_checkout(root: str) -> Iterator[tuple[psutil.Process, list[str]]]:
-    for pid in psutil.pids():
+    for process in process_table.entries():
         with suppress(psutil.Error, OSError):
-            process = psutil.Process(pid)
             if process.cwd() == root and (words := process.cmdline()):
                 yield process, words
 
 
 def _is_ours(process: psutil.Process) -> bool:
-    return any(name in word for word in process.cmdline() for name in _OWN)
+    return any(name in word for word in process_table.Entry(process.pid).cmdline() for name in _OWN)
