@@ -36,17 +36,22 @@ def diff(context: Context, writer: str | None, paths: tuple[str, ...], stat: boo
             paths = (writer, *paths)
             writer = None
         files = work.files(work_access.pathspecs(context, work, paths))
-        names = names_of({owner for file in files for owner in file.owners})
         if writer:
-            names = [writer] if _counts(work, files, writer).files else []
-            if not names:
+            files = [file for file in files if any(map(by(writer), file.owners))]
+            if not files:
                 work_access.check_known(context, work, writer)
+        unreadable = work_access.unreadable(context, work, files)
+        files = [file for file in files if file.path not in unreadable]
+        names = [writer] if writer and files else names_of({owner for file in files for owner in file.owners})
         if context.json:
-            output.structure({"writers": [_document(work, files, name, stat=stat) for name in names]})
+            left_out = {"unreadable": repo_paths.paths_to_wire(sorted(unreadable))} if unreadable else {}
+            output.structure({"writers": [_document(work, files, name, stat=stat) for name in names], **left_out})
             return
         shown = _text(context, work, files, names, stat=stat, headings=not writer)
         pager.show(shown, work.tree.root, context.env)
-        if not shown and sys.stdout.isatty():
+        if unreadable:
+            output.message(f"Left out, for lack of permission to read: {output.listed(sorted(unreadable))}")
+        elif not shown and sys.stdout.isatty():
             output.message(f"No uncommitted changes{f' by {texts.said(writer)}' if writer else ''}.")
         typed = f"synapse-git diff {texts.shell(writer)}" if writer else "synapse-git diff"
         work_access.mention_submodules(work, [writer] if writer else [], typed)

@@ -11,10 +11,13 @@ from urllib.parse import quote
 from synapse_git import checkout, checkout_ids, hub_client, quarantine, repo_paths
 from synapse_git.cli import output
 from synapse_git.cli.context import Context
+from synapse_git.cli.work_access import check_not_hidden
 from synapse_git.errors import CheckoutError, HubUnreachable, Refused
 from synapse_git.history import location, moved_repository, old_copies, recoveries
+from synapse_git.history.readable_archive import ReadableArchive
 from synapse_git.history.recover import Archive
 from synapse_git.history.store import Store
+from synapse_git.read_access import ReadAccess
 
 
 class Opened(NamedTuple):
@@ -47,7 +50,8 @@ class OpenHistories(ExitStack):
         if root in self._open:
             store.close()
         else:
-            archive = Archive(self.enter_context(closing(store)), common_dir)
+            access = ReadAccess(self._context.env, common_dir)
+            archive: Archive = ReadableArchive(self.enter_context(closing(store)), common_dir, access)
             self._open[root] = archive, bring_up_to_date(self._context, archive, root)
         archive, recording = self._open[root]
         # A worktree inside this one may be gone.
@@ -114,6 +118,8 @@ def _open(context: Context, full: str) -> tuple[Store | None, str, str]:
         context.checkout.relative(full, context.directory)  # raises that it is outside
     here = checkout.find(around or current_directory(context), context.env)
     common_dir, root = os.path.realpath(here.outer.common_dir), os.path.realpath(here.root)
+    if here.outer.installed():
+        check_not_hidden(context.env, common_dir)
     kept = here.outer.installed() or location.exists(location.folder(context.env, common_dir))
     if kept or os.path.isdir(old_copies.folder(here.common_dir)) or quarantine.with_content(here.common_dir):
         identity = checkout_ids.lookup(common_dir, "repository")

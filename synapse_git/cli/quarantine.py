@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import difflib
+import os
 from contextlib import suppress
 from typing import Any
 
@@ -15,6 +16,7 @@ from synapse_git.cli.command import Group, text
 from synapse_git.cli.context import Context
 from synapse_git.errors import CheckoutError, HubUnreachable, Refused
 from synapse_git.quarantine import Entry
+from synapse_git.read_access import ReadAccess
 
 quarantine = Group("quarantine", "Files that an earlier release set aside. `recover` shows them too.", hidden=True)
 
@@ -80,6 +82,7 @@ def apply(context: Context, name: str) -> None:
 def _named(context: Context, name: str) -> Entry:
     for entry in store.entries(context.checkout.git_dir):
         if entry.name == name:
+            ReadAccess(context.env, context.checkout.common_dir).check(os.path.realpath(entry.root), entry.path)
             return entry
     raise CheckoutError(f"nothing is kept as {texts.said(name)} here. See what is: synapse-git quarantine list")
 

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager, suppress
 from typing import Any
 
 import click
 
 from synapse_git import agent_names, checkout_ids, hub_client, refs, repo_paths, texts
-from synapse_git.changes.work import Work, by, is_called, matches, names_of
+from synapse_git.changes.work import FileWork, Work, by, is_called, matches, names_of
 from synapse_git.cli import output
 from synapse_git.cli.command import Command
 from synapse_git.cli.context import Context
@@ -21,6 +21,7 @@ from synapse_git.history.git_objects import GitObjects
 from synapse_git.history.store import HistoryError, Store
 from synapse_git.history.working_tree import WorkingTree
 from synapse_git.history.writers import YOU
+from synapse_git.read_access import ReadAccess
 
 # The hub may have to scan a large checkout.
 _SYNC_PATIENCE_S = 60.0
@@ -136,6 +137,19 @@ def mention_submodules(work: Work, writers: Sequence[str], typed: str) -> None:
         output.message(f"There are more changes in the submodule {repo_paths.show(path)}: {typed} -C {directory}")
 
 
+def unreadable(context: Context, work: Work, files: Iterable[FileWork]) -> set[str]:
+    """The paths of those ``files`` that this process may not read. Their content must not be given out."""
+    access = ReadAccess(context.env, work.tree.common_dir)
+    return {file.path for file in files if not access.allows(work.tree.root, file.path)}
+
+
+def check_not_hidden(env: Mapping[str, str], common_dir: str) -> None:
+    """A Linux sandbox shows a denied history as an empty, writable directory. Raises: CheckoutError."""
+    folder = location.folder(env, common_dir)
+    if not location.exists(folder) and ReadAccess(env, common_dir).in_sandbox:
+        raise CheckoutError(f"the edit history in {folder} is missing or hidden here. {texts.OUTSIDE_SANDBOX}")
+
+
 @contextmanager
 def open_work(context: Context) -> Iterator[Work]:
     """The work in the current checkout, up to date. Raises: CheckoutError."""
@@ -176,6 +190,7 @@ def _open_store(context: Context) -> Store:
         raise CheckoutError(
             f"nobody has recorded who wrote what in {outer.root}, which has no guard. Install it: synapse-git install"
         )
+    check_not_hidden(context.env, common_dir)
     try:
         if location.exists(folder):
             return Store(folder)
