@@ -108,10 +108,11 @@ MAX_SHOWN_FOREIGN_EDITS = 100
 FOREIGN_EDIT_SHOWN_SECONDS = 86_400.0
 
 # The edit history: the largest file that is copied, the same for one that a call names, the size of one repository's
-# copies, and how long the content before a loss is kept.
+# copies, the size of all repositories' histories on disk, and how long the content before a loss is kept.
 HISTORY_MAX_FILE_BYTES = 4_194_304
 HISTORY_MAX_NAMED_FILE_BYTES = 209_715_200
 HISTORY_MAX_BYTES = 1_073_741_824
+HISTORY_MAX_TOTAL_BYTES = 4_000_000_000
 HISTORY_RETENTION_SECONDS = 1_209_600.0
 
 # Checkpoints: the size of one, and how many outlive their claims for how long.

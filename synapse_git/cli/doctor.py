@@ -7,9 +7,8 @@ import shutil
 import stat
 import sys
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
@@ -27,9 +26,10 @@ from synapse_git import (
     texts,
 )
 from synapse_git.checkout import Checkout
-from synapse_git.cli import output, self_test, worktree_setup
+from synapse_git.cli import history_findings, output, self_test, worktree_setup
 from synapse_git.cli.command import command
 from synapse_git.cli.context import Context
+from synapse_git.cli.finding import Finding
 from synapse_git.constants import CLIENT_DEADLINE_SECONDS
 from synapse_git.errors import EXIT_REFUSED, AnotherHub, CheckoutError, SynapseError
 from synapse_hooks.agents.coding_agents import CODING_AGENTS
@@ -41,18 +41,6 @@ _GIT = (2, 34)
 # Slower than this a database holds everybody up; longer a standby is not silent.
 _SLOW_S, _SILENT_S = 0.05, 10.0
 _NAMESPACES = {"mnt": "mounts", "pid": "processes", "user": "users"}
-
-
-@dataclass(frozen=True)
-class Finding:
-    """``ok``: True, False, or None for a remark; ``what`` was found; ``fix``: what to type, '' where nothing helps;
-    ``repair``: what `doctor --fix` does about it. Raises: OSError, SynapseError.
-    """
-
-    ok: bool | None
-    what: str
-    fix: str = ""
-    repair: Callable[[], object] | None = None
 
 
 @command()
@@ -121,6 +109,7 @@ def _findings(context: Context, *, with_trial: bool = False) -> Iterator[Finding
         yield from _policy(here)
         yield from _agents(context, here)
         yield from _watchers(known, seen)
+    yield from history_findings.find(context.env, here)
     guarded = [root for root, names in layers.items() if worktree_setup.GUARD in names]
     others = [root for root in guarded if root not in seen and os.path.lexists(f"{root}/.git")]
     for root, hooks in worktree_setup.hooks_of(others, context.env).items():

@@ -46,7 +46,7 @@ def _of_history(here: Checkout, env: Mapping[str, str]) -> list[str]:
     folder = location.folder(env, here.outer.common_dir)
     if not location.exists(folder):
         return []
-    from synapse_git.history import losses, upkeep
+    from synapse_git.history import damage, losses, upkeep
     from synapse_git.history.store import HistoryError, Store
 
     try:
@@ -62,6 +62,11 @@ def _of_history(here: Checkout, env: Mapping[str, str]) -> list[str]:
     ]
     if len(lost) > _MAX_LOSSES:
         found.append(f"and {len(lost) - _MAX_LOSSES} earlier losses: synapse-git recover")
+    if set_aside_at := damage.set_aside_at(folder):
+        found.append(
+            f"{texts.span(time.time() - set_aside_at)} ago the edit history was damaged, and a new one began. "
+            "See: synapse-git doctor"
+        )
     if large := [path for some in pending for path, state in some.items() if upkeep.is_too_large(path, state)]:
         found.append(
             f"too large to be copied, so it could not be recovered: {texts.few([*map(repo_paths.show, large)])}"

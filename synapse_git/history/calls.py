@@ -43,7 +43,8 @@ class Calls:
     def __init__(self, store: Store) -> None:
         self._store = store
         self._lock = threading.RLock()
-        self._open = {key: msgspec.msgpack.decode(raw, type=Call) for key, raw in store.facts(_KIND).items()}
+        decoder = msgspec.msgpack.Decoder(Call)
+        self._open = {key: store.decode(decoder.decode, raw) for key, raw in store.facts(_KIND).items()}
         self._jobs = _stored_jobs(store)
         # With the monotonic time at which each was closed.
         self._closed: deque[tuple[float, Call]] = deque(maxlen=_MAX_CLOSED)
@@ -51,6 +52,10 @@ class Calls:
     def open(self, which: Callable[[Call], bool] = lambda _: True) -> list[Call]:
         with self._lock:
             return list(filter(which, self._open.values()))
+
+    def are_quiet(self) -> bool:
+        """Is no call open and no job known? Takes no lock."""
+        return not self._open and not self._jobs
 
     def cause_of(self, full: str, reading: Reading, synced_at: float) -> Cause:
         """Who changed the file at the absolute path ``full``. ``synced_at``: the last sync point of its checkout."""
@@ -119,7 +124,7 @@ class Calls:
 def _stored_jobs(store: Store) -> list[_Running]:
     """Only those that still run. Nobody saw when the others ended, so later changes may be the person's."""
     raw = store.fact(_JOBS, "")
-    jobs = msgspec.msgpack.decode(raw, type=list[_Running]) if raw else []
+    jobs = store.decode(msgspec.msgpack.Decoder(list[_Running]).decode, raw) if raw else []
     return [one for one in jobs if one.is_alive()]
 
 

@@ -50,21 +50,20 @@ def stashed_lines(store: Store, entries: Iterable[Stored], change: Relabel) -> N
 def author(store: Store, kind: str, key: str) -> tuple[str, str]:
     """The agent that made a commit, stash entry or rebase, and the id of its session; '' for the person."""
     raw = store.fact(kind, key)
-    found = json.loads(raw) if raw else {}
+    found = store.decode(json.loads, raw) if raw else {}
     return found.get("agent", ""), found.get("session", "")
 
 
 def set_author(store: Store, kind: str, key: str, agent: str, session: str) -> None:
     raw = store.fact(kind, key)
-    found = json.loads(raw) if raw else {}
+    found = store.decode(json.loads, raw) if raw else {}
     store.put_fact(kind, key, json.dumps({**found, "agent": agent, "session": session}).encode())
 
 
 def rename_author(store: Store, kinds: Collection[str], old: Collection[str], new: str) -> None:
     """What one of the agents ``old`` has made is now that of ``new``, in the same session."""
     with store.transaction():
-        for kind in kinds:
-            for key, raw in store.facts(kind).items():
-                found = json.loads(raw)
-                if found["agent"] in old:
-                    store.put_fact(kind, key, json.dumps({**found, "agent": new}).encode())
+        for agent in old:
+            for kind, key, raw in store.facts_of_author(agent):
+                if kind in kinds:
+                    store.put_fact(kind, key, json.dumps({**json.loads(raw), "agent": new}).encode())

@@ -10,7 +10,10 @@ from collections.abc import Mapping
 from synapse_git import hub_process
 
 DATABASE = "history.db"
+OBJECTS = "objects"
+WRITE_LOCK = "write.lock"
 DAMAGED = "damaged.db"
+DAMAGED_OBJECTS = "damaged-objects"
 
 
 def top(env: Mapping[str, str]) -> str:
@@ -31,8 +34,13 @@ def exists(path: str) -> bool:
 
 def every(env: Mapping[str, str]) -> list[str]:
     """The folders of all histories, without those that the user has moved aside."""
+    return list(filter(exists, folders(env)))
+
+
+def folders(env: Mapping[str, str]) -> list[str]:
+    """`every`, and the folders in which no new history has followed a damaged one yet."""
+    parent = top(env)
     try:
-        found = [f"{top(env)}/{name}" for name in sorted(os.listdir(top(env))) if "." not in name]
+        return [f"{parent}/{name}" for name in sorted(os.listdir(parent)) if "." not in name]
     except OSError:
         return []
-    return list(filter(exists, found))

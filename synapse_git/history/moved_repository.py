@@ -9,13 +9,20 @@ from contextlib import closing, suppress
 from synapse_git import repo_paths
 from synapse_git.errors import CheckoutError
 from synapse_git.history import location
-from synapse_git.history.store import Store
+from synapse_git.history.store import HistoryDamaged, Store
 
 _KIND = "repository"
 
 
 def open_store(env: Mapping[str, str], common_dir: str, identity: str) -> Store:
     """The history of the repository at ``common_dir``, whose id is ``identity``. Raises: HistoryError."""
+    try:
+        return _open(env, common_dir, identity)
+    except HistoryDamaged:
+        return _open(env, common_dir, identity)
+
+
+def _open(env: Mapping[str, str], common_dir: str, identity: str) -> Store:
     folder = location.folder(env, common_dir)
     earlier = _take_over(env, folder, identity) if identity and not location.exists(folder) else ""
     store = Store(folder)

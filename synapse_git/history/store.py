@@ -6,55 +6,34 @@ import os
 import sqlite3
 import threading
 import time
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
-from typing import Any, NamedTuple
+from collections.abc import Callable, Collection, Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
+from typing import Any, NamedTuple, TypeVar
 
 import msgspec
 
-from synapse_git import files, repo_paths, texts
-from synapse_git.errors import CheckoutError
-from synapse_git.history import location
+from synapse_git import repo_paths, texts
+from synapse_git.history import damage, database, location
 from synapse_git.history.blobs import Blobs
+from synapse_git.history.database import HistoryError
 from synapse_git.history.records import Entry, FileState
 from synapse_git.history.writers import Writer
 
-FORMAT = 1
-
-_SCHEMA = f"""
-CREATE TABLE IF NOT EXISTS worktrees (
-    id INTEGER PRIMARY KEY, root BLOB NOT NULL UNIQUE, tree TEXT NOT NULL DEFAULT '',
-    head TEXT NOT NULL DEFAULT '', synced_at REAL NOT NULL DEFAULT 0);
-CREATE TABLE IF NOT EXISTS files (
-    worktree INTEGER NOT NULL, path BLOB NOT NULL, blob TEXT NOT NULL, ignored INTEGER NOT NULL, pending TEXT NOT NULL,
-    provisional INTEGER NOT NULL, state BLOB NOT NULL, PRIMARY KEY (worktree, path));
-CREATE INDEX IF NOT EXISTS files_by_blob ON files (blob);
-CREATE INDEX IF NOT EXISTS provisional_files ON files (provisional) WHERE provisional;
-CREATE INDEX IF NOT EXISTS pending_files ON files (worktree, pending) WHERE pending != '';
-CREATE TABLE IF NOT EXISTS entries (
-    id INTEGER PRIMARY KEY AUTOINCREMENT, worktree INTEGER NOT NULL, path BLOB NOT NULL, at REAL NOT NULL,
-    blob TEXT NOT NULL, stash TEXT NOT NULL, provisional INTEGER NOT NULL, status TEXT NOT NULL, entry BLOB NOT NULL);
-CREATE INDEX IF NOT EXISTS entries_by_path ON entries (path);
-CREATE INDEX IF NOT EXISTS provisional_entries ON entries (provisional) WHERE provisional;
-CREATE INDEX IF NOT EXISTS open_entries ON entries (status) WHERE status != '';
-CREATE INDEX IF NOT EXISTS stashed_entries ON entries (worktree, stash) WHERE status != '' AND stash != '';
-CREATE TABLE IF NOT EXISTS periods (
-    id INTEGER PRIMARY KEY, worktree INTEGER NOT NULL, start REAL NOT NULL, end REAL NOT NULL);
-CREATE TABLE IF NOT EXISTS facts (
-    kind TEXT NOT NULL, key TEXT NOT NULL, at REAL NOT NULL, value BLOB NOT NULL, PRIMARY KEY (kind, key));
-PRAGMA user_version = {FORMAT};
-"""
-_LOCK_TIMEOUT_S = 3.0
+__all__ = ["OPEN", "REPORTED", "UNREPORTED", "HistoryDamaged", "HistoryError", "Store", "Stored", "Worktree"]
 
 # The status of an entry that took something out of a file; '' for any other, and once that is back.
 OPEN, UNREPORTED, REPORTED = "open", "unreported", "reported"
 
 _STATE = msgspec.msgpack.Decoder(FileState)
 _ENTRY = msgspec.msgpack.Decoder(Entry)
+_FIRST_PAGE = 8
+_MAX_PAGE = 2000
+
+_Value = TypeVar("_Value")
 
 
-class HistoryError(CheckoutError):
-    """The history cannot be read or written."""
+class HistoryDamaged(HistoryError):
+    """The history was damaged, and is set aside now. A new `Store` begins an empty one."""
 
 
 class Worktree(NamedTuple):
@@ -81,28 +60,45 @@ class Store:
     """Safe for several threads and processes. Every method may raise `HistoryError`.
 
     ``writable``: false in an agent's sandbox, where the history can only be read.
+    ``is_damaged``: this object has met damage.
+    ``revisions``: how often this object has changed an existing entry, such as to report or close a loss.
     """
 
     def __init__(self, folder: str) -> None:
-        """Open the history in ``folder``, or make it. A damaged database is set aside."""
+        """Open the history in ``folder``, or make it. One that is too damaged to open is set aside."""
         self.folder = folder
-        self.blobs = Blobs(f"{folder}/objects")
+        self.blobs = Blobs(f"{folder}/{location.OBJECTS}")
         self.writable = not location.exists(folder) or os.access(folder, os.W_OK)
+        self.revisions = 0
+        self.is_damaged = False
         self._lock = threading.RLock()
+        self._write_lock = database.WriteLock(folder)
+        try:
+            self._open()
+        except HistoryDamaged:
+            self.is_damaged = False
+            self._open()
+
+    def _open(self) -> None:
         with self._errors():
-            try:
-                self._db = _connect(folder) if self.writable else _connect_read_only(folder)
-            except sqlite3.DatabaseError as error:
-                if not _is_damage(error) or not self.writable:
-                    raise
-                for suffix in ("", "-wal", "-shm"):
-                    with suppress(FileNotFoundError):
-                        os.replace(f"{folder}/{location.DATABASE}{suffix}", f"{folder}/{location.DAMAGED}{suffix}")
-                self._db = _connect(folder)
+            if self.writable:
+                database.create_file(self.folder, self._write_lock)
+            self._file = os.stat(f"{self.folder}/{location.DATABASE}")
+            if self.writable:
+                self._db = database.connect(self.folder, self._write_lock)
+            else:
+                self._db = database.connect_read_only(self.folder)
 
     def close(self) -> None:
         with self._lock, suppress(sqlite3.Error):
             self._db.close()
+
+    def is_detached(self) -> bool:
+        """Was its database erased or set aside, by any process? Then only a new `Store` can go on."""
+        try:
+            return not os.path.samestat(self._file, os.stat(f"{self.folder}/{location.DATABASE}"))
+        except OSError:
+            return True
 
     @contextmanager
     def transaction(self) -> Iterator[None]:
@@ -111,22 +107,56 @@ class Store:
             if self._db.in_transaction:
                 yield
                 return
-            self._db.execute("BEGIN IMMEDIATE")
-            with self._db:
-                yield
+            with self._writing():
+                self._db.execute("BEGIN IMMEDIATE")
+                with self._db:
+                    yield
 
     def execute(self, statement: str, *values: object) -> list[Any]:
         """The rows. For the modules of this package."""
         with self._lock, self._errors():
-            return self._db.execute(statement, values).fetchall()
+            if self._db.in_transaction or statement.startswith("SELECT"):
+                return self._db.execute(statement, values).fetchall()
+            with self._writing():
+                return self._db.execute(statement, values).fetchall()
+
+    def decode(self, decoder: Callable[[bytes], _Value], raw: bytes) -> _Value:
+        """A stored value. SQLite has no checksums, so damage may show only here."""
+        try:
+            return decoder(raw)
+        except (msgspec.DecodeError, ValueError, TypeError) as error:
+            raise self._damaged(str(error)) from error
+
+    def verify(self) -> None:
+        """Read the whole database to find damage."""
+        ((verdict,),) = self.execute("SELECT * FROM pragma_quick_check LIMIT 1")
+        if verdict != "ok":
+            raise self._damaged("it fails SQLite's quick_check")
+
+    def _writing(self) -> AbstractContextManager[None]:
+        return self._write_lock.held() if self.writable else nullcontext()
 
     @contextmanager
     def _errors(self) -> Iterator[None]:
         try:
             yield
-        except (sqlite3.Error, OSError, msgspec.DecodeError) as error:
-            fix = f". Begin a new one: {_move_away(self.folder, 'damaged')}" if _is_damage(error) else ""
-            raise HistoryError(f"the edit history in {self.folder} cannot be used: {error}{fix}") from error
+        except (sqlite3.Error, OSError) as error:
+            if damage.is_damage(error):
+                raise self._damaged(str(error)) from error
+            raise HistoryError(f"the edit history in {self.folder} cannot be used: {error}") from error
+
+    def _damaged(self, symptom: str) -> HistoryError:
+        """Set the history aside, unless another connection has done so. Returns the error to raise."""
+        self.is_damaged = True
+        problem = f"the edit history in {self.folder} is damaged ({symptom})"
+        try:
+            with self._lock, self._write_lock.held():
+                if not self.is_detached():
+                    damage.set_aside(self.folder)
+        except OSError as error:
+            move = f"mv {texts.shell(self.folder)} {texts.shell(f'{self.folder}.damaged')}"
+            return HistoryError(f"{problem}, and cannot be set aside: {error}. Begin a new one: {move}")
+        return HistoryDamaged(f"{problem}. It was set aside, and a new one begins. See: synapse-git doctor")
 
     # ---- worktrees ----
 
@@ -162,8 +192,7 @@ class Store:
 
     def files(self, worktree: int, where: str = "1", *values: object) -> dict[str, FileState]:
         rows = self.execute(f"SELECT path, state FROM files WHERE worktree = ? AND {where}", worktree, *values)  # noqa: S608
-        with self._errors():
-            return {repo_paths.from_bytes(path): _STATE.decode(state) for path, state in rows}
+        return {repo_paths.from_bytes(path): self.decode(_STATE.decode, state) for path, state in rows}
 
     def paths(self, worktree: int, where: str = "1", *values: object) -> list[str]:
         rows = self.execute(f"SELECT path FROM files WHERE worktree = ? AND {where}", worktree, *values)  # noqa: S608
@@ -186,19 +215,38 @@ class Store:
     # ---- entries ----
 
     def entries(self, where: str = "1", *values: object, limit: int = -1) -> list[Stored]:
-        """Newest first."""
-        statement = f"SELECT id, worktree, path, status, entry FROM entries WHERE {where} ORDER BY id DESC LIMIT ?"  # noqa: S608
-        rows = self.execute(statement, *values, limit)
-        with self._errors():
-            return [
-                Stored(number, worktree, repo_paths.from_bytes(path), status, _ENTRY.decode(entry))
-                for number, worktree, path, status, entry in rows
-            ]
+        """Newest first. On the path of a hook or a command, ``where`` needs one of the indexes in `database`."""
+        statement = f"SELECT id, worktree, path, status, entry FROM entries WHERE {where}"  # noqa: S608
+        if limit < 0:  # to save sorting, SQLite would read the whole table instead of a partial index
+            rows = sorted(self.execute(statement, *values), reverse=True)
+        else:
+            rows = self.execute(f"{statement} ORDER BY id DESC LIMIT ?", *values, limit)
+        return [
+            Stored(number, worktree, repo_paths.from_bytes(path), status, self.decode(_ENTRY.decode, entry))
+            for number, worktree, path, status, entry in rows
+        ]
 
-    def paths_with_removals(self, worktree: int) -> set[str]:
+    def all_entries(self) -> Iterator[Stored]:
+        """Newest first, read as they are needed."""
+        return self._paged("1")
+
+    def entries_of(self, worktree: int, path: str) -> Iterator[Stored]:
+        """The changes of one file, newest first, read as they are needed."""
+        return self._paged("path = ? AND worktree = ?", repo_paths.to_bytes(path), worktree)
+
+    def _paged(self, where: str, *values: object) -> Iterator[Stored]:
+        page = self.entries(where, *values, limit=_FIRST_PAGE)
+        while page:
+            yield from page
+            page = self.entries(f"{where} AND id < ?", *values, page[-1].id, limit=min(2 * len(page), _MAX_PAGE))
+
+    def newest_entry_id(self) -> int:
+        """0 if there is none."""
+        return int(self.execute("SELECT MAX(id) FROM entries")[0][0] or 0)
+
+    def paths_with_removals(self, worktree: int) -> Collection[str]:
         """The files out of which something was taken that has not come back."""
-        rows = self.execute("SELECT path FROM entries WHERE status != '' AND worktree = ?", worktree)
-        return {repo_paths.from_bytes(path) for (path,) in rows}
+        return _PathsWithRemovals(self, worktree)
 
     def put_entry(self, worktree: int, path: str, entry: Entry, *, replaces: int | None = None) -> None:
         status = UNREPORTED if entry.victims or entry.displaced else OPEN if entry.is_open else ""
@@ -209,11 +257,13 @@ class Store:
             *(replaces, worktree, repo_paths.to_bytes(path), entry.at, entry.after.blob, entry.stash),
             *(_is_provisional(*marks), status, msgspec.msgpack.encode(entry)),
         )
+        self.revisions += replaces is not None
 
     def set_status(self, entries: Sequence[int], status: str) -> None:
         with self.transaction():
             for number in entries:
                 self.execute("UPDATE entries SET status = ? WHERE id = ?", status, number)
+                self.revisions += 1
 
     # ---- other facts: who made a commit, which calls are open ----
 
@@ -232,61 +282,30 @@ class Store:
     def facts(self, kind: str) -> dict[str, bytes]:
         return dict(self.execute("SELECT key, value FROM facts WHERE kind = ?", kind))
 
+    def facts_of_author(self, agent: str) -> list[tuple[str, str, bytes]]:
+        """The kind, key and value of each commit, stash entry and rebase that ``agent`` has made."""
+        where = f"{database.IS_AUTHORSHIP} AND {database.AUTHOR} = ?"
+        return self.execute(f"SELECT kind, key, value FROM facts WHERE {where}", agent)  # noqa: S608
+
+
+class _PathsWithRemovals(Collection[str]):
+    """A view of the store: asking for one path does not read the others."""
+
+    def __init__(self, store: Store, worktree: int) -> None:
+        self._store = store
+        self._worktree = worktree
+
+    def __contains__(self, path: object) -> bool:
+        query = "SELECT 1 FROM entries WHERE status != '' AND path = ? AND worktree = ? AND at >= 0 LIMIT 1"
+        return isinstance(path, str) and bool(self._store.execute(query, repo_paths.to_bytes(path), self._worktree))
+
+    def __iter__(self) -> Iterator[str]:
+        query = "SELECT DISTINCT path FROM entries WHERE status != '' AND worktree = ?"
+        return (repo_paths.from_bytes(path) for (path,) in self._store.execute(query, self._worktree))
+
+    def __len__(self) -> int:
+        return sum(1 for _ in self)
+
 
 def _is_provisional(*writers: Writer) -> bool:
     return any(writer.seen for writer in writers)
-
-
-def _is_damage(error: Exception) -> bool:
-    code = getattr(error, "sqlite_errorname", "")
-    return isinstance(error, msgspec.DecodeError) or code.startswith(("SQLITE_NOTADB", "SQLITE_CORRUPT"))
-
-
-def _move_away(folder: str, suffix: str) -> str:
-    return f"mv {texts.shell(folder)} {texts.shell(f'{folder}.{suffix}')}"
-
-
-def _connect(folder: str) -> sqlite3.Connection:
-    for directory in (os.path.dirname(folder), folder):
-        os.makedirs(directory, mode=0o700, exist_ok=True)
-    path = f"{folder}/{location.DATABASE}"
-    if not os.path.exists(path):  # closing any descriptor of an open database would drop this process's locks
-        os.close(files.private(path, os.O_RDWR | os.O_CREAT))
-    db = sqlite3.connect(path, timeout=_LOCK_TIMEOUT_S, isolation_level=None, check_same_thread=False)
-    try:
-        is_new = not _format(db, folder)
-        os.makedirs(f"{folder}/objects", mode=0o700, exist_ok=True)
-        db.executescript("PRAGMA synchronous = NORMAL; PRAGMA secure_delete = ON;")
-        if is_new:
-            db.executescript(f"PRAGMA journal_mode = WAL; BEGIN IMMEDIATE; {_SCHEMA} COMMIT;")
-    except BaseException:
-        db.close()
-        raise
-    return db
-
-
-def _connect_read_only(folder: str) -> sqlite3.Connection:
-    path = f"{folder}/{location.DATABASE}"
-    # Without a write-ahead log nobody has the database open, and SQLite could not create one here.
-    mode = "mode=ro" if os.path.exists(f"{path}-wal") else "immutable=1"
-    from urllib.parse import quote  # slow to load, and needed only in a sandbox
-
-    uri = f"file:{quote(os.fsencode(path))}?{mode}"
-    db = sqlite3.connect(uri, uri=True, timeout=_LOCK_TIMEOUT_S, isolation_level=None, check_same_thread=False)
-    try:
-        _format(db, folder)
-    except BaseException:
-        db.close()
-        raise
-    return db
-
-
-def _format(db: sqlite3.Connection, folder: str) -> int:
-    """0 for an empty database. Raises: HistoryError, for a newer format, which is left untouched."""
-    (found,) = db.execute("PRAGMA user_version").fetchone()
-    if found > FORMAT:
-        raise HistoryError(
-            f"the edit history in {folder} has format {found}, and this release reads up to {FORMAT}. "
-            f"Upgrade synapse-git, or move it away: {_move_away(folder, 'newer')}"
-        )
-    return int(found)

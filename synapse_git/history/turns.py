@@ -24,4 +24,4 @@ def starts(store: Store, agent: str) -> list[float]:
     A turn may have changed nothing. Raises: HistoryError.
     """
     raw = store.fact(_KIND, agent.partition("/")[0])
-    return [float(at) for at in json.loads(raw)] if raw else []
+    return [float(at) for at in store.decode(json.loads, raw)] if raw else []

@@ -4,15 +4,14 @@ from __future__ import annotations
 
 import os
 import time
-from collections.abc import Iterable, Iterator
-from contextlib import suppress
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from synapse_git import repo_paths, texts
 from synapse_git.constants import HISTORY_MAX_BYTES, HISTORY_MAX_FILE_BYTES, HISTORY_RETENTION_SECONDS
-from synapse_git.history import location, selection
+from synapse_git.history import damage, handover, selection
 from synapse_git.history.file_owners import Ownership
 from synapse_git.history.records import Entry, FileState
 from synapse_git.history.store import HistoryError, Store, Stored
@@ -21,7 +20,10 @@ from synapse_git.history.writers import NOBODY, Writers
 # Of versions older than the first number, one of each file is kept in each span of the second. In seconds.
 _THINNING = ((86_400.0, 21_600.0), (3600.0, 600.0))
 _MAX_RECENT_VERSIONS = 100
-_PAGE = 2000
+# Entries deleted in one transaction. Hooks wait for it.
+_DELETE_BATCH = 500
+# Longer than a waiting writer sleeps between its tries.
+_BATCH_PAUSE_S = 0.015
 # Thinning leaves a quarter of the limit free for what comes until the next time.
 _THINNED_BYTES = HISTORY_MAX_BYTES * 3 // 4
 # An object that no entry names yet is spared for this long; by `forget`, for the shorter time.
@@ -39,7 +41,8 @@ class Forgotten(NamedTuple):
 def owners(store: Store) -> Writers:
     """Everybody who has uncommitted work that Git does not ignore, or lines in the stash."""
     states = (state for one in store.worktrees() for state in store.files(one.id, "NOT ignored").values())
-    stashed = (hunk for one in store.entries("status != '' AND stash != ''") for hunk in one.entry.stashed)
+    entries = (stored for worktree in store.worktrees() for stored in handover.stashed(store, worktree.id))
+    stashed = (hunk for stored in entries for hunk in stored.entry.stashed)
     return NOBODY.union(*(state.ownership.owners for state in states), *(hunk.owners for hunk in stashed))
 
 
@@ -52,24 +55,52 @@ def thin(store: Store, now: float | None = None, max_bytes: int = _THINNED_BYTES
     """Drop what has expired, and thin out old versions. The content before a loss stays for the whole time."""
     now = now or time.time()
     oldest = now - HISTORY_RETENTION_SECONDS
+    _delete_in_batches(store, [number for (number,) in store.execute("SELECT id FROM entries WHERE at < ?", oldest)])
     with store.transaction():
-        store.execute("DELETE FROM entries WHERE at < ?", oldest)
         store.execute("DELETE FROM periods WHERE end < ?", oldest)
         store.execute("DELETE FROM facts WHERE at < ? AND kind != 'repository'", oldest)
         resting = "SELECT id FROM worktrees WHERE synced_at < ? AND id NOT IN (SELECT worktree FROM periods)"
         store.execute(f"DELETE FROM files WHERE worktree IN ({resting})", oldest)  # noqa: S608
-    _delete(store, list(_superfluous(_all(store), now)))
+    _drop_removed_worktrees(store)
+    _delete_in_batches(store, list(_superfluous(store.all_entries(), now)))
     sizes = store.blobs.sizes()
     needed = _needed(store)
     while sum(sizes.get(blob, 0) for blob in needed) > max_bytes and _drop_oldest_versions(store):
         needed = _needed(store)
     store.blobs.collect(needed, now - _GRACE_S)
+    if 0 < damage.set_aside_at(store.folder) < oldest:
+        damage.erase(store.folder)
+
+
+def expendable_copies(store: Store) -> dict[str, float]:
+    """The blobs that protect no uncommitted, lost or stashed work, each with the time of its newest version."""
+    protecting = _copies_of_files(store)
+    used_at: dict[str, float] = {}
+    for stored in store.all_entries():
+        blobs = _blobs(stored.entry)
+        if _is_plain_version(stored):
+            used_at |= {blob: max(stored.entry.at, used_at.get(blob, 0.0)) for blob in blobs}
+        else:
+            protecting |= blobs
+    return {blob: at for blob, at in used_at.items() if blob not in protecting}
+
+
+def drop_versions_with(store: Store, blobs: Collection[str], *, before: float) -> None:
+    """Drop the versions that have one of these contents, are older than that Unix time, and precede no loss."""
+    old = (stored for stored in store.all_entries() if _is_plain_version(stored) and stored.entry.at < before)
+    _delete_in_batches(store, [stored.id for stored in old if not _blobs(stored.entry).isdisjoint(blobs)])
+
+
+def collect_copies(store: Store, now: float) -> None:
+    """Delete the copies that nothing needs any more."""
+    store.blobs.collect(_needed(store), now - _GRACE_S)
 
 
 def is_empty(store: Store) -> bool:
     """Has everything expired?"""
     tables = ("entries", "files", "periods", "facts WHERE kind != 'repository'")
-    return not any(store.execute(f"SELECT 1 FROM {table} LIMIT 1") for table in tables)  # noqa: S608
+    has_rows = any(store.execute(f"SELECT 1 FROM {table} LIMIT 1") for table in tables)  # noqa: S608
+    return not has_rows and not damage.set_aside_at(store.folder)
 
 
 def forget(store: Store, within: str) -> Forgotten:
@@ -82,7 +113,7 @@ def forget(store: Store, within: str) -> Forgotten:
     began = time.time()
     paths, blobs = set[str](), set[str]()
     with store.transaction():
-        entries = [one for one in _all(store) if repo_paths.covers(within, one.path)]
+        entries = [one for one in store.all_entries() if repo_paths.covers(within, one.path)]
         _delete(store, [one.id for one in entries])
         for one in entries:
             paths.add(one.path)
@@ -97,7 +128,7 @@ def forget(store: Store, within: str) -> Forgotten:
     store.blobs.collect(_needed(store), began)
     _erase_remnants(store)
     blobs.discard("")
-    twins = {one.path for one in _all(store) if not blobs.isdisjoint(_blobs(one.entry))}
+    twins = {one.path for one in store.all_entries() if not blobs.isdisjoint(_blobs(one.entry))}
     return Forgotten(len(paths), sorted(twins))
 
 
@@ -114,9 +145,7 @@ def _without_content(state: FileState) -> FileState:
 
 def _erase_remnants(store: Store) -> None:
     """Entries quote lines. Free pages, the write-ahead log and a database that was set aside may still hold them."""
-    for suffix in ("", "-wal", "-shm"):
-        with suppress(FileNotFoundError):
-            os.unlink(f"{store.folder}/{location.DAMAGED}{suffix}")
+    damage.erase(store.folder)
     store.execute("VACUUM")
     ((busy, _, _),) = store.execute("PRAGMA wal_checkpoint(TRUNCATE)")
     if busy:
@@ -125,9 +154,9 @@ def _erase_remnants(store: Store) -> None:
 
 def _drop_oldest_versions(store: Store) -> bool:
     """Drop half of the versions that precede no loss, those of ignored files first. False if there are none."""
-    plain = [one for one in _all(store) if not one.status or one.entry.is_disposable]
+    plain = list(filter(_is_plain_version, store.all_entries()))
     plain.sort(key=lambda one: (not one.entry.ignored, one.id))
-    _delete(store, [one.id for one in plain[: (len(plain) + 1) // 2]])
+    _delete_in_batches(store, [one.id for one in plain[: (len(plain) + 1) // 2]])
     return bool(plain)
 
 
@@ -137,18 +166,26 @@ def _states(store: Store) -> Iterator[tuple[int, str, FileState]]:
             yield worktree.id, path, state
 
 
-def _all(store: Store) -> Iterator[Stored]:
-    """Newest first, a page at a time."""
-    page = store.entries(limit=_PAGE)
-    while page:
-        yield from page
-        page = store.entries("id < ?", page[-1].id, limit=_PAGE)
+def _is_plain_version(stored: Stored) -> bool:
+    """Did it take nothing away that somebody may want back?"""
+    return not stored.status or stored.entry.is_disposable
+
+
+def _drop_removed_worktrees(store: Store) -> None:
+    """Those of which everything has expired. Every call reads the list of worktrees."""
+    unused = " AND ".join(
+        f"NOT EXISTS (SELECT 1 FROM {table} WHERE worktree = worktrees.id)"  # noqa: S608
+        for table in ("entries", "files", "periods")
+    )
+    for worktree in store.worktrees():
+        if not os.path.lexists(worktree.root):
+            store.execute(f"DELETE FROM worktrees WHERE id = ? AND {unused}", worktree.id)  # noqa: S608
 
 
 def _superfluous(entries: Iterable[Stored], now: float) -> Iterator[int]:
     kept: dict[tuple[object, ...], int] = {}
     for one in entries:
-        if one.status and not one.entry.is_disposable:
+        if not _is_plain_version(one):
             continue
         span_s = next((span_s for age_s, span_s in _THINNING if now - one.entry.at > age_s), 0.0)
         key = one.worktree, one.path, span_s, span_s and one.entry.at // span_s, one.entry.clean
@@ -163,9 +200,19 @@ def _delete(store: Store, entries: Iterable[int]) -> None:
             store.execute("DELETE FROM entries WHERE id = ?", number)
 
 
+def _delete_in_batches(store: Store, entries: Sequence[int]) -> None:
+    for start in range(0, len(entries), _DELETE_BATCH):
+        if start:
+            time.sleep(_BATCH_PAUSE_S)
+        _delete(store, entries[start : start + _DELETE_BATCH])
+
+
 def _needed(store: Store) -> set[str]:
-    of_files = {blob for _, _, state in _states(store) for blob in (state.copy.blob, state.stored)}
-    return of_files.union(*(_blobs(one.entry) for one in _all(store)))
+    return _copies_of_files(store).union(*(_blobs(one.entry) for one in store.all_entries()))
+
+
+def _copies_of_files(store: Store) -> set[str]:
+    return {blob for _, _, state in _states(store) for blob in (state.copy.blob, state.stored)}
 
 
 def _blobs(entry: Entry) -> set[str]:

@@ -85,7 +85,8 @@ class Hooks:
     def sync_history(self, root: str) -> bool:
         """Is the checkout at ``root`` recorded? Then its history is up to date now. Raises: SynapseError."""
         for history in self.histories.running():
-            if any(one.root == root and one.synced_at for one in history.checkouts()):
+            is_recorded = any(one.root == root and one.synced_at for one in history.checkouts())
+            if is_recorded and not history.store.is_detached():
                 history.sync({root: ()}, thorough=True)
                 self._reports.report(history, at_once=True)
                 for one in history.checkouts():

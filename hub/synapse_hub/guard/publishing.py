@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import time
+from weakref import WeakKeyDictionary
 
 from synapse_git import checkout, git
 from synapse_git.history import losses
@@ -17,17 +18,29 @@ from synapse_hub.watch import other_processes
 from synapse_hub.watch.repository_history import RepositoryHistory
 from synapse_hub.watch.watched_checkout import WatchedCheckout
 
+# Losses stop being news with age.
+_RECOUNT_LOSSES_S = 300.0
+
 
 class Publisher:
     def __init__(self, judge: Judge, reports: LossReports) -> None:
         self._judge = judge
         self._reports = reports
+        self._counted: WeakKeyDictionary[WatchedCheckout, tuple[int, float]] = WeakKeyDictionary()
 
     def publish(self, history: RepositoryHistory, one: WatchedCheckout) -> bool:
         """False if something has to wait. Raises: SynapseError."""
         reported = self._reports.report(history)
-        one.lost_files = sum(len(loss.paths) for loss in losses.recent(history.store) if loss.root == one.root)
+        self._count_losses(history, one)
         return self._judge_edits(one) and reported
+
+    def _count_losses(self, history: RepositoryHistory, watched: WatchedCheckout) -> None:
+        """That decodes a day's losses, so it is not repeated while they stay the same."""
+        stamp = history.store.revisions, time.monotonic() // _RECOUNT_LOSSES_S
+        if self._counted.get(watched) != stamp:
+            recent = losses.recent(history.store)
+            watched.lost_files = sum(len(loss.paths) for loss in recent if loss.root == watched.root)
+            self._counted[watched] = stamp
 
     def _judge_edits(self, one: WatchedCheckout) -> bool:
         taken_at = max((change.entry.at for change in [*one.edits.values()] if change.entry.is_open), default=0.0)

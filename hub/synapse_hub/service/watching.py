@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import time
 
 from synapse_git.repo_paths import from_wire, to_bytes
 from synapse_hub.service.checkout_memory import WatchState
@@ -19,12 +20,18 @@ from synapse_hub.watch.watched_checkout import WatchedCheckout
 # How often to look without any news, and how long to rest after each look, in seconds.
 _IDLE_S = 1.0
 _REST_S = 0.2
+# How often to look without any news while all repositories sleep.
+_ASLEEP_S = 5.0
 
 
 async def keep_watching(services: Services, histories: Histories, watcher: WatcherProcess) -> None:
     """Have every worktree watched that has the guard and somebody at work in it, until cancelled."""
     known = set[str]()
-    async for _ in services.changes.follow(_IDLE_S):
+    looked_at = 0.0
+    async for has_news in services.changes.follow(_IDLE_S):
+        if not has_news and time.monotonic() < looked_at + _ASLEEP_S and histories.are_asleep():
+            continue
+        looked_at = time.monotonic()
         while True:
             roots = {
                 worktree: os.fsdecode(to_bytes(from_wire(entry.root)))

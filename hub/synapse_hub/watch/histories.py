@@ -7,18 +7,20 @@ import os
 import shutil
 import threading
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing, suppress
+from functools import partial
 
 from synapse_git import checkout, checkout_ids
 from synapse_git.checkout import Checkout
 from synapse_git.errors import CheckoutError, SynapseError
-from synapse_git.history import location, moved_repository, selection, upkeep
-from synapse_git.history.store import Store
+from synapse_git.history import damage, disk_use, location, moved_repository, selection, upkeep
+from synapse_git.history.store import HistoryDamaged, Store
 from synapse_git.history.writers import names
 from synapse_hub.threads import in_thread
 from synapse_hub.watch.earlier_owners import EarlierOwners
 from synapse_hub.watch.repository_history import Publish, RepositoryHistory
+from synapse_hub.watch.sleep import Sleep
 from synapse_hub.watch.watched_checkout import WatchedCheckout
 
 # A history that nobody needs any more goes on for this long.
@@ -27,6 +29,8 @@ _RETRY_S = 5.0
 _UPKEEP_EVERY_S = 900.0
 _FIRST_UPKEEP_S = 60.0
 _UPKEEP_WHEN_FULL_S = 60.0
+# A history without new entries is thinned only this often.
+_THIN_UNCHANGED_EVERY_S = 21_600.0
 
 log = logging.getLogger("synapse_hub")
 
@@ -42,28 +46,30 @@ class Histories:
         self._publish = publish
         self._lock = threading.Lock()
         self._running: dict[str, RepositoryHistory] = {}
+        self._sleep: dict[str, Sleep] = {}
         # By the root of a worktree as the hub knows it: its repository, and the root with links resolved.
         self._by_root: dict[str, tuple[str, str]] = {}
         self._tried_at: dict[str, float] = {}
         # Roots and repositories that a thread is working on, or hangs at.
         self._busy: set[str] = set()
         self._upkeep_at = time.monotonic() + _FIRST_UPKEEP_S - _UPKEEP_EVERY_S
+        # By folder: the sessions with work in a history that does not run, and the newest entry and the time
+        # of the last thinning.
         self._resting_owners: dict[str, set[str]] = {}
+        self._thinned: dict[str, tuple[int, float]] = {}
+        # By session, the folder in which `has_work` last found its work.
+        self._work_seen_in: dict[str, str] = {}
 
     def of(self, here: Checkout) -> RepositoryHistory:
         """That of the repository which ``here`` belongs to, as a submodule too. Raises: CheckoutError."""
         common_dir = os.path.realpath(here.outer.common_dir)
-        folder = location.folder(self._env, common_dir)
         found = self._running.get(common_dir)
-        if found and not location.exists(folder):  # the user has erased it
-            self._close(common_dir)
+        if found and found.store.is_detached():
+            self._close(found)
         with self._lock:
-            if common_dir not in self._running:
-                store = moved_repository.open_store(self._env, common_dir, _identity(common_dir))
-                self._running[common_dir] = RepositoryHistory(common_dir, store, self._earlier, self._publish)
-                self._resting_owners.pop(folder, None)
-            found = self._running[common_dir]
+            found = self._running.get(common_dir) or self._open(common_dir)
             found.used_at = time.monotonic()
+            self._sleep[common_dir].wake(found.used_at)
         if self._by_root.get(here.outer.root, ("",))[0] != common_dir:
             self._by_root[here.outer.root] = common_dir, os.path.realpath(here.outer.root)
         return found
@@ -75,7 +81,13 @@ class Histories:
         return found.started(real) if found else None
 
     def running(self) -> list[RepositoryHistory]:
-        return list(self._running.values())
+        """Without one that has met damage: it must not fail the calls in other repositories until it is replaced."""
+        return [history for history in list(self._running.values()) if not history.store.is_damaged]
+
+    def are_asleep(self) -> bool:
+        """Do some histories run, and has nothing happened lately in any of them? Looks at no disk."""
+        now, sleeps = time.monotonic(), list(self._sleep.values())
+        return bool(sleeps) and all(sleep.is_asleep(now) for sleep in sleeps)
 
     def keep(self, wanted: Mapping[str, str]) -> None:
         """Record the repositories of these worktrees, roots by id, and let the others end. Returns at once."""
@@ -90,40 +102,88 @@ class Histories:
 
     def tend(self) -> None:
         """Periodic housekeeping. Returns at once."""
-        for found in self.running():
-            self._in_background(found.common_dir, self._tend, found)
+        now = time.monotonic()
+        with self._lock:
+            running = [(history, self._sleep[common_dir]) for common_dir, history in self._running.items()]
+        for history, sleep in running:
+            if sleep.takes_turn(now) or history.used_at < now - LINGER_S:
+                self._in_background(history.common_dir, self._tend, history)
+        if running:
+            self._in_background("sleep", _poll_git, [sleep for _, sleep in running])
         is_full = any(one.store.blobs.is_full for one in self.running())
         if time.monotonic() > self._upkeep_at + (_UPKEEP_WHEN_FULL_S if is_full else _UPKEEP_EVERY_S):
             self._upkeep_at = time.monotonic()
-            self._in_background("upkeep", self.thin_all)
+            self._in_background("upkeep", partial(self.thin_all, skip_unchanged=True))
 
     def has_work(self, agent: str) -> bool:
         """Does ``agent`` own uncommitted lines anywhere? In doubt it does."""
+        running = {history.store.folder: history.store for history in self.running()}
+        likely = self._work_seen_in.pop(agent, "")
         try:
-            running = {one.store.folder: one.store for one in self.running()}
-            for folder in location.every(self._env):
-                if folder not in running and folder not in self._resting_owners:
-                    with closing(Store(folder)) as store:
-                        self._resting_owners[folder] = set(names(upkeep.owners(store)))
-            owners = [names(upkeep.owners(store)) for store in running.values()]
+            if not (likely and agent in self._sessions_with_work(likely, running)):
+                folders = location.every(self._env)
+                likely = next((folder for folder in folders if agent in self._sessions_with_work(folder, running)), "")
         except CheckoutError:
             return True
-        every = set[str]().union(*owners, *self._resting_owners.values())
-        return any(owner.partition("/")[0] == agent for owner in every)
+        if likely:
+            self._work_seen_in[agent] = likely
+        return bool(likely)
 
-    def thin_all(self, now: float | None = None) -> None:
-        """Keep every history within its bounds, and remove those in which everything has expired."""
-        for folder in location.every(self._env):
-            with suppress(CheckoutError, OSError), closing(Store(folder)) as store:
-                upkeep.thin(store, now)
-                with self._lock:
-                    if upkeep.is_empty(store) and all(one.store.folder != folder for one in self.running()):
-                        shutil.rmtree(folder)
+    def thin_all(self, now: float | None = None, *, skip_unchanged: bool = False) -> None:
+        """Keep the histories within their bounds, and remove those in which everything has expired."""
+        for folder in location.folders(self._env):
+            if location.exists(folder) or damage.set_aside_at(folder):
+                with suppress(CheckoutError, OSError), closing(Store(folder)) as store:
+                    if not (skip_unchanged and self._was_thinned_lately(store)):
+                        self._thin(store, now)
+        disk_use.shrink(location.every(self._env), now)
         self._resting_owners.clear()
 
     def close(self) -> None:
-        for common_dir in list(self._running):
-            self._close(common_dir)
+        for history in list(self._running.values()):
+            self._close(history)
+
+    def _open(self, common_dir: str) -> RepositoryHistory:
+        try:
+            history = self._load(common_dir)
+        except HistoryDamaged as error:
+            log.warning("%s", error)
+            history = self._load(common_dir)
+        self._running[common_dir] = history
+        self._sleep[common_dir] = Sleep(history, time.monotonic())
+        self._resting_owners.pop(history.store.folder, None)
+        return history
+
+    def _load(self, common_dir: str) -> RepositoryHistory:
+        store = moved_repository.open_store(self._env, common_dir, _identity(common_dir))
+        try:
+            return RepositoryHistory(common_dir, store, self._earlier, self._publish)
+        except BaseException:
+            store.close()
+            raise
+
+    def _sessions_with_work(self, folder: str, running: Mapping[str, Store]) -> set[str]:
+        if folder in running:
+            return _sessions_in(running[folder])
+        sessions = self._resting_owners.get(folder)
+        if sessions is None and location.exists(folder):
+            with closing(Store(folder)) as store:
+                sessions = self._resting_owners[folder] = _sessions_in(store)
+        return sessions or set()
+
+    def _was_thinned_lately(self, store: Store) -> bool:
+        """And has it not grown since? Thinning decodes every entry."""
+        newest, thinned_at = self._thinned.get(store.folder, (-1, 0.0))
+        is_full = any(one.store.folder == store.folder and one.store.blobs.is_full for one in self.running())
+        return newest == store.newest_entry_id() and time.time() < thinned_at + _THIN_UNCHANGED_EVERY_S and not is_full
+
+    def _thin(self, store: Store, now: float | None) -> None:
+        upkeep.thin(store, now)
+        self._thinned[store.folder] = store.newest_entry_id(), time.time()
+        with self._lock:
+            if upkeep.is_empty(store) and all(one.store.folder != store.folder for one in self.running()):
+                shutil.rmtree(store.folder)
+                del self._thinned[store.folder]
 
     def _start(self, worktree: str, root: str) -> None:
         if not os.path.lexists(f"{root}/.git"):
@@ -135,20 +195,24 @@ class Histories:
         self.of(here).checkout(here).start()
 
     def _tend(self, found: RepositoryHistory) -> None:
+        if found.store.is_detached():
+            self._close(found)  # `keep` starts the next one
+            return
         with self._lock:  # `of` must not hand out a history that is being closed
             is_unused = found.used_at < time.monotonic() - LINGER_S and not found.calls.open()
             if is_unused and self._running.get(found.common_dir) is found:
-                del self._running[found.common_dir]
+                del self._running[found.common_dir], self._sleep[found.common_dir]
         if is_unused:
             found.close()
             return
         found.tend()
 
-    def _close(self, common_dir: str) -> None:
+    def _close(self, history: RepositoryHistory) -> None:
         with self._lock:
-            found = self._running.pop(common_dir, None)
-        if found:
-            found.close()
+            if self._running.get(history.common_dir) is not history:
+                return
+            del self._running[history.common_dir], self._sleep[history.common_dir]
+        history.close()
 
     def _in_background(self, key: str, work: Callable[..., None], *arguments: object) -> None:
         def run() -> None:
@@ -170,6 +234,16 @@ class Histories:
         if self.failures.get(key) != str(error):
             self.failures[key] = str(error)
             log.warning("%s is not recorded: %s", key, error)
+
+
+def _poll_git(repositories: Sequence[Sleep]) -> None:
+    """One thread for all. If a disk hangs it, the sleeping repositories are still tended now and then."""
+    for sleep in repositories:
+        sleep.poll_git(time.monotonic())
+
+
+def _sessions_in(store: Store) -> set[str]:
+    return {owner.partition("/")[0] for owner in names(upkeep.owners(store))}
 
 
 def _identity(common_dir: str) -> str:

@@ -15,7 +15,9 @@ from synapse_git.errors import HubUnreachable, Refused, SynapseError
 
 _PAUSE_S = 2.0
 _STAMPS_EVERY_S = 15.0
-_NOW_AND_THEN_S = 300.0
+_NOW_AND_THEN_S = 900.0
+# In a repository that has not changed for this long, the branches are polled only with the stamps.
+_AWAKE_S = 30.0
 # Of the time, this small a share at most.
 _SHARE = 20
 # More files of one conflict are not told.
@@ -35,7 +37,8 @@ class Watched(NamedTuple):
 def find_for_ever(places: Collection[Watched]) -> None:
     """Look at ``places``, which may change meanwhile."""
     known = dict[str, object]()
-    glanced = dict[str, object]()
+    glanced = dict[str, tuple[list[Watched], float, object]]()
+    changed_at = dict[str, float]()
     failed = set[str]()
     while True:
         start = time.monotonic()
@@ -44,14 +47,19 @@ def find_for_ever(places: Collection[Watched]) -> None:
             if common_dir := _common_dir(one.root, start // _STAMPS_EVERY_S):
                 repositories[common_dir].append(one)
         for common_dir, worktrees in repositories.items():
+            period = start // _STAMPS_EVERY_S
+            is_asleep = start > changed_at.get(common_dir, start) + _AWAKE_S
+            if is_asleep and glanced.get(common_dir, ())[:2] == (worktrees, period):
+                continue
             branches = refs.branches_stamp(common_dir)
-            glance = worktrees, branches, start // _STAMPS_EVERY_S
+            glance = worktrees, period, branches
             if glance == glanced.get(common_dir):
                 continue
             glanced[common_dir] = glance
             now = [*worktrees, *map(_stamp, worktrees), branches]
             if now == known.get(common_dir):
                 continue
+            changed_at[common_dir] = start
             try:
                 _tell([one for one in worktrees if os.path.isdir(one.root)])
             except (HubUnreachable, Refused):
@@ -73,8 +81,10 @@ def _common_dir(root: str, _period: float) -> str:
 
 
 def _stamp(one: Watched) -> object:
-    """Changes when HEAD moves, and now and then anyway."""
-    return refs.stamp(checkout.at(one.root)), time.monotonic() // _NOW_AND_THEN_S
+    """Changes when HEAD moves, and now and then anyway, at another time for each worktree."""
+    return refs.stamp(checkout.at(one.root)), (
+        time.monotonic() + hash(one.root) % int(_NOW_AND_THEN_S)
+    ) // _NOW_AND_THEN_S
 
 
 @lru_cache(maxsize=256)

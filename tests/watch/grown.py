@@ -1,0 +1,40 @@
+"""Fill a history as two weeks of heavy use would."""
+
+import time
+
+from synapse_git.history import handover, periods, turns
+from synapse_git.history.line_owners import Undone
+from synapse_git.history.records import Copy, Entry
+from synapse_git.history.store import REPORTED
+from synapse_git.history.writers import Writer
+
+DAY_S = 86_400.0
+EARLIER = Writer(("earlier",))
+
+
+def grow(store, worktree, entries, busy_path):
+    """Add entries of 13 days, up to a day ago. Half are of ``busy_path``, and a fifth are of another worktree.
+
+    One in seven is a removal or a reported loss. Commits, periods and turns grow with them.
+    """
+    other = store.worktree("/removed/worktree").id
+    now = time.time()
+    with store.transaction():
+        for number in range(entries):
+            at = now - DAY_S * (13 - 12 * number / entries) - 60
+            path = busy_path if number % 2 else f"old/m{number % 2000}.py"
+            is_removal, is_loss = number % 7 == 0, number % 21 == 0
+            store.put_entry(worktree if number % 5 else other, path, _entry(number, at, is_removal, is_loss))
+            if is_loss:
+                store.set_status([store.newest_entry_id()], REPORTED)
+            if number % 10 == 0:
+                handover.set_author(store, "commit", f"{number:040x}", "earlier", "session")
+            if number % 100 == 0:
+                periods.begin(store, worktree, at)
+                turns.record(store, f"earlier-{number // 1000}", at)
+
+
+def _entry(number, at, is_removal, is_loss):
+    before, after = (Copy(0o100644, 10, f"{version:040x}", at) for version in (number, number + 1))
+    lost = (Undone(frozenset({Writer(("victim",))}), (b"lost line %d\n" % number,), ()),) if is_loss else ()
+    return Entry(at, EARLIER, before=before, after=after, removal=is_removal, lost=lost)
