@@ -27,6 +27,8 @@ MEASURES = (
     "land",
     "large",
     "diff",
+    "history",
+    "idle",
 )
 
 

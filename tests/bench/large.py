@@ -19,7 +19,7 @@ from pathlib import Path
 import psutil
 
 from synapse_hooks.agents import coding_agents
-from tests.bench.measure import Row, medians, process, report
+from tests.bench.measure import Row, hub_processor_s, medians, process, report
 from tests.box import Box
 
 ROUNDS = 9
@@ -198,11 +198,7 @@ def _children_s() -> float:
 
 
 def _processor_s(box: Box) -> float:
-    spent = _children_s()
-    for one in _family(box):
-        with contextlib.suppress(psutil.Error):
-            spent += sum(one.cpu_times()[:4])
-    return spent
+    return _children_s() + hub_processor_s(box)
 
 
 def main(repository: str) -> None:

@@ -7,8 +7,13 @@ import os
 import statistics
 import time
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
+
+import psutil
+
+from tests.box import Box
 
 Action = Callable[[], object]
 
@@ -76,6 +81,16 @@ def process(argv: Sequence[str | Path], env: Mapping[str, str], cwd: Path, *, st
             raise RuntimeError(f"{words} ended with {status} in {cwd}")
 
     return run
+
+
+def hub_processor_s(box: Box) -> float:
+    """The processor time so far of the hub and of all that it has started."""
+    hub = psutil.Process(int((box.state / "pipes/pid").read_text()))
+    spent_s = 0.0
+    for member in (hub, *hub.children(recursive=True)):
+        with suppress(psutil.Error):
+            spent_s += sum(member.cpu_times()[:4])
+    return spent_s
 
 
 def report(rows: Sequence[Row]) -> str:

@@ -1,0 +1,105 @@
+"""What a history of 100,000 entries adds to the processor time of calls and commands, beside an empty one."""
+
+from __future__ import annotations
+
+import resource
+import statistics
+import time
+from collections.abc import Callable
+from contextlib import ExitStack
+from pathlib import Path
+
+from tests.agents.claude_session import ClaudeSession
+from tests.bench.measure import Row, hub_processor_s
+from tests.box import Box
+from tests.watch.grown import grow
+from tests.watch.in_process import store_of
+
+ENTRIES = 100_000
+GOAL = 1.2
+ROUNDS = 7
+# Processor time is counted in steps of 10 ms, so each sample has many calls.
+CALLS = 30
+COMMANDS = 3
+# Longer than the hub takes to publish what it has recorded.
+_SETTLE_S = 0.5
+
+
+class _Account:
+    """A user with one repository and one session, and a hub that is restarted before it would thin the history."""
+
+    def __init__(self, box: Box, entries: int) -> None:
+        self.box = box
+        box.cwd = box.init()
+        box.done("synapse-git", "install")
+        box.done("synapse-git", "agents", "install", "claude", "--user")
+        self.session = ClaudeSession(box, "measured")
+        self.session.writes("src/a.py")
+        self.name = box.synapse("status", "--json").json()["claims"][0]["owner"]
+        box.stop_hub()
+        with store_of(box.env, box.cwd) as store:
+            grow(store, store.worktree(str(box.cwd)).id, entries, "src/a.py")
+
+    def restart(self) -> None:
+        self.box.stop_hub()
+        self.edit()
+        self.session.runs("true")
+        time.sleep(_SETTLE_S)
+
+    def edit(self) -> None:
+        self.session.writes("src/a.py", f"line {time.time_ns()}")
+
+    def calls(self) -> float:
+        """Seconds of the hub for an edit and a command."""
+        before_s = hub_processor_s(self.box)
+        for _ in range(CALLS):
+            self.edit()
+            self.session.runs("true")
+        time.sleep(_SETTLE_S)
+        return (hub_processor_s(self.box) - before_s) / CALLS
+
+    def command(self, *arguments: str) -> float:
+        """Seconds of the command and the hub together, after an edit."""
+        spent_s = 0.0
+        for _ in range(COMMANDS):
+            self.edit()
+            before_s = hub_processor_s(self.box) + _children_s()
+            self.box.done("synapse-git", *arguments)
+            spent_s += hub_processor_s(self.box) + _children_s() - before_s
+        return spent_s / COMMANDS
+
+
+_MEASURED: dict[str, Callable[[_Account], float]] = {
+    "the hub for an edit and a command": _Account.calls,
+    "`status`": lambda account: account.command("status"),
+    "`diff`": lambda account: account.command("diff"),
+    "`undo`": lambda account: account.command("undo", account.name),
+    "`commit`": lambda account: account.command("commit", "--of", account.name, "-m", "change"),
+}
+
+
+def rows(box: Box) -> list[Row]:
+    """Two accounts take turns."""
+    samples: dict[str, tuple[list[float], list[float]]] = {what: ([], []) for what in _MEASURED}
+    with ExitStack() as stack:
+        accounts = [_account(stack, box.cwd / f"entries-{entries}", entries) for entries in (ENTRIES, 0)]
+        for _ in range(ROUNDS):
+            for side, account in enumerate(accounts):
+                account.restart()
+                for what, measure in _MEASURED.items():
+                    samples[what][side].append(measure(account) * 1e3)
+                account.box.stop_hub()
+    return [
+        Row(f"processor time of {what}, {ENTRIES:,} entries; baseline: none", *map(statistics.median, sides), GOAL)
+        for what, sides in samples.items()
+    ]
+
+
+def _account(stack: ExitStack, root: Path, entries: int) -> _Account:
+    account = _Account(stack.enter_context(Box(root)), entries)
+    stack.callback(account.session.end)
+    return account
+
+
+def _children_s() -> float:
+    return sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])

@@ -1,0 +1,47 @@
+"""What the hub and its helpers use of a core while nothing happens in many repositories."""
+
+from __future__ import annotations
+
+import time
+from contextlib import ExitStack
+from pathlib import Path
+
+from tests.agents.claude_session import ClaudeSession
+from tests.bench.measure import Row, hub_processor_s
+from tests.box import Box
+
+REPOSITORIES = 50
+GOAL_PERCENT = 1.0
+# Longer than the hub stays alert after the last activity.
+SETTLE_S = 70.0
+IDLE_S = 60.0
+
+
+def rows(box: Box) -> list[Row]:
+    """Each repository has an uncommitted edit: of a session that waits, of one that has ended, then under a claim."""
+    box.done("synapse-git", "agents", "install", "claude", "--user")
+    roots = [box.init(f"idle-{number}") for number in range(REPOSITORIES)]
+    with ExitStack() as sessions:
+        for root in roots:
+            sessions.callback(_session_with_an_edit(box, root).end)
+        waiting = _idle_row(box, "a waiting session in each")
+    ended = _idle_row(box, "their sessions ended")
+    for root in roots:
+        box.done("synapse-git", "claim", "-t", "task", "src", cwd=root, agent="ana")
+    return [waiting, ended, _idle_row(box, "a claim in each")]
+
+
+def _session_with_an_edit(box: Box, root: Path) -> ClaudeSession:
+    box.done("synapse-git", "install", cwd=root)
+    session = ClaudeSession(box, root.name, cwd=root)
+    session.writes("src/a.py")
+    session.event("Stop")
+    return session
+
+
+def _idle_row(box: Box, situation: str) -> Row:
+    time.sleep(SETTLE_S)
+    before_s = hub_processor_s(box)
+    time.sleep(IDLE_S)
+    percent = (hub_processor_s(box) - before_s) / IDLE_S * 100
+    return Row(f"share of a core, {REPOSITORIES} idle repositories, {situation}; limit", percent, GOAL_PERCENT, 1, "%")
