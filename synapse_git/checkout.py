@@ -7,8 +7,10 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from synapse_git import checkout_ids, files, git, hub_process, refs, repo_paths, texts
+from synapse_git import checkout_ids, files, git, hub_process, layout, refs, repo_paths, texts
 from synapse_git.errors import CheckoutError
+from synapse_git.layout import is_ours as is_ours
+from synapse_git.layout import root_around as root_around
 
 _LONGEST = 8192
 
@@ -52,7 +54,8 @@ def canonical(url: str) -> str:
 
 def at(root: str, env: Mapping[str, str] | None = None) -> str:
     """The git dir of the checkout at ``root``, absolute. ``env``: what Git hands to the hook that it started there."""
-    return os.path.normpath(os.path.join(root, (env or {}).get("GIT_DIR") or _dot_git(root)))
+    given = (env or {}).get("GIT_DIR")
+    return os.path.normpath(os.path.join(root, given)) if given else layout.git_dir_of(root)
 
 
 def shared(git_dir: str, env: Mapping[str, str] | None = None) -> str:
@@ -82,16 +85,6 @@ def branch(git_dir: str) -> str:
         return os.fsencode(refs.branch(git_dir)).decode("utf-8", "replace")
     except CheckoutError:
         return ""
-
-
-def _dot_git(cwd: str) -> str:
-    try:
-        line = files.read(cwd + "/.git", _LONGEST).split(b"\n", 1)[0].removesuffix(b"\r")
-    except OSError:
-        return ".git"
-    target = os.fsdecode(line.removeprefix(b"gitdir: "))
-    # A relative path starts from the real directory, also when ``cwd`` is a symbolic link to it.
-    return target if os.path.isabs(target) else os.path.join(os.path.realpath(cwd), target)
 
 
 _TRUE = ("true", "yes", "on", "1")
@@ -232,14 +225,6 @@ class Checkout:
         return repo_paths.ROOT if inner == "." else _as_git(inner)
 
 
-def is_ours(hook: str) -> bool:
-    """Is the file a hook of the guard?"""
-    try:
-        return b"\n# synapse-git hook " in files.read(hook, 256)
-    except OSError:
-        return False
-
-
 def _as_git(path: str) -> str:
     """A path of the operating system as `scope` has Git's: the same bytes, whatever the locale's encoding is."""
     return repo_paths.from_bytes(os.fsencode(path))
@@ -341,13 +326,3 @@ def work_tree(git_dir: str, env: Mapping[str, str]) -> str:
         usual = os.path.dirname(git_dir) if os.path.basename(git_dir) == ".git" else git_dir
         found = os.path.normpath(os.path.join(git_dir, os.fsdecode(output[:-1]))) if output else usual
     return found if os.path.isdir(found) else git_dir
-
-
-def root_around(directory: str) -> str:
-    """The top of the checkout around ``directory``, which need not be there yet; '' where there is none."""
-    while not os.path.lexists(directory + "/.git"):
-        parent = os.path.dirname(directory)
-        if parent == directory:
-            return ""
-        directory = parent
-    return directory

@@ -2,6 +2,8 @@
 
 ``GIT_*`` variables name another repository than the one asked about whenever they are inherited by accident, so they
 are dropped unless the caller is a hook of that very repository.
+
+Every call is confined by `git_confinement`, unless it is made within `unconfined`.
 """
 
 from __future__ import annotations
@@ -14,16 +16,19 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import IO
 
+from synapse_git import git_confinement, trusted_programs
 from synapse_git.constants import GIT_TIMEOUT_SECONDS
 from synapse_git.errors import CheckoutError
 
 # Never ask a file-system monitor, never take a lock that a user's own command may need, never page or prompt.
-_SETTINGS = ("-c", "core.fsmonitor=false", "--no-optional-locks")
+# The monitor is empty, since Git 2.34 takes "false" for the name of a program.
+_SETTINGS = ("-c", "core.fsmonitor=", "--no-optional-locks")
 # Where a user's own settings lie says nothing about which repository is meant, and hooks read them there too.
 _FILES = ("GIT_CONFIG_GLOBAL", "GIT_CONFIG_SYSTEM", "GIT_CONFIG_NOSYSTEM")
 KEYS = r"^(core\.(ignorecase|precomposeunicode|hookspath)|synapse\..*|remote\..*\.url|merge\..*\.driver)$"
 
 _deadline = ContextVar[float | None]("deadline", default=None)
+_is_confined = ContextVar("is_confined", default=True)
 
 
 class GitFailed(CheckoutError):
@@ -44,6 +49,19 @@ def deadline(seconds: float) -> Iterator[None]:
         _deadline.reset(token)
 
 
+@contextmanager
+def unconfined() -> Iterator[None]:
+    """Git calls of this thread run as the user's own would, with hooks, filters and fetches.
+
+    This is for the command line, which has no more rights than whoever starts it.
+    """
+    token = _is_confined.set(False)
+    try:
+        yield
+    finally:
+        _is_confined.reset(token)
+
+
 def time_left() -> float:
     """How many seconds a Git call that starts now may take."""
     end = _deadline.get()
@@ -62,10 +80,23 @@ def program(env: Mapping[str, str]) -> str:
 
     Raises: CheckoutError, where there is none.
     """
+    if _is_confined.get():
+        if path := trusted_programs.find("git", env):
+            return path
+        raise CheckoutError("git is not on PATH, outside of checkouts. Install Git 2.34 or newer, or repair PATH")
     for directory in env.get("PATH", os.defpath).split(":"):
         if directory.startswith("/") and os.access(directory + "/git", os.X_OK):
             return directory + "/git"
     raise CheckoutError("git is not on PATH. Install Git 2.34 or newer, or repair PATH")
+
+
+def _prepared(arguments: Sequence[str], env: Mapping[str, str]) -> tuple[list[str], Mapping[str, str]]:
+    """The command line and the environment of a Git process. Raises: CheckoutError."""
+    if _is_confined.get():
+        given = env
+        arguments, env = git_confinement.confined(arguments, given, lambda words: run(words, given, ok=(0, 1)))
+        env = {**env, "PATH": trusted_programs.search_path(env)}
+    return [program(env), *_SETTINGS, *arguments], env
 
 
 class Question:
@@ -81,8 +112,9 @@ class Question:
     ) -> None:
         """Its input is the file ``stdin``, or the output of ``reads``, whose `finish` then gives none."""
         self._arguments = arguments
+        words, env = _prepared(arguments, env)
         self._child: subprocess.Popen[bytes] = subprocess.Popen(
-            [program(env), *_SETTINGS, *arguments],
+            words,
             env=env,
             stdin=reads._child.stdout if reads else stdin or subprocess.DEVNULL,
             stdout=subprocess.PIPE,
@@ -117,19 +149,13 @@ class Question:
 
     def _name(self) -> str:
         """``git`` and its subcommand."""
-        words = iter(self._arguments)
-        for word in words:
-            if word in ("-C", "-c", "--git-dir"):
-                next(words, None)
-            elif not word.startswith("-"):
-                return f"git {word}"
-        return "git"
+        return f"git {git_confinement.split(self._arguments).verb}".rstrip()
 
 
 def start_batch(git_dir: str) -> subprocess.Popen[bytes]:
     """A ``git cat-file --batch`` that never fetches. Raises: CheckoutError."""
-    env = scrubbed(os.environ) | {"GIT_NO_LAZY_FETCH": "1", "GIT_TERMINAL_PROMPT": "0"}
-    arguments = [program(env), *_SETTINGS, "--git-dir", git_dir, "cat-file", "--batch"]
+    offline = scrubbed(os.environ) | {"GIT_NO_LAZY_FETCH": "1", "GIT_TERMINAL_PROMPT": "0"}
+    arguments, env = _prepared(["--git-dir", git_dir, "cat-file", "--batch"], offline)
     pipe = subprocess.PIPE
     return subprocess.Popen(arguments, env=env, cwd="/", bufsize=0, stdin=pipe, stdout=pipe, stderr=subprocess.DEVNULL)
 

@@ -15,7 +15,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
-from synapse_git import __version__, files, processes
+from synapse_git import __version__, files, processes, trusted_programs
 from synapse_git.constants import CLIENT_DEADLINE_SECONDS, MAX_SOCKET_PATH_BYTES
 from synapse_git.errors import HubUnreachable
 
@@ -212,6 +212,7 @@ def open_lock(state: str) -> int:
 def spawn(state: str, env: Mapping[str, str]) -> int:
     """The pid of a new hub process. It detaches itself and writes to the log from its first line on."""
     kept = {key: value for key, value in env.items() if key in _KEPT or key.startswith("XDG_")}
+    kept["PATH"] = trusted_programs.search_path(env)
     with open(log_file(state), "ab", opener=files.private) as log:
         return os.posix_spawn(
             sys.executable,

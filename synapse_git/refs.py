@@ -12,6 +12,7 @@ from functools import lru_cache
 from typing import NamedTuple
 
 from synapse_git import files, git
+from synapse_git.layout import common_dir as common_dir
 
 _MAX_LINE_BYTES = 8192
 _MAX_FILE_BYTES = 1 << 30
@@ -32,11 +33,6 @@ class LogEntry(NamedTuple):
     commit: str
     at: int
     message: str
-
-
-def common_dir(git_dir: str) -> str:
-    """The directory that all worktrees of the repository share."""
-    return os.path.normpath(os.path.join(git_dir, _line(git_dir + "/commondir") or "."))
 
 
 def uses_reftable(git_dir: str) -> bool:

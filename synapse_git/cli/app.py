@@ -14,7 +14,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 import click
 
-from synapse_git import __version__, agent_names, hub_client, hub_process, texts
+from synapse_git import __version__, agent_names, git, hub_client, hub_process, texts
 from synapse_git.cli import output
 from synapse_git.cli.command import EVERYWHERE, Group, command
 from synapse_git.cli.context import Context
@@ -202,7 +202,8 @@ def main(argv: Sequence[str], env: Mapping[str, str]) -> int:
     context = Context(env)
     try:
         try:
-            status = _run(argv, context)
+            with git.unconfined():
+                status = _run(argv, context)
         except SynapseError as error:
             status = _fail(error, context)
         if not context.json and hub_client.Asker.pending and argv[1:2] not in (["inbox"], ["ack"]):

@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 
 import click
 
-from synapse_git import files, hub_client, hub_process, texts
+from synapse_git import files, hub_client, hub_process, texts, trusted_programs
 from synapse_git.cli import legacy, output
 from synapse_git.cli.command import Ended, Group, complete_files, path, run_program
 from synapse_git.cli.context import Context
@@ -88,7 +88,8 @@ def stop(context: Context) -> None:
 def run(context: Context) -> None:
     """Run the hub in the foreground."""
     output.flush()
-    os.execve(sys.executable, [sys.executable, "-I", "-m", "synapse_hub", "run"], dict(context.env))  # noqa: S606 - argv of our own
+    env = {**context.env, "PATH": trusted_programs.search_path(context.env)}
+    os.execve(sys.executable, [sys.executable, "-I", "-m", "synapse_hub", "run"], env)  # noqa: S606 - argv of our own
 
 
 hub.add_command(legacy.metrics)

@@ -35,6 +35,8 @@ mkdir fresh
 for f in a 'b c' staged d/x.py d/e/z.py new d/new.py fresh/f .env d/e/local.env; do echo "work in $f" >>"$f"; done
 git add staged
 """
+# The guard asks Git only in a repository that has its hook.
+MARK_AS_GUARDED = "mkdir .git/hooks && printf '\\n# synapse-git hook \\n' >.git/hooks/pre-applypatch"
 
 
 def environment(top):
@@ -51,7 +53,7 @@ def run(top, *words, directory=None):
 def template(tmp_path_factory):
     top = tmp_path_factory.mktemp("effects").resolve() / "template"
     top.mkdir()
-    assert run(top, "bash", "-ec", SET_UP).returncode == 0
+    assert run(top, "bash", "-ec", SET_UP + MARK_AS_GUARDED).returncode == 0
     return top
 
 

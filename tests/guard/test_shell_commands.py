@@ -171,9 +171,40 @@ def test_a_large_here_document_is_ordinary(delimiter, top):
     assert time.process_time() - started < 2
 
 
+BEYOND_A_LIMIT = {
+    "steps": "for a in {1..99}; do " * 4 + "b=1" + "; done" * 4,
+    "shells inside each other": "eval " * 30 + "ls",
+    "nested too deeply": "( " * 2000 + "ls" + " )" * 2000,
+    "characters in one wildcard": "rm " + "[a" * 6000,
+    "in one wildcard": "a=b; rm ${a%" + "[a" * 6000 + "}",
+    "one wildcard": "find . -name '" + "[a" * 6000 + "' -delete",
+    "characters from variables": "a=b;" + "a=$a$a;" * 40,
+    "characters from": "echo a" + " | { cat; cat; }" * 40 + " | sh",
+    "words from variables": "a='b ';" + "a=$a$a;" * 18 + "rm $a",
+    "words from": "echo " + "a " * 400 + "| xargs -n1 rm" + " b" * 400,
+    "variables and functions": "".join(f"a{number}=1;" for number in range(1001)),
+    "in one pipeline": "cat a |" * 101 + "cat",
+    "redirections": "cat" + " >a" * 101,
+    "wrappers": "env " * 33 + "rm a",
+    "actions": "find ." + " -delete" * 101,
+    "new checkouts": "".join(f"git init /missing/{number};" for number in range(101)),
+}
+
+
+@pytest.mark.parametrize("limit", BEYOND_A_LIMIT)
+def test_a_line_beyond_a_limit_says_which(limit, top):
+    with pytest.raises(TooComplex, match=limit):
+        read(BEYOND_A_LIMIT[limit], str(top))
+
+
 @pytest.mark.parametrize(
-    "line", ["for a in {1..99}; do " * 4 + "b=1" + "; done" * 4, "eval " * 30 + "ls", "( " * 2000 + "ls" + " )" * 2000]
+    "start",
+    [
+        pytest.param("touch {" + "," * 300_000, id="commas"),
+        pytest.param("sed '" + "\n" * 300_000 + "' b", id="newlines in a script"),
+        pytest.param("cd " + "a/" * 300_000 + "; : >" + "a/" * 300_000, id="a deep path"),
+        pytest.param(f"echo {'a' * 100} | grep -E '((a*)*)*b' | xargs rm", id="backtracking"),
+    ],
 )
-def test_a_line_beyond_a_limit_says_so(line):
-    with pytest.raises(TooComplex):
-        read(line, "/")
+def test_a_word_on_which_simple_matching_would_take_hours_does_not_hide_the_rest(start, top):
+    assert read(f"{start}; rm a", str(top))[-1].changes[0].path == f"{top}/a"

@@ -56,7 +56,8 @@ def _picks(directory: str, name: str, mainline: int, *, reverts: bool) -> list[_
         return []
     order = [] if reverts else ["--reverse"]
     picks = []
-    for line in git.output(directory, "rev-list", "--no-walk", "--parents", *order, name, "--").splitlines():
+    listed = git.output(directory, "rev-list", "--no-walk", "--parents", *order, "--end-of-options", name, "--")
+    for line in listed.splitlines():
         commit, *parents = line.split()
         parent = parents[mainline - 1] if 0 < mainline <= len(parents) else _empty_tree(directory)
         picks.append(_Pick(commit, parent) if reverts else _Pick(parent, commit))

@@ -32,9 +32,12 @@ def _is_in(root: str, tip: str, target: str) -> bool:
     if changed.isdisjoint(_differing(root, tip, target)):
         return True
     log = ["log", "--patch", "--no-merges", "--format=commit %H", *_PLAIN_DIFF, f"--max-count={_MAX_COMMITS}"]
-    there = _patch_ids(root, [*log, f"{base}..{target}", "--", *uncommitted.specs(changed)])
-    squashed = _patch_ids(root, ["diff", *_PLAIN_DIFF, base, tip, "--"])
-    picked = _patch_ids(root, [*log, f"{base}..{tip}", "--"])
+    try:
+        there = _patch_ids(root, [*log, f"{base}..{target}", "--", *uncommitted.specs(changed)])
+        squashed = _patch_ids(root, ["diff", *_PLAIN_DIFF, base, tip, "--"])
+        picked = _patch_ids(root, [*log, f"{base}..{tip}", "--"])
+    except git.GitFailed:  # a partial clone lacks the content, and the hub fetches nothing
+        return False
     return any(ids and ids <= there for ids in (squashed, picked))
 
 

@@ -9,11 +9,11 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Sequence
-from contextlib import suppress
 from typing import Any
 
-from synapse_git import checkout, files, texts, unchecked_calls
+from synapse_git import texts, unchecked_calls
 from synapse_git.constants import MAX_HOOK_PAYLOAD_BYTES
+from synapse_git.layout import guarded_root
 from synapse_hub.guard.agents.agent_event import AgentEvent, Dialect, decode, encode
 from synapse_hub.guard.agents.dialects import DIALECTS, dialect_of
 from synapse_hub.guard.rules import table
@@ -21,7 +21,6 @@ from synapse_hub.guard.shell.parser import TooComplex, read
 
 # For a payload that cannot be decoded, only its words are left to go by.
 _DISCARDING_WORDS = re.compile(rb"(?:\b|\\[nt])(?:git|rm|mv|cp) ")
-_MAX_CONFIG_BYTES = 1 << 20
 
 
 def answer(arguments: Sequence[str], payload: bytes, directory: str, why: str) -> str:
@@ -41,7 +40,7 @@ def answer(arguments: Sequence[str], payload: bytes, directory: str, why: str) -
     except Exception:  # noqa: BLE001 - this is the last resort, and must answer whatever happened
         found = AgentEvent(harness, dialect.moments.get(event, "other"), "", directory)
         suspect = _DISCARDING_WORDS.search(payload) or _is_cut_off(payload)
-        discards = found.moment == "before" and bool(suspect) and bool(_guarded_root(directory))
+        discards = found.moment == "before" and bool(suspect) and bool(guarded_root(directory))
     return encode(_answer(dialect, found, event, texts.said(why, most=None), discards=discards))
 
 
@@ -51,7 +50,7 @@ def _answer(dialect: Dialect, found: AgentEvent, event: str, why: str, *, discar
             f"synapse-git: this call may discard work, and it could not be checked: {why}\n"
             "Nothing was changed. If that persists, tell the person you work for. To find the cause: synapse-git doctor"
         )
-    root = _guarded_root(found.directory)
+    root = guarded_root(found.directory)
     if root and found.moment == "before":
         unchecked_calls.record(os.environ, root, why)
     if root and found.moment == ("before" if dialect.tells_before else "after"):
@@ -70,20 +69,6 @@ def _may_discard(found: AgentEvent) -> bool:
     try:
         commands = read(found.command, found.directory)
     except TooComplex:
-        return bool(_guarded_root(found.directory))
+        return bool(guarded_root(found.directory))
     places = (place for command in commands for place in table.endangered(table.step_of(command)))
-    return any(_guarded_root(place or found.directory) for place in places)
-
-
-def _guarded_root(path: str) -> str:
-    """The top of the guarded checkout around ``path``, '' if there is none."""
-    root = checkout.root_around(os.path.realpath(path))
-    if not root:
-        return ""
-    common_dir = checkout.shared(checkout.at(root))
-    if checkout.is_ours(f"{common_dir}/hooks/pre-applypatch"):
-        return root
-    with suppress(OSError):  # beside core.hooksPath, the configuration includes a file from our directory
-        if b"/synapse-git/" in files.read(f"{common_dir}/config", _MAX_CONFIG_BYTES):
-            return root
-    return _guarded_root(os.path.dirname(root)) if "/modules/" in common_dir and root != "/" else ""
+    return any(guarded_root(place or found.directory) for place in places)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import shutil
 import sqlite3
 import subprocess
 from collections.abc import Callable, Iterator, Sequence
@@ -11,6 +10,7 @@ from contextlib import ExitStack, closing, contextmanager, suppress
 from typing import Any, Self, TypeVar
 from urllib.parse import quote
 
+from synapse_git import trusted_programs
 from synapse_hub.core.events import AUDIT_KINDS
 from synapse_hub.journal import formats
 from synapse_hub.journal.rows_and_snapshots import Record, Snapshot
@@ -344,7 +344,7 @@ _NETWORK = ("nfs", "nfs4", "cifs", "smb3", "smbfs", "9p", "ceph", "glusterfs", "
 
 def refuse_network_disk(directory: str) -> None:
     """Raises: OSError, where Linux has ``directory`` on one: locks do not hold there, so neither would claims."""
-    if not (findmnt := shutil.which("findmnt")):
+    if not (findmnt := trusted_programs.find("findmnt", os.environ)):
         return
     asked = [findmnt, "-nvo", "FSTYPE", "-T", directory]
     kind = subprocess.run(asked, capture_output=True, text=True, check=False).stdout.strip()

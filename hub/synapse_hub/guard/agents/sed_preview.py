@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import os
-import shutil
 import subprocess
 import tempfile
 from collections.abc import Sequence
 
+from synapse_git import trusted_programs
 from synapse_hub.guard.shell.command import Command, FileChange, Word
 from synapse_hub.guard.shell.file_changes import SED_VALUED
 from synapse_hub.guard.shell.options import arguments
@@ -60,8 +60,8 @@ def _expressions(words: Sequence[Word]) -> list[Word]:
 
 
 def _run(program: str, options: Sequence[str], content: bytes) -> bytes | None:
-    sed = shutil.which(program)
-    if not sed or not os.path.isabs(sed):
+    sed = trusted_programs.find(program, os.environ)
+    if not sed:
         return None
     words = ["/bin/sh", "-c", _SANDBOXED, sed, *options]
     try:

@@ -7,10 +7,11 @@ import shlex
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from itertools import count
 
 import pygit2
 
-from synapse_git import checkout, git
+from synapse_git import checkout, git, layout
 from synapse_hub.guard.effects import (
     UNKNOWN_REVISION,
     Configures,
@@ -25,19 +26,27 @@ from synapse_hub.guard.effects import (
 )
 from synapse_hub.guard.rules.table import step_of
 from synapse_hub.guard.shell.command import Command, joined
+from synapse_hub.guard.shell.limits import Limit
 from synapse_hub.guard.shell.parser import read
 
 _MAX_ALIAS_DEPTH = 10
 _OFF = ("", "false", "no", "off", "0")
 
 
-def expanded(commands: Iterable[Command], depth: int = 0) -> Iterator[Command]:
+def expanded(commands: Iterable[Command]) -> Iterator[Command]:
     """``commands`` with each alias of Git's replaced by what it runs. Raises: CheckoutError, TooComplex."""
+    return _expanded(commands, 0, count(1))
+
+
+def _expanded(commands: Iterable[Command], depth: int, uses: Iterator[int]) -> Iterator[Command]:
     for command in commands:
         step = step_of(command) if command.program == "git" and depth < _MAX_ALIAS_DEPTH else None
         alias = next((one for one in step.effects if isinstance(one, RunsAlias)), None) if step else None
-        meant = _meaning(command, step.directory, alias) if step and alias else []
-        yield from expanded(meant, depth + 1) if meant else [command]
+        if meant := _meaning(command, step.directory, alias) if step and alias else []:
+            Limit.ALIASES.check(next(uses))
+            yield from _expanded(meant, depth + 1, uses)
+        else:
+            yield command
 
 
 def settled(steps: Iterable[Step]) -> Iterator[Step]:
@@ -99,7 +108,7 @@ def _settled(effects: Sequence[Effect], directory: str, overrides: Mapping[str, 
 
 def _is_path(directory: str, word: str) -> bool:
     """A word that is neither may be a branch of a remote, or one that the command line is about to make."""
-    if word in ("-", UNKNOWN_REVISION) or not os.path.isdir(directory) or not checkout.root_around(directory):
+    if word in ("-", UNKNOWN_REVISION) or not os.path.isdir(directory) or not layout.is_below_guard(directory):
         return False
     if git.commit_id(directory, word):
         return False

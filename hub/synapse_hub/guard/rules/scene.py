@@ -155,4 +155,4 @@ def hidden_files(here: Checkout, paths: Collection[str]) -> dict[str, str]:
 
 def listed_paths(directory: str, *arguments: str) -> list[str]:
     """What Git lists with ``-z``. Raises: CheckoutError."""
-    return git.output(directory, "-c", f"core.hooksPath={os.devnull}", *arguments).split("\0")[:-1]
+    return git.output(directory, *arguments).split("\0")[:-1]

@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from synapse_hub.guard.shell.command import UNKNOWN_CHANGE, FileChange, Word, joined
 from synapse_hub.guard.shell.disk import Disk
+from synapse_hub.guard.shell.limits import Limit
 from synapse_hub.guard.shell.options import Arguments, all_values, arguments
 
 _TARGETED = "S t suffix target-directory"
@@ -30,19 +31,21 @@ class _Pair(NamedTuple):
 def copy(words: list[Word], directory: str, disk: Disk) -> Iterator[FileChange]:
     given = arguments(words, _TARGETED)
     recursive = given.has("r", "R", "a", "recursive", "archive")
+    keeps_existing = _keeps_existing(given)
     for pair in _pairs(given, directory, disk, parents=given.has("parents")):
         if not pair.target:
             yield UNKNOWN_CHANGE
         elif recursive or not disk.is_directory(pair.source):
             for change in _copied(pair.source, pair.target, disk, recursive=recursive):
-                if not (_keeps_existing(given) and disk.exists(change.path)):
+                if not (keeps_existing and disk.exists(change.path)):
                     yield change
 
 
 def move(words: list[Word], directory: str, disk: Disk) -> Iterator[FileChange]:
     given = arguments(words, _TARGETED)
+    keeps_existing = _keeps_existing(given)
     for pair in _pairs(given, directory, disk):
-        if not (_keeps_existing(given) and disk.exists(pair.target)):
+        if not (keeps_existing and disk.exists(pair.target)):
             yield FileChange("overwrites", pair.target, source=pair.source)
             yield FileChange("removes", pair.source, moved_to=pair.target)
 
@@ -116,6 +119,8 @@ def _excluder(patterns: Sequence[str], top: str, disk: Disk) -> Callable[[str], 
     def skips(path: str) -> bool:
         inner = path.removeprefix(top)
         for pattern in patterns:
+            Limit.WILDCARD.check(len(pattern))
+            disk.check_time()
             if pattern.endswith("/") and disk.exists(path) and not disk.is_directory(path):
                 continue
             anchored = pattern.rstrip("/") if pattern.startswith("/") else f"*/{pattern.rstrip('/')}"

@@ -11,11 +11,12 @@ from contextlib import suppress
 from fnmatch import fnmatchcase
 
 from synapse_hub.guard.shell.command import joined
+from synapse_hub.guard.shell.limits import MAX_PATH_CHARACTERS, Budget, Limit
 
-# The time that one line may spend on wildcards and walks. What is not found by then is unknown.
-_SEARCH_S = 1.0
+# The time that one line may spend on wildcards, walks and regular expressions. What is not found by then is unknown.
+_SEARCH_CPU_S = 1.0
+_SEARCH_S = 3.0
 _MAX_LINKS = 20
-_MAX_PATH = 4096
 
 
 class OutOfTime(Exception):
@@ -27,19 +28,19 @@ class Disk:
 
     ``uncertain``: an earlier command may have made files that are not known. ``made_from``: for a file that the line
     writes, the files that its content is derived from. ``new_checkouts``: the tops of checkouts that the line makes.
-    ``backups``: for a file, the copy that the line has put beside it, such as ``.env.bak``.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, budget: Budget) -> None:
+        self._budget = budget
         self.uncertain = False
         self.made_from: dict[str, frozenset[str]] = {}
-        self.backups: dict[str, str] = {}
+        self._backups: dict[str, str] = {}
         self.new_checkouts: tuple[str, ...] = ()
         self._directories = set[str]()
         self._names = defaultdict[str, set[str]](set)
         self._removed = set[str]()
         self._links: dict[str, str] = {}
-        self._deadline: float | None = None
+        self._search_began: tuple[float, float] | None = None
         self._temporaries = 0
 
     def add(self, path: str, *, directory: bool = False) -> None:
@@ -58,7 +59,14 @@ class Disk:
 
     def remove(self, path: str) -> None:
         self._removed.add(path)
-        self.backups = {file: copy for file, copy in self.backups.items() if copy != path}
+
+    def has_backup(self, path: str) -> bool:
+        """Has the line put a copy beside it, such as ``.env.bak``, that is still there?"""
+        return path in self._backups and self._backups[path] not in self._removed
+
+    def add_backup(self, path: str, copy: str) -> None:
+        self._backups[path] = copy
+        self._removed.discard(copy)
 
     def passes(self, test: str, path: str) -> bool | None:
         """The result of ``test -e``, ``-f`` or ``-d``; None if it is another test, or the line may have changed it."""
@@ -100,11 +108,12 @@ class Disk:
 
     def path(self, directory: str, word: str | None) -> str:
         """What a program in ``directory`` means by ``word``; '' if unknown. ``link/`` is the target of the link."""
-        if not word or not (directory or word.startswith("/")):
+        self._budget.spend()
+        if not word or len(word) > MAX_PATH_CHARACTERS or not (directory or word.startswith("/")):
             return ""
         parts = word.split("/")
         full = joined(directory, word)
-        if ".." in parts and len(word) <= _MAX_PATH:
+        if ".." in parts:
             full = "/" if word.startswith("/") else directory
             for part in parts:  # the kernel follows links before it goes up
                 full = joined(os.path.realpath(self.followed(full)) if part == ".." else full, part)
@@ -114,18 +123,16 @@ class Disk:
             return os.path.realpath(self.followed(full))
         return full
 
-    def time_left(self) -> float:
-        """Seconds left for searching. Raises: OutOfTime."""
-        if self._deadline is None:
-            self._deadline = time.monotonic() + _SEARCH_S
-        left = self._deadline - time.monotonic()
-        if left <= 0:
+    def check_time(self) -> None:
+        """Raises: OutOfTime."""
+        now, cpu = time.monotonic(), time.thread_time()
+        self._search_began = began, cpu_began = self._search_began or (now, cpu)
+        if now - began > _SEARCH_S or cpu - cpu_began > _SEARCH_CPU_S:
             raise OutOfTime
-        return left
 
     def names(self, directory: str) -> list[str]:
         """The sorted entries of a directory. Raises: OutOfTime."""
-        self.time_left()
+        self.check_time()
         directory = self.followed(directory)
         found = set(self._names.get(directory, ()))
         with suppress(OSError):
@@ -133,7 +140,11 @@ class Disk:
         return sorted(found)
 
     def matches(self, directory: str, pattern: str, *, hidden: bool) -> list[str]:
-        """Expand a wildcard. ``**`` is recursive, as in zsh. ``hidden``: it matches dot files. Raises: OutOfTime."""
+        """Expand a wildcard. ``**`` is recursive, as in zsh. ``hidden``: it matches dot files.
+
+        Raises: OutOfTime, TooComplex.
+        """
+        Limit.WILDCARD.check(len(pattern))
         first, *rest = pattern.split("/")
         found = list(self._step(directory, "", first, last=not rest, hidden=hidden)) if first else ["/"]
         for at, part in enumerate(rest, 1):
@@ -143,6 +154,7 @@ class Disk:
 
     def _step(self, directory: str, start: str, part: str, *, last: bool, hidden: bool) -> Iterator[str]:
         """The matches of one component below ``start``. All but the ``last`` are directories, and end in a slash."""
+        self.check_time()
         full = joined(directory, start)
         if not part:
             yield start

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import glob
 import re
+from bisect import bisect_right
 from collections.abc import Iterator, Sequence
 from fnmatch import fnmatchcase
 from typing import Literal, NamedTuple, Protocol
@@ -11,9 +12,10 @@ from typing import Literal, NamedTuple, Protocol
 from tree_sitter import Node
 
 from synapse_hub.guard.shell.command import Word
+from synapse_hub.guard.shell.limits import Budget, Limit
 
 _MAX_BRACE_WORDS = 1000
-_MAX_TRIMMED_CHARACTERS = 4096
+_MAX_TRIMMED_CHARACTERS = 1000
 _MAX_VALUE_CHARACTERS = 32_000_000
 _SUBSTITUTIONS = ("command_substitution", "process_substitution")
 _NESTED = (*_SUBSTITUTIONS, "expansion", "arithmetic_expansion")
@@ -31,11 +33,13 @@ _DOCUMENT = re.compile(rb"\\(?P<escaped>[\\$`\n])|(?P<nested>\$[({])|" + _DOLLAR
 # Between $' and ': text, and the escapes that mean the same to the shell and to Python.
 _ANSI_C = re.compile(r"(?:[^\\]|\\(?:[abfnrtv\\'\"]|x[1-7][0-9a-fA-F]|1[0-7]{2}))*+")
 _PARAMETER = re.compile(r"\$\{(\w+|[@*])(\[[@*]\])?(?:(:?[-?]|%%?|##?)([^$`'\"\\]*))?\}")
-_BRACES = re.compile(r"\{([^{}]*,[^{}]*|-?\d{1,9}\.\.-?\d{1,9})\}")
+_BRACES = re.compile(r"\{([^{},]*+,[^{}]*+|-?\d{1,9}\.\.-?\d{1,9})\}")
 
 
 class Shell(Protocol):
     """What expansion needs of the shell. Each method returns None for what is unknown."""
+
+    budget: Budget
 
     def variable(self, name: str) -> Sequence[Word] | None:
         """The elements of a variable; a plain one has one."""
@@ -61,10 +65,10 @@ _GAP = _Piece("", "gap")
 def words(nodes: Sequence[Node], shell: Shell) -> list[Word]:
     """The words that one word of the source stands for."""
     pieces = list(_pieces(nodes, shell, _UNQUOTED))
-    alternatives = None if _UNKNOWN in pieces else _braces(pieces)
+    alternatives = None if _UNKNOWN in pieces else _braces(pieces, shell.budget)
     if alternatives is None:
         return [None]
-    fields = (field for one in alternatives for field in _split(_tilde(one, shell)))
+    fields = (field for one in alternatives for field in _split(_tilde(one, shell), shell.budget))
     return [word for field in fields for word in _wildcards(field, shell)]
 
 
@@ -106,6 +110,7 @@ def _pieces(nodes: Sequence[Node], shell: Shell, outer: re.Pattern[bytes]) -> It
         elif kind != "nested":
             yield from _token(kind, found[kind].decode("utf-8", "replace"), shell, quoted=quoted)
         elif nested := _nested_at(nodes, start + found.start()):
+            shell.budget.spend()
             at = max(at, nested.end_byte - start)
             yield from _values(_nested(nested, shell), quoted=quoted)
         else:
@@ -135,7 +140,7 @@ def _first(values: Sequence[Word] | None) -> list[Word]:
 
 
 def _nested_at(nodes: Sequence[Node], offset: int) -> Node | None:
-    word = next(node for node in nodes if offset < node.end_byte)
+    word = nodes[bisect_right(nodes, offset, key=lambda node: node.end_byte)]
     node = word.descendant_for_byte_range(offset, offset + 1)
     if node and node.type not in _NESTED:
         node = node.parent
@@ -154,7 +159,7 @@ def _nested(node: Node, shell: Shell) -> Sequence[Word] | None:
     values = shell.variable(name) if every or name in "@*" else _first(shell.variable(name))
     if values is None or not operator:
         return values
-    return [None if text is None else _modified(text, operator, operand) for text in values]
+    return [None if text is None else _modified(text, operator, operand, shell.budget) for text in values]
 
 
 def run_substitutions(node: Node, shell: Shell) -> None:
@@ -166,12 +171,14 @@ def run_substitutions(node: Node, shell: Shell) -> None:
             run_substitutions(part, shell)
 
 
-def _modified(text: str, operator: str, operand: str) -> Word:
+def _modified(text: str, operator: str, operand: str, budget: Budget) -> Word:
     """``${name:-default}``, ``${name:?}``, ``${name%suffix}`` and ``${name#prefix}``."""
     if operator[-1] in "-?":
         return text or (operand if operator == ":-" else None)
     if len(text) > _MAX_TRIMMED_CHARACTERS:
         return None
+    Limit.WILDCARD.check(len(operand))
+    budget.spend(characters=len(text) ** 2 // 10)  # each length is tried
     lengths = range(len(text), -1, -1) if len(operator) == 2 else range(len(text) + 1)
     for length in lengths:
         if operator[0] == "#" and fnmatchcase(text[:length], operand):
@@ -181,7 +188,7 @@ def _modified(text: str, operator: str, operand: str) -> Word:
     return text
 
 
-def _braces(pieces: list[_Piece]) -> list[list[_Piece]] | None:
+def _braces(pieces: list[_Piece], budget: Budget) -> list[list[_Piece]] | None:
     """The alternatives of ``{a,b}`` and ``{1..3}``; None if there are too many."""
     if not any(piece.kind == "bare" and "{" in piece.text for piece in pieces):
         return [pieces]
@@ -193,7 +200,9 @@ def _braces(pieces: list[_Piece]) -> list[list[_Piece]] | None:
             return [_restored(text, pieces) for text in done]
         text = pending.pop()
         if found := _BRACES.search(text):
-            pending += (text[: found.start()] + one + text[found.end() :] for one in reversed(_choices(found[1])))
+            choices = _choices(found[1])
+            budget.spend(words=len(choices), characters=len(choices) * (len(text) - len(found[0])))
+            pending += (text[: found.start()] + choice + text[found.end() :] for choice in reversed(choices))
         else:
             done[text] = None
     return None
@@ -222,10 +231,11 @@ def _tilde(pieces: list[_Piece], shell: Shell) -> list[_Piece]:
     return [*_values(home, quoted=True), _Piece(slash + rest, "bare"), *pieces[1:]]
 
 
-def _split(pieces: list[_Piece]) -> Iterator[list[_Piece]]:
+def _split(pieces: list[_Piece], budget: Budget) -> Iterator[list[_Piece]]:
     field: list[_Piece] = []
     for piece in pieces:
         parts = re.split(r"[ \t\n]+", piece.text) if piece.kind == "value" else [piece.text]
+        budget.spend(words=len(parts) - 1)
         for at, part in enumerate(parts):
             if field and (at or piece == _GAP):
                 yield field

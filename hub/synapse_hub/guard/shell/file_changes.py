@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Callable, Iterable, Iterator
+from itertools import islice
 from typing import Literal
 
 from synapse_hub.guard.shell import copies
@@ -14,6 +15,8 @@ from synapse_hub.guard.shell.options import arguments
 
 _Rule = Callable[[list[Word], str, Disk], Iterable[FileChange]]
 _DEVICE = re.compile(r"/dev/(null|zero|tty|std(in|out|err)|fd/\d+)")
+# A copy remembers this many of the files that its source was made from.
+_MAX_ORIGINS = 100
 SED_VALUED = "e f l i= expression file line-length"
 AWK_VALUED = "F v f i e"
 CURL_VALUED = "o A b c C d D e E F H K m r T u U w x X y Y z output output-dir"
@@ -48,10 +51,10 @@ def recorded(changes: Iterable[FileChange], disk: Disk) -> tuple[FileChange, ...
             origins = disk.made_from.get(change.source, frozenset())
             disk.add(change.path, directory=bool(change.source) and disk.is_directory(change.source))
             if change.kind == "overwrites":
-                disk.made_from[change.path] = origins | {change.source}
+                disk.made_from[change.path] = frozenset([change.source, *islice(origins, _MAX_ORIGINS)])
             if change.source and change.path.startswith(change.source) and "/" not in change.path[len(change.source) :]:
-                disk.backups[change.source] = change.path
-            if (change.path in origins or change.path in disk.backups) and not disk.is_directory(change.path):
+                disk.add_backup(change.source, change.path)
+            if (change.path in origins or disk.has_backup(change.path)) and not disk.is_directory(change.path):
                 change = change._replace(kind="edits")
         found[change] = None
     return tuple(found)
@@ -107,8 +110,9 @@ def _touch(words: list[Word], directory: str, disk: Disk) -> Iterator[FileChange
 
 def _chmod(words: list[Word], directory: str, disk: Disk) -> Iterator[FileChange]:
     changes = _written("edits", [word for word in words if not (word or "").startswith("-")], directory, disk)
+    recursive = arguments(words, "").has("R", "recursive")
     for change in changes:
-        if not change.path or (disk.is_directory(change.path) and arguments(words, "").has("R", "recursive")):
+        if not change.path or (disk.is_directory(change.path) and recursive):
             yield FileChange("edits", "")
         elif disk.exists(change.path) and not disk.is_directory(change.path):
             yield change

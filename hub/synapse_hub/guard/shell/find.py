@@ -1,86 +1,104 @@
-"""Which files a ``find`` command reaches. The real program is asked, with nothing but its read-only tests."""
+"""Which files a ``find`` command reaches. The program is not run: its common tests are evaluated here."""
 
 from __future__ import annotations
 
 import os
-import subprocess
+import re
+import stat
+import time
+from collections import deque
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from dataclasses import dataclass
+from fnmatch import fnmatchcase
 from typing import NamedTuple
 
 from synapse_hub.guard.shell.command import Word
 from synapse_hub.guard.shell.disk import Disk, OutOfTime
-from synapse_hub.guard.shell.wrappers import replaced
+from synapse_hub.guard.shell.limits import Limit
+from synapse_hub.guard.shell.wrappers import for_each
 
 _MAX_FOUND = 2000
-_OPERATORS = ("(", ")", "!", "-not", "-o", "-or", "-a", "-and")
-_PLAIN_TESTS = ("-empty", "-prune", "-depth", "-xdev", "-mount", "-true", "-false", "-executable", "-readable")
-_VALUED_TESTS = (
-    *("-name", "-iname", "-path", "-ipath", "-wholename", "-regex", "-iregex", "-regextype", "-type", "-xtype"),
-    *("-maxdepth", "-mindepth", "-size", "-perm", "-mtime", "-mmin", "-newer", "-user", "-lname"),
-)
+_MAX_QUERY_WORDS = 200
 _EXECUTING = ("-exec", "-execdir", "-ok", "-okdir")
+_BY_PATTERN = ("-name", "-iname", "-path", "-ipath", "-wholename")
+_SECONDS = {"-mmin": 60, "-mtime": 86_400}
+_VALUED = (*_BY_PATTERN, *_SECONDS, "-type", "-maxdepth", "-mindepth")
+_TYPES = {"f": stat.S_IFREG, "d": stat.S_IFDIR, "l": stat.S_IFLNK}
+_OR = ("-o", "-or")
 
 
 class Search(NamedTuple):
-    """``query``: the arguments with ``-print0`` for the one action, None if they cannot be run safely.
+    """``starts``: the paths to search. ``query``: the expression, with ``-print`` for each action; None if unknown.
 
     ``actions``: each with its own words.
     """
 
+    starts: list[str]
     query: list[str] | None
     actions: list[list[Word]]
 
 
+@dataclass
+class _Entry:
+    """``path``: as ``find`` prints it. ``kind``: the file type of `stat`. The actions set the last two."""
+
+    path: str
+    full: str
+    kind: int
+    depth: int
+    is_printed: bool = False
+    is_pruned: bool = False
+
+
+_Test = Callable[[_Entry], bool]
+
+
+class _Unsupported(Exception):
+    """The expression has another test, or an error."""
+
+
 def search(words: list[Word]) -> Search:
-    rest = words[1:]
+    rest = deque(words[2:] if words[1:2] == ["-P"] else words[1:])
+    starts: list[Word] = []
+    while rest and not (rest[0] or "").startswith(("-", "(", "!")):
+        starts.append(rest.popleft())
     query: list[Word] = []
-    while rest and (rest[0] in ("-H", "-L", "-P", "-E") or not (rest[0] or "").startswith(("-", "(", "!"))):
-        query.append(rest.pop(0))
     actions: list[list[Word]] = []
     remaining = iter(rest)
     for word in remaining:
-        if word in (*_OPERATORS, *_PLAIN_TESTS):
-            query.append(word)
-        elif word in _VALUED_TESTS:
-            query += [word, next(remaining, None)]
-        elif word in ("-delete", "-print", "-print0", *_EXECUTING):
+        if word in ("-delete", "-print", "-print0", *_EXECUTING):
             action: list[Word] = [word]
             while word in _EXECUTING and action[-1] != ";" and action[-2:] != ["{}", "+"]:
                 action.append(next(remaining, ";"))
             actions.append(action)
-            query += ["-depth", "-print0"] if word == "-delete" else ["-print0"]
+            Limit.FIND_ACTIONS.check(len(actions))
+            query += ["-depth", "-print"] if word == "-delete" else ["-print"]
         else:
-            query.append(None)
+            query += [word, next(remaining, None)] if word in _VALUED else [word]
     # Whether a later action is reached depends on the status of a command before it.
     conditional = any(action[0] in _EXECUTING for action in actions[:-1])
-    if None in query or conditional or (len(actions) > 1 and not {"-o", "-or"}.isdisjoint(query)):
-        return Search(None, actions)
-    known = [*map(str, query)]
+    branching = len(actions) > 1 and not {*_OR}.isdisjoint(query)
+    if None in (*starts, *query) or conditional or branching or len(query) > _MAX_QUERY_WORDS:
+        return Search([], None, actions)
     if not actions:
-        start = next(
-            (at for at, word in enumerate(known) if word in (*_OPERATORS, *_PLAIN_TESTS, *_VALUED_TESTS)), None
-        )
-        known = [*known, "-print0"] if start is None else [*known[:start], "(", *known[start:], ")", "-print0"]
-    return Search(known, actions)
+        query = ["(", *query, ")", "-print"] if query else ["-print"]
+    return Search([*map(str, starts)] or ["."], [*map(str, query)], actions)
 
 
 def found_by(asked: Search, directory: str, disk: Disk) -> list[Word]:
-    """The paths as ``find`` prints them. A None among them stands for those that are not known."""
+    """The paths as ``find`` prints them. A None among them stands for those that are not known. Raises: TooComplex."""
     if asked.query is None or not os.path.isdir(directory):
         return [None]
+    paths: list[Word] = []
     try:
-        ended = subprocess.run(
-            ["find", *asked.query],  # noqa: S607 - the user's own, as their shell finds it
-            cwd=directory,
-            stdin=subprocess.DEVNULL,
-            capture_output=True,
-            timeout=disk.time_left(),
-            check=False,
-        )
-    except (OSError, ValueError, OutOfTime, subprocess.TimeoutExpired):
-        return [None]
-    paths: list[Word] = [*dict.fromkeys(map(os.fsdecode, ended.stdout.split(b"\0")[:-1]))]
-    incomplete = ended.returncode or disk.uncertain or len(paths) > _MAX_FOUND
-    return [*paths[:_MAX_FOUND], None] if incomplete else paths
+        for path in _Query(asked.query).walk(asked.starts, directory, disk):
+            if len(paths) == _MAX_FOUND:
+                return [*paths, None]
+            paths.append(path)
+    except (_Unsupported, OutOfTime):
+        return [*paths, None]
+    return [*paths, None] if disk.uncertain else paths
 
 
 def commands_of(action: list[Word], paths: list[Word]) -> list[list[Word]]:
@@ -91,4 +109,123 @@ def commands_of(action: list[Word], paths: list[Word]) -> list[list[Word]]:
         return []
     if action[-1] == "+":
         return [[*action[1:-2], *paths]] if paths else []
-    return [[replaced(word, "{}", path) for word in action[1:-1]] for path in paths]
+    return for_each(action[1:-1], "{}", paths)
+
+
+class _Query:
+    """A parsed expression. Raises: _Unsupported, TooComplex."""
+
+    def __init__(self, words: list[str]) -> None:
+        self._words = deque(words)
+        self._depths = {"-mindepth": 0, "-maxdepth": 10_000}
+        self._prunes = True
+        self._test = self._alternatives()
+        if self._words:
+            raise _Unsupported
+
+    def walk(self, starts: list[str], directory: str, disk: Disk) -> Iterator[str]:
+        """Shallow files come first, since time may run out in a directory of dependencies. Raises: OutOfTime."""
+        waiting = deque[_Entry]()
+        for start in filter(None, starts):
+            full = os.path.join(directory, start)
+            with suppress(OSError, ValueError):
+                waiting.append(_Entry(start, full, stat.S_IFMT(os.lstat(full).st_mode), 0))
+            if disk.is_new(os.path.normpath(full)) and not os.path.lexists(full):
+                raise _Unsupported
+        while waiting:
+            disk.check_time()
+            entry = waiting.popleft()
+            with suppress(OSError):
+                if entry.depth >= self._depths["-mindepth"]:
+                    self._test(entry)
+                if entry.is_printed:
+                    yield entry.path
+                descends = entry.depth < self._depths["-maxdepth"] and not (entry.is_pruned and self._prunes)
+                if entry.kind == stat.S_IFDIR and descends:
+                    waiting += _children(entry)
+
+    def _alternatives(self) -> _Test:
+        branches: list[list[_Test]] = [[]]
+        while self._words and self._words[0] != ")":
+            if self._words[0] in _OR:
+                self._words.popleft()
+                branches.append([])
+            else:
+                branches[-1].append(self._term())
+        if not all(branches):
+            raise _Unsupported
+        return lambda entry: any(all(test(entry) for test in branch) for branch in branches)
+
+    def _term(self) -> _Test:
+        word = self._words.popleft() if self._words else ""
+        match word:
+            case "-a" | "-and":
+                return self._term()
+            case "!" | "-not":
+                negated = self._term()
+                return lambda entry: not negated(entry)
+            case "(":
+                group = self._alternatives()
+                if not self._words:
+                    raise _Unsupported
+                self._words.popleft()
+                return group
+            case "-depth":
+                self._prunes = False
+                return lambda _: True
+            case "-maxdepth" | "-mindepth" if re.fullmatch(r"\d{1,4}", self._words[0]):
+                self._depths[word] = int(self._words.popleft())
+                return lambda _: True
+            case _ if word in _VALUED:
+                return _comparison(word, self._words.popleft())
+            case _ if word in _PLAIN:
+                return _PLAIN[word]
+        raise _Unsupported
+
+
+def _comparison(test: str, value: str) -> _Test:
+    if test in _BY_PATTERN and not re.search(r"\\|\[:", value):
+        Limit.WILDCARD.check(len(value))
+        fold = str.lower if test.startswith("-i") else str
+        pattern = fold(value).replace("[^", "[!")
+        if test.endswith("path") or test == "-wholename":
+            return lambda entry: fnmatchcase(fold(entry.path), pattern)
+        return lambda entry: fnmatchcase(fold(entry.path.rstrip("/").rpartition("/")[2]), pattern)
+    if test == "-type" and value in _TYPES:
+        return lambda entry: entry.kind == _TYPES[value]
+    if test in _SECONDS and re.fullmatch(r"[-+]\d{1,6}", value):
+        # -mtime drops the fraction of a day, so +1 means two days or more.
+        units = int(value[1:]) + (test == "-mtime" and value[0] == "+")
+        limit = time.time() - units * _SECONDS[test]
+        return lambda entry: (os.lstat(entry.full).st_mtime < limit) == (value[0] == "+")
+    raise _Unsupported
+
+
+def _children(parent: _Entry) -> Iterator[_Entry]:
+    prefix = parent.path if parent.path.endswith("/") else f"{parent.path}/"
+    with os.scandir(parent.full) as listing:
+        for child in listing:
+            if child.is_symlink():
+                kind = stat.S_IFLNK
+            else:
+                kind = stat.S_IFDIR if child.is_dir() else stat.S_IFREG if child.is_file() else 0
+            yield _Entry(prefix + child.name, child.path, kind, parent.depth + 1)
+
+
+def _is_empty(entry: _Entry) -> bool:
+    if entry.kind == stat.S_IFDIR:
+        return not os.listdir(entry.full)
+    return entry.kind == stat.S_IFREG and not os.lstat(entry.full).st_size
+
+
+def _print(entry: _Entry) -> bool:
+    entry.is_printed = True
+    return True
+
+
+def _prune(entry: _Entry) -> bool:
+    entry.is_pruned = True
+    return True
+
+
+_PLAIN: dict[str, _Test] = {"-empty": _is_empty, "-print": _print, "-prune": _prune}

@@ -3,23 +3,26 @@
 from __future__ import annotations
 
 import os
+from collections import deque
 from collections.abc import Collection, Sequence
 from typing import Literal, NamedTuple
 
 from synapse_hub.guard.effects import UNKNOWN_PATHSPEC, UNKNOWN_REVISION
 from synapse_hub.guard.shell.command import Command, joined
+from synapse_hub.guard.shell.limits import MAX_PATH_CHARACTERS
 
 _VALUED_GIT_OPTIONS = ("-C", "-c", "--git-dir", "--work-tree", "--namespace", "--config-env", "--super-prefix")
 _STRATEGY = "X= strategy= strategy-option="
 _PROGRESS = "continue skip abort quit"
 _PICK = f"m= S? mainline= {_STRATEGY} {_PROGRESS}"
+_BY_HISTORY = "merged= no-merged= contains= no-contains="
 _ADD = "dry-run patch interactive edit intent-to-add refresh all update chmod= pathspec-from-file="
 # By verb, the options that matter here. ``name=`` takes a value, ``name?`` only one that is attached to it.
 _OPTIONS = {
     "add": _ADD,
     "am": _PROGRESS,
     "apply": "cached index 3way",
-    "branch": "u= set-upstream-to= delete force move copy remotes contains= points-at= sort= format=",
+    "branch": f"u= set-upstream-to= delete force move copy remotes points-at= sort= format= {_BY_HISTORY}",
     "checkout": "b= B= orphan= force detach ours theirs merge patch recurse-submodules conflict= pathspec-from-file=",
     "checkout-index": "force all prefix= temp stage=",
     "cherry-pick": _PICK,
@@ -28,8 +31,9 @@ _OPTIONS = {
     "template= trailer= cleanup= amend all only include patch interactive dry-run pathspec-from-file=",
     "config": "f= t= file= type= default= comment= value= unset unset-all remove-section rename-section worktree "
     "get get-all get-regexp",
+    "diff": "diff-filter=",
     "fetch": "j= o= depth= force update-head-ok",
-    "for-each-ref": "format= sort= count=",
+    "for-each-ref": f"format= sort= count= {_BY_HISTORY}",
     "merge": f"m= F= s= S? message= file= into-name= autostash no-autostash ff ff-only {_STRATEGY} {_PROGRESS}",
     "mv": "force dry-run",
     "pull": f"s= j= depth= rebase no-rebase autostash no-autostash dry-run ff ff-only {_STRATEGY}",
@@ -68,7 +72,7 @@ class Invocation(NamedTuple):
 
 
 def invocation(command: Command) -> Invocation:
-    rest = list(command.words[1:])
+    rest = deque(command.words[1:])
     directory = command.directory
     options: list[str | None] = []
     settings: dict[str, str | None] = {}
@@ -78,18 +82,20 @@ def invocation(command: Command) -> Invocation:
     places: dict[str, str] = {}
     while rest and (word := rest[0]) and word.startswith("-"):
         name, equals, attached = word.partition("=")
-        taken = 2 if name in _VALUED_GIT_OPTIONS and not equals else 1
-        value = next(iter(rest[1:]), "") if taken == 2 else attached
+        taken = [rest.popleft()]
+        value: str | None = attached
+        if name in _VALUED_GIT_OPTIONS and not equals and rest:
+            value = rest.popleft()
+            taken.append(value)
         if name == "-C":
             directory = _within(directory, value)
         elif name in ("--git-dir", "--work-tree"):
             places[name] = _within(directory, value)
         else:
-            options += rest[:taken]
+            options += taken
         if name in ("-c", "--config-env") and value:
             key, given, setting = value.partition("=")
             settings[key.lower()] = None if name != "-c" else setting if given else "true"
-        rest = rest[taken:]
     for option, variable in (("--git-dir", "GIT_DIR"), ("--work-tree", "GIT_WORK_TREE")):
         if command.env.get(variable, "") != "":
             places.setdefault(option, _within(directory, command.env[variable]))
@@ -97,11 +103,14 @@ def invocation(command: Command) -> Invocation:
     git_dir = places.get("--git-dir", f"{directory}/.git")
     elsewhere = bool(places) and git_dir != f"{files}/.git"
     files = files if command.existing(files) else ""
-    return Invocation(files, options, rest[0] if rest else "", rest[1:], settings, elsewhere)
+    verb = rest.popleft() if rest else ""
+    return Invocation(files, options, verb, [*rest], settings, elsewhere)
 
 
 def _within(directory: str, path: str | None) -> str:
-    return joined(directory, path) if path is not None and (directory or path.startswith("/")) else ""
+    if path is None or not (directory or path.startswith("/")) or len(directory + path) > MAX_PATH_CHARACTERS:
+        return ""
+    return joined(directory, path)
 
 
 class GitWords:

@@ -11,6 +11,7 @@ from synapse_hub.guard.shell import find
 from synapse_hub.guard.shell.command import Word, program_of
 from synapse_hub.guard.shell.disk import Disk
 from synapse_hub.guard.shell.expansion import unescaped
+from synapse_hub.guard.shell.limits import Limit
 from synapse_hub.guard.shell.options import arguments
 
 # Output is worked out only when something needs it.
@@ -67,6 +68,7 @@ def _printf(template: str, values: list[str]) -> Word:
     slots = len(parts) - 1
     if not slots:
         return parts[0]
+    Limit.EXPANDED_CHARACTERS.check(len(template) * len(values) // slots)
     printed = []
     for start in range(0, len(values) or 1, slots):
         for at, part in enumerate(parts):

@@ -8,18 +8,19 @@ from __future__ import annotations
 
 import os
 import re
-import time
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from functools import cache
+from itertools import zip_longest
 from typing import NamedTuple
 
 from tree_sitter import Node
 
 from synapse_git.constants import MAX_COMMAND_CHARACTERS, MAX_COMMAND_STEPS, MAX_SHELL_DEPTH
-from synapse_hub.guard.shell import expansion, file_changes, find, listings, syntax, wrappers
+from synapse_hub.guard.shell import expansion, file_changes, find, listings, syntax, text_filters, wrappers
 from synapse_hub.guard.shell.command import Command, FileChange, TooComplex, Word, joined, program_of
 from synapse_hub.guard.shell.disk import Disk, OutOfTime
+from synapse_hub.guard.shell.limits import Budget, Limit
 from synapse_hub.guard.shell.new_checkouts import made_checkout
 from synapse_hub.guard.shell.outputs import Output, output_of
 from synapse_hub.guard.shell.programs import READERS, writes_besides
@@ -30,7 +31,6 @@ __all__ = ["Command", "TooComplex", "read"]
 
 _MAX_ROUNDS = 100
 _MAX_WORDS = 200_000
-_MAX_CPU_S = 5.0
 _MAX_STAGES = 3 * MAX_COMMAND_STEPS
 _READ_LOOP = re.compile(r"while\s+(?P<whole>IFS=\s+)?read\s+(-r\s+)?(?P<name>\w+)\s*[;\n]\s*do\s")
 _BRANCHES = ("elif_clause", "else_clause", "case_item")
@@ -41,13 +41,14 @@ _NEED_ARGUMENTS = ("cd", "pushd", "echo", "printf", "set", "realpath", "readlink
 def read(line: str, directory: str, *, asks_git: bool = False) -> list[Command]:
     """The commands in ``line``, which is about to be run in ``directory``, in their order.
 
-    ``asks_git``: Git's `listings` are run where later words depend on them.
+    ``asks_git``: where later words depend on one of Git's `listings`, the state of the checkout is read.
 
     Raises: TooComplex; CheckoutError, only if it ``asks_git``.
     """
     if len(line) > MAX_COMMAND_CHARACTERS:
         raise TooComplex(f"the command has more than {MAX_COMMAND_CHARACTERS:,} characters. Split it")
-    found = _Line(asks_git)
+    budget = Budget()
+    found = _Line(asks_git, budget, Disk(budget))
     try:
         _Shell(found, Scope(directory, {"HOME": (os.path.expanduser("~"),)}), 0).run_to_exit(line)
     except RecursionError:
@@ -74,24 +75,24 @@ class _Line:
     """What all shells of one line share. ``patterns``: the words that wildcards and searches have given."""
 
     asks_git: bool
+    budget: Budget
+    disk: Disk
     commands: list[Command] = field(default_factory=list)
-    disk: Disk = field(default_factory=Disk)
     patterns: set[str] = field(default_factory=set)
     stages: int = 0
-    started: float = field(default_factory=time.thread_time)
 
     def count_stage(self) -> None:
         self.stages += 1
         if len(self.commands) > MAX_COMMAND_STEPS or self.stages > _MAX_STAGES:
             raise TooComplex(f"the command has more than {MAX_COMMAND_STEPS:,} steps. Split it")
-        if time.thread_time() - self.started > _MAX_CPU_S:
-            raise TooComplex("the command takes too long to read. Split it")
+        self.budget.spend()
 
 
 class _Shell:
     """One shell process or subshell. ``depth``: how many scripts are around it."""
 
     def __init__(self, line: _Line, scope: Scope, depth: int, stdin: Output = _unknown) -> None:
+        self.budget = line.budget
         self._line = line
         self._disk = line.disk
         self._scope = scope
@@ -107,11 +108,14 @@ class _Shell:
         return outcome
 
     def variable(self, name: str) -> Sequence[Word] | None:
-        return self._scope.variable(name)
+        values = self._scope.variable(name)
+        if values:
+            self.budget.spend(words=len(values) - 1, characters=sum(len(text or "") for text in values))
+        return values
 
     def substitute(self, script: Node | str) -> Word:
         subshell = self._subshell()
-        outcome = subshell._script(script) if isinstance(script, str) else subshell._sequence(script.named_children)
+        outcome = subshell._script(script) if isinstance(script, str) else subshell._sequence(script.children)
         text = outcome.output() if self._searches else None
         return text and text.rstrip("\n")
 
@@ -142,19 +146,21 @@ class _Shell:
             )
         self._depth += 1
         tree = syntax.parse(text)
-        outcome = self._sequence(tree.named_children)
+        outcome = self._sequence(tree.children)
         self._depth -= 1
         if tree.has_error:  # the shell may understand more than tree-sitter
             self._add([None], self._scope.directory, {})
         return outcome
 
-    def _sequence(self, statements: Sequence[Node]) -> _Outcome:
+    def _sequence(self, parts: Sequence[Node]) -> _Outcome:
+        """``parts``: statements, and the punctuation between them."""
         outcome = _SILENT
         outputs = []
-        for statement in statements:
-            in_background = statement.next_sibling is not None and statement.next_sibling.type == "&"
-            outcome = (self._subshell() if in_background else self)._list(statement)
-            outputs.append(outcome.output)
+        for statement, following in zip_longest(parts, parts[1:]):
+            if statement.is_named:
+                in_background = following is not None and following.type == "&"
+                outcome = (self._subshell() if in_background else self)._list(statement)
+                outputs.append(outcome.output)
         return _Outcome(outcome.succeeds, lambda: _concatenated(outputs))
 
     def _list(self, statement: Node) -> _Outcome:
@@ -173,6 +179,7 @@ class _Shell:
         return _Outcome(succeeds, lambda: _concatenated(outputs))
 
     def _pipeline(self, stages: Sequence[Stage]) -> _Outcome:
+        Limit.PIPELINE.check(len(stages))
         start = len(self._line.commands)
         if len(stages) == 1:
             return self._stage(stages[0], start)
@@ -184,6 +191,7 @@ class _Shell:
     def _stage(self, stage: Stage, start: int) -> _Outcome:
         """``start``: the index of the first command of its pipeline."""
         self._line.count_stage()
+        Limit.REDIRECTIONS.check(len(stage.redirects))
         outer = self._stdin
         written = [change for redirect in stage.redirects for change in self._redirect(redirect)]
         if changes := file_changes.recorded(written, self._disk):
@@ -195,9 +203,10 @@ class _Shell:
         else:
             outcome = self._compound(stage.node)
         self._stdin = outer
+        sources = self._operands_since(start) if changes else frozenset()
         for change in changes:
             kept = self._disk.made_from.get(change.path, ()) if change.kind == "edits" else ()
-            self._disk.made_from[change.path] = self._operands_since(start).union(kept) - {change.path}
+            self._disk.made_from[change.path] = sources.union(kept) - {change.path}
         return outcome._replace(output=_unknown) if any(map(_takes_output, stage.redirects)) else outcome
 
     def _operands_since(self, start: int) -> frozenset[str]:
@@ -241,7 +250,7 @@ class _Shell:
             case "subshell":
                 subshell = self._subshell()
                 subshell._scope.on_exit = ""
-                outcome = subshell._sequence(node.named_children)
+                outcome = subshell._sequence(node.children)
                 subshell.run_to_exit("")
                 return outcome
             case "variable_assignment" | "variable_assignments" | "declaration_command" | "unset_command":
@@ -250,6 +259,7 @@ class _Shell:
             case "function_definition":
                 if body := node.child_by_field_name("body"):
                     self._scope.functions = {**self._scope.functions, text_of(node.child_by_field_name("name")): body}
+                    self._scope.check_size()
                 return _SILENT
             case "for_statement":
                 self._for(node)
@@ -258,7 +268,7 @@ class _Shell:
             case "if_statement" | "case_statement":
                 self._branches(node)
             case "compound_statement" | "do_group" | "ERROR":
-                return self._sequence(node.named_children)
+                return self._sequence(node.children)
             case "negated_command" | "test_command":
                 return _Outcome(self._condition(node))
             case "command_substitution" | "process_substitution":
@@ -270,7 +280,7 @@ class _Shell:
     def _condition(self, node: Node) -> bool | None:
         """Whether ``! COMMAND`` or ``[ … ]`` succeeds."""
         if node.type == "negated_command":
-            succeeds = self._sequence(node.named_children).succeeds
+            succeeds = self._sequence(node.children).succeeds
             return None if succeeds is None else not succeeds
         parts = node.children[1:-1]
         while parts and parts[-1].type == "unary_expression":
@@ -294,10 +304,10 @@ class _Shell:
         """Every branch starts from the same scope. Afterwards only what all agree on is known."""
         parts = node.children
         then = next((at for at, part in enumerate(parts) if part.type in ("then", "in")), 0)
-        holds = self._sequence([part for part in parts[:then] if part.is_named]).succeeds
-        rest = [part for part in parts[then:] if part.is_named]
+        holds = self._sequence(parts[:then]).succeeds
+        rest = parts[then:]
         branches = [[part for part in rest if part.type not in _BRANCHES]]
-        branches += [part.named_children for part in rest if part.type in _BRANCHES]
+        branches += [part.children for part in rest if part.type in _BRANCHES]
         before = self._scope
         ends = [] if holds or any(part.type == "else_clause" for part in rest) else [before]
         if holds is not None:
@@ -314,11 +324,11 @@ class _Shell:
         if self._read_lines(node):
             return
         before = self._scope.copy()
-        self._sequence(node.named_children)
+        self._sequence(node.children)
         self._scope.merge(before)
         if (self._scope.directory, self._scope.variables) != (before.directory, before.variables):
             before = self._scope.copy()
-            self._sequence(node.named_children)
+            self._sequence(node.children)
             self._scope.merge(before)
 
     def _read_lines(self, node: Node) -> bool:
@@ -363,6 +373,7 @@ class _Shell:
                 self._scope.variables[name] = ("",)
             if (exports or keyword == "unset") and name.isidentifier():
                 self._scope.exported |= {name}
+            self._scope.check_size()
 
     def _assign(self, node: Node, *rest: Node) -> str:
         """Returns the name of the variable. ``rest``: what tree-sitter has split off the value."""
@@ -374,6 +385,7 @@ class _Shell:
             values = [expansion.value([value, *rest], self) if value else ""]
         appends = any(part.type == "+=" for part in node.children)
         self._scope.variables[name] = (None,) if appends or bracket or node.has_error else tuple(values)
+        self._scope.check_size()
         return name
 
     def _words(self, nodes: list[Node], *, assigns: bool = False) -> list[Word]:
@@ -389,7 +401,7 @@ class _Shell:
         """``more``: its arguments after a redirection."""
         groups = syntax.adjacent([part for part in node.children if part.type not in syntax.REDIRECTS])
         assignments = [group for group in groups if group[0].type == "variable_assignment"]
-        parts = [part for group in groups if group not in assignments for part in group]
+        parts = [part for group in groups if group[0].type != "variable_assignment" for part in group]
         prefix = self._subshell() if assignments and parts else self
         assigned = [prefix._assign(*group) for group in assignments]
         env = self._scope.environment() | {name: next(iter(prefix.variable(name) or ()), None) for name in assigned}
@@ -446,9 +458,14 @@ class _Shell:
         """What the command at ``position`` in the line prints."""
         command = self._line.commands[position]
         text = output_of(command.words, command.directory, self._disk, stdin)
-        if text is None and self._line.asks_git:
-            text = listings.output_of(command, self._line.commands[:position], stdin)
-            self._line.patterns.update((text or "").split(), (text or "").splitlines())
+        self.budget.spend(characters=len(text or ""))
+        if text is not None or None in command.words:
+            return text
+        if command.program != "git":
+            text = text_filters.output_of([*map(str, command.words)], stdin, self._disk)
+        elif self._line.asks_git:
+            text = listings.output_of(command, self._line.commands[:position])
+        self._line.patterns.update((text or "").split(), (text or "").splitlines())
         return text
 
     def _run_started(self, words: list[Word], directory: str, env: dict[str, Word]) -> _Outcome | None:
@@ -480,9 +497,10 @@ class _Shell:
                 self._run_each(find.commands_of(action, paths), words, "" if elsewhere else directory, env)
 
     def _run_each(self, started: list[list[Word]], starter: list[Word], directory: str, env: dict[str, Word]) -> None:
+        typed = set(starter)
         for words in started:
             self._line.count_stage()
-            self._line.patterns.update(word for word in words if word and word not in starter)
+            self._line.patterns.update(word for word in words if word and word not in typed)
             self._subshell(_unknown)._run(words, directory, env)
 
     def _add(self, words: list[Word], directory: str, env: dict[str, Word]) -> None:
@@ -494,6 +512,7 @@ class _Shell:
         if made := made_checkout(command):
             self._disk.add(made, directory=True)
             self._disk.new_checkouts += (made,)
+            Limit.NEW_CHECKOUTS.check(len(self._disk.new_checkouts))
         if not self._disk.uncertain:
             self._disk.uncertain = writes_besides(command) != "nothing"
 

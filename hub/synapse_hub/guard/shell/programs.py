@@ -83,7 +83,7 @@ _TASK_RUNNERS = _names(
 _RUNNER_VALUED = "C f F p w prefix filter workspace cwd dir directory"
 _CHECK_TASK = re.compile(r"(.*[_.:-])?(t|tests?|nextest|spec|check|typecheck|verify|vet|clippy|lint)([:._-].*)?")
 _WRITING_TASK = re.compile(r"fix|update|format|fmt|gen|snap|write|bless|make|create|setup|seed")
-_SED_WRITES = re.compile(r"(^|[;{}/\d$\n])[gpiI]*\s*[wWe](\s|$)")
+_SED_WRITES = re.compile(r"(^|[;{}/\d$\n])[gpiI]*+[ \t]*+[wWe](\s|$)")
 _AWK_WRITES = re.compile(r"system|\|\s*(\"|getline)|\bprintf?\b[^;}]*>")
 # Files that are sourced to set variables.
 _PROFILE = re.compile(r"activate|\.?env(\.\w+)?|nvm\.sh|\.(bashrc|zshrc|profile|bash_profile)")
@@ -161,7 +161,9 @@ def _only_checks(words: list[Word]) -> bool:
     if _INTERPRETER.fullmatch(program):
         given = arguments(words[1:], "W X r I o", leading=True)
         inline = given.has("c", "e", "p")
-        return "test" in given.options or (not inline and bool(given.operands) and _only_checks(given.operands))
+        script = os.path.basename(given.operands[0] or "") if given.operands else ""
+        runs_script = not inline and bool(script) and not _INTERPRETER.fullmatch(script)
+        return "test" in given.options or (runs_script and _only_checks(given.operands))
     if program in _CHECKERS or (program in _FORMATTERS and not _CHECK_OPTIONS.isdisjoint(words)):
         return True
     if program not in _TASK_RUNNERS:

@@ -10,6 +10,7 @@ from tree_sitter import Node
 
 from synapse_hub.guard.shell.command import Word, joined
 from synapse_hub.guard.shell.disk import Disk
+from synapse_hub.guard.shell.limits import MAX_PATH_CHARACTERS, Limit
 from synapse_hub.guard.shell.options import arguments
 
 _PARAMETERS = "@"
@@ -32,6 +33,10 @@ class Scope:
 
     def copy(self) -> Scope:
         return replace(self, variables=dict(self.variables))
+
+    def check_size(self) -> None:
+        """Each subshell copies the scope. Raises: TooComplex."""
+        Limit.NAMES.check(max(len(self.variables), len(self.exported)) + len(self.functions))
 
     def child(self, directory: str, env: Mapping[str, Word], parameters: Sequence[Word]) -> Scope:
         """The scope of a new shell process."""
@@ -71,6 +76,8 @@ class Scope:
             target = self._text("OLDPWD")
         known = target is not None and (self.directory or target.startswith("/"))
         path = joined(self.directory, target or ".") if known else ""
+        if len(path) > MAX_PATH_CHARACTERS:
+            return False
         exists = bool(path) and disk.is_directory(path)
         if path and not exists and not disk.uncertain:
             return False

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import re
 import shlex
+from collections import deque
+from itertools import takewhile
 from typing import NamedTuple
 
 from synapse_hub.guard.shell.command import Word, program_of
+from synapse_hub.guard.shell.limits import MAX_PATH_CHARACTERS, Limit
 from synapse_hub.guard.shell.options import Arguments, all_values, arguments
 
 SHELLS = ("sh", "bash", "dash", "zsh", "ksh", "ash")
@@ -79,7 +82,10 @@ class Script(NamedTuple):
 def unwrapped(words: list[Word]) -> Unwrapped:
     moves: list[Word] = []
     env: dict[str, Word] = {}
+    depth = 0
     while name := _wrapper_name(words):
+        depth += 1
+        Limit.WRAPPERS.check(depth)
         rest = words[len(name.split()) :]
         if name in _AFTER_DASHES:
             words = rest[rest.index("--") + 1 :]
@@ -93,8 +99,9 @@ def unwrapped(words: list[Word]) -> Unwrapped:
         if name == "env":
             unset = [given.value("u"), *all_values(rest[: len(rest) - len(given.operands)], "unset")]
             env |= dict.fromkeys(filter(None, unset), "")
-        while words and ASSIGNMENT.match(words[0] or ""):
-            variable, _, env_value = (words.pop(0) or "").partition("=")
+        assignments = [*takewhile(ASSIGNMENT.match, (word or "" for word in words))]
+        words = words[len(assignments) :]
+        for variable, _, env_value in (assignment.partition("=") for assignment in assignments):
             env[variable] = None if env_value == UNKNOWN_VALUE else env_value
     return Unwrapped([None if word and UNKNOWN_VALUE in word else word for word in words], moves, env)
 
@@ -126,24 +133,27 @@ def _started(name: str, given: Arguments, words: list[Word]) -> list[Word]:
 
 def _split(line: Word) -> list[Word]:
     try:
-        return [None] if line is None or "$" in line else [*shlex.split(line)]
+        return [None] if line is None or "$" in line or len(line) > MAX_PATH_CHARACTERS else [*shlex.split(line)]
     except ValueError:
         return [None]
 
 
 def script_of(words: list[Word]) -> Script:
     """What the shell that ``words`` start will run. A script file is unknown."""
-    letters = ""
-    rest = words[1:]
-    while rest and (option := rest[0] or "").startswith(("-", "+")):
-        rest = rest[1:]
+    letters = set[str]()
+    remaining = deque(words[1:])
+    while remaining and (option := remaining[0] or "").startswith(("-", "+")):
+        remaining.popleft()
         if option in ("-", "--"):
             break
         if option.startswith("--"):
-            rest = rest[1:] if option in ("--rcfile", "--init-file") else rest
+            values = int(option in ("--rcfile", "--init-file"))
         else:
-            letters += option[1:]
-            rest = rest[option.count("o") + option.count("O") :]
+            letters.update(option[1:])
+            values = option.count("o") + option.count("O")
+        for _ in range(min(values, len(remaining))):
+            remaining.popleft()
+    rest = [*remaining]
     if "n" in letters:  # only checks the syntax
         return Script("", [])
     if "c" in letters:
@@ -162,9 +172,10 @@ def xargs_commands(words: list[Word], text: Word) -> list[list[Word]]:
     items = _items(given, text, by_line=replaces)
     if replaces:
         mark = given.value("I", "J", "i", "replace") or "{}"
-        return [[replaced(word, mark, item) for word in command] for item in items]
+        return for_each(command, mark, items)
     size = given.value("n", "max-args") or ""
     if size.isdecimal() and len(size) < 9 and int(size):
+        Limit.EXPANDED_WORDS.check(len(command) * len(items) // int(size))
         return [[*command, *items[at : at + int(size)]] for at in range(0, len(items), int(size))]
     return [[*command, *items]] if items or not given.has("r", "no-run-if-empty") else []
 
@@ -179,8 +190,16 @@ def _items(given: Arguments, text: Word, *, by_line: bool) -> list[Word]:
     return [line.lstrip() for line in text.split("\n") if line.strip()] if by_line else [*text.split()]
 
 
-def replaced(word: Word, mark: str, item: Word) -> Word:
-    """``word`` with ``item`` in place of a placeholder such as ``{}``."""
+def for_each(command: list[Word], mark: str, items: list[Word]) -> list[list[Word]]:
+    """``command`` for each item, which takes the place of a placeholder such as ``{}``. Raises: TooComplex."""
+    Limit.EXPANDED_WORDS.check(len(command) * len(items))
+    places = sum(word.count(mark) for word in command if word)
+    Limit.EXPANDED_CHARACTERS.check(sum(places * len(item or "") for item in items))
+    Limit.EXPANDED_CHARACTERS.check(sum(len(word or "") for word in command) * len(items))
+    return [[_replaced(word, mark, item) for word in command] for item in items]
+
+
+def _replaced(word: Word, mark: str, item: Word) -> Word:
     if word is None or mark not in word:
         return word
     return None if item is None else word.replace(mark, item)

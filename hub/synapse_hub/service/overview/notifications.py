@@ -11,7 +11,7 @@ import time
 from collections.abc import Sequence
 from contextlib import suppress
 
-from synapse_git import agent_names, git
+from synapse_git import agent_names, git, trusted_programs
 from synapse_git.bounded import trim
 from synapse_git.constants import NOTICE_COALESCE_SECONDS
 from synapse_git.repo_paths import from_wire
@@ -63,5 +63,7 @@ def _show(found: News, root: str) -> None:
     command = ["notify-send", "--app-name=synapse-git", "--", found.agent, html.escape(found.text, quote=False)]
     if sys.platform == "darwin":
         command = ["osascript", *(word for line in _MAC for word in ("-e", line)), found.agent, found.text]
-    with suppress(OSError, subprocess.TimeoutExpired):  # there is no desktop, or nothing that shows notifications
-        subprocess.run(command, env=env, capture_output=True, timeout=10, check=False)
+    if not (program := trusted_programs.find(command[0], env)):
+        return
+    with suppress(OSError, subprocess.TimeoutExpired):  # there is no desktop
+        subprocess.run([program, *command[1:]], env=env, capture_output=True, timeout=10, check=False)
