@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import json
 import os
 import shlex
+import stat
 import subprocess
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
@@ -11,7 +13,7 @@ from types import FrameType
 from typing import NamedTuple
 
 from synapse_git import git, refs, repo_paths, texts
-from synapse_git.changes import index, separation
+from synapse_git.changes import cross_check, index, separation
 from synapse_git.changes.index import Index
 from synapse_git.changes.scratch import scratch_directory
 from synapse_git.changes.separation import Chosen
@@ -25,7 +27,17 @@ from synapse_git.history.reading import has_content
 from synapse_git.history.working_tree import WorkingTree
 from synapse_git.interruptions import handled_by
 
-_OPERATIONS = {"MERGE_HEAD": "merge", "CHERRY_PICK_HEAD": "cherry-pick", "REVERT_HEAD": "revert"}
+# What Git keeps in the git dir during each command. A rebase may pick or merge, so it comes first.
+_OPERATIONS = {
+    "rebase-apply/applying": "am",
+    "rebase-apply": "rebase",
+    "rebase-merge": "rebase",
+    "MERGE_HEAD": "merge",
+    "CHERRY_PICK_HEAD": "cherry-pick",
+    "REVERT_HEAD": "revert",
+}
+# Under the private index, gc would prune what only the real one has. Hooks inherit these settings.
+_NO_MAINTENANCE = ("-c", "maintenance.auto=false", "-c", "gc.auto=0", "-c", "gc.pruneExpire=never")
 # Inherited by accident, these would lead Git to another repository.
 _REDIRECTS = ("GIT_DIR", "GIT_WORK_TREE", "GIT_COMMON_DIR", "GIT_OBJECT_DIRECTORY", "GIT_PREFIX")
 
@@ -73,7 +85,8 @@ def parts(files: Sequence[FileWork], chosen: Chosen) -> list[Part]:
     """What a commit of the chosen writers contains. Raises: CheckoutError."""
     found = []
     for file in (file for file in files if any(map(chosen, file.owners))):
-        blob = file.only(chosen)
+        is_divided = file.others(chosen) and file.divisible_lines is not None
+        blob = file.part(chosen, file.texts_to_commit(chosen)) if is_divided else Blob(file.mode, file.content)
         is_committed = file.base and file.base.mode == blob.mode and has_content(file.base, blob.content)
         is_empty = not file.base and blob.content == b"" and not any(map(chosen, file.owned.whole))
         if not is_committed and not is_empty:
@@ -81,14 +94,44 @@ def parts(files: Sequence[FileWork], chosen: Chosen) -> list[Part]:
     return found
 
 
+def objection(tree: WorkingTree, part: Part, chosen: Chosen) -> str:
+    """Why a divided file must not go in; '' if it may. Raises: CheckoutError."""
+    lines = part.file.owned.lines
+    if not part.partial or lines is None:
+        return ""
+    division = cross_check.Division(lines, separation.to_commit(lines, chosen), part.blob.content or b"")
+    return cross_check.against_head(tree, division, part.file.original)
+
+
+def check_writable(git_dir: str, common_dir: str) -> None:
+    """Raises: CheckoutError, where a sandbox keeps the repository read-only, as that of Codex does by default."""
+    folders = [*dict.fromkeys(map(os.path.realpath, (common_dir, git_dir)))]
+    if read_only := [folder for folder in folders if not os.access(folder, os.W_OK)]:
+        roots = json.dumps(folders, ensure_ascii=False)
+        raise CheckoutError(
+            f"{read_only[0]} is read-only here, so nothing can be committed. If this is a sandbox, run the command "
+            f"outside it. For Codex you can instead set writable_roots = {roots} under [sandbox_workspace_write] in "
+            "its config.toml. In Claude Code, add the command to the setting sandbox.excludedCommands"
+        )
+
+
 def check_possible(tree: WorkingTree) -> None:
-    """Raises: CheckoutError, while Git waits for a commit that has to contain the whole index."""
-    for name, operation in _OPERATIONS.items():
-        if refs.exists(tree.git_dir, name):
-            raise CheckoutError(
-                f"a {operation} is in progress, and its commit cannot be divided. Finish it first: "
-                f"git {operation} --continue"
-            )
+    """Raises: CheckoutError, while a Git command that makes commits is unfinished."""
+    if command := _unfinished_command(tree.git_dir):
+        raise CheckoutError(
+            f"git {command} is in progress, and its commits cannot be divided. Finish it first: "
+            f"git {command} --continue"
+        )
+
+
+def _unfinished_command(git_dir: str) -> str:
+    for name, command in _OPERATIONS.items():
+        if refs.exists(git_dir, name):
+            return command
+    # Between two commits of a series, only the list of the remaining ones tells.
+    with suppress(OSError), open(f"{git_dir}/sequencer/todo", "rb") as todo:
+        return "revert" if todo.readline().startswith(b"revert") else "cherry-pick"
+    return ""
 
 
 def commit(work: Work, head: str, chosen: Chosen, planned: Sequence[Part], invocation: Invocation) -> Outcome:
@@ -105,6 +148,7 @@ def commit(work: Work, head: str, chosen: Chosen, planned: Sequence[Part], invoc
                 f"Resolve it, then: git add {texts.shell(tree.full(unmerged[0]))}"
             )
         _build(work, private, head, planned)
+        _keep_staged_modes(work, private, staged)
         guarded = _guarded(work, chosen, planned)
         if refs.head(tree.git_dir) != head:
             raise Overtaken("HEAD has moved")
@@ -141,6 +185,14 @@ def _build(work: Work, private: Index, head: str, planned: Sequence[Part]) -> No
     private.put_contents({part.file.path: (part.blob.mode, part.blob.content or b"") for part in partial})
 
 
+def _keep_staged_modes(work: Work, private: Index, staged: Mapping[str, TreeEntry]) -> None:
+    """With ``core.fileMode=false``, only the index knows of `git add --chmod`."""
+    modes = {path: entry.mode for path, entry in staged.items() if stat.S_ISREG(entry.mode)}
+    if modes and not work.records_modes:
+        built = private.entries(modes).items()
+        private.put({path: entry._replace(mode=modes[path]) for path, entry in built if stat.S_ISREG(entry.mode)})
+
+
 def _run_git(private: Index, guarded: _Guarded, invocation: Invocation, children: list[int]) -> int:
     root = private.tree.root
     env = {key: value for key, value in invocation.env.items() if key not in _REDIRECTS}
@@ -156,7 +208,7 @@ def _run_git(private: Index, guarded: _Guarded, invocation: Invocation, children
                 cleanup = _output(root, env, "config", "--default=default", "--get", "commit.cleanup")
                 cleanup = "whitespace" if cleanup in ("default", "scissors") else cleanup
                 options += ["--edit", "--no-status", "--no-verbose", f"--cleanup={cleanup}"]
-        words = [git.program(env), "commit", *options]
+        words = [git.program(env), *_NO_MAINTENANCE, "commit", *options]
         with subprocess.Popen(words, cwd=root, env=env, stdout=2 if invocation.quiet else None) as child:
             children.append(child.pid)
             status = child.wait()

@@ -31,6 +31,13 @@ def mended(texts: Sequence[bytes], whole: bytes) -> list[bytes]:
     return result if _is_valid(b"".join(result)) else list(texts)
 
 
+def stripped(texts: Sequence[bytes], whole: bytes) -> list[bytes]:
+    """The lines ``texts`` without the commas that `mended` may change."""
+    if not _START.match(whole):
+        return list(texts)
+    return [text.rstrip().removesuffix(b",") for text in texts]
+
+
 def _is_valid(content: bytes) -> bool:
     try:
         json.loads(content)

@@ -7,8 +7,8 @@ from collections.abc import Collection, Sequence
 from itertools import groupby
 
 from synapse_git import refs
-from synapse_git.changes import separation, worktree_files
-from synapse_git.changes.undo_steps import Left, Plan, Step, Strip, load
+from synapse_git.changes import cross_check, separation, worktree_files
+from synapse_git.changes.undo_steps import Left, Plan, Step, Strip, load, sparing_hidden_content, unverified
 from synapse_git.changes.work import Blob, Work, by, matches, names_of
 from synapse_git.errors import CheckoutError
 from synapse_git.history import line_matching, line_owners, turns
@@ -37,7 +37,10 @@ def plan_last_turn(work: Work, name: str, pathspecs: Collection[str], strip: Str
         committed = _has_moved(work, path, bases.get(path), moves, entries[0].at)
         file = _File(work, path, at_head.get(path, _MISSING), committed=committed)
         file.plan(plan, entries, name, strip, force=force)
-    return plan
+    # Git's version stands in for each one that was clean, since the history has no copy of those.
+    once_clean = {path for path, entries in found.items() if any(one.before is None or one.clean for one in entries)}
+    from_head = [step.path for step in plan.steps if step.path in once_clean and step.path in bases]
+    return plan if force else sparing_hidden_content(work, plan, from_head)
 
 
 def _entries_since_turn(work: Work, name: str) -> dict[str, list[Entry]]:
@@ -111,9 +114,14 @@ class _File:
         remainder = separation.without(lines, strip, force=force)
         plan.left.extend(Left(path, "built_on", names_of(one.builders), one.line) for one in remainder.left)
         content = b"".join(line_owners.current(remainder.lines))
-        if content != now.content:
-            target = Blob(now.mode, content) if content or first.mode else _MISSING
-            plan.steps.append(Step(path, state, target, raw=True, lines=lines, heir=heir))
+        if content == now.content:
+            return
+        division = cross_check.Division(lines, remainder.kept, content)
+        if not force and (objection := cross_check.objection(self._work.tree, division)):
+            plan.left.append(unverified(path, objection))
+            return
+        target = Blob(now.mode, content) if content or first.mode else _MISSING
+        plan.steps.append(Step(path, state, target, raw=True, lines=lines, heir=heir))
 
     def _uncommitted(self, lines: Sequence[Line]) -> list[Line] | None:
         """``lines`` without the marks of changes that HEAD has by now."""

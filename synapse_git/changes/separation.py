@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from itertools import groupby
+from itertools import compress, groupby
 from typing import NamedTuple
 
 from synapse_git.changes import json_commas
-from synapse_git.history import line_matching, line_owners
-from synapse_git.history.line_matching import Hunk, is_significant
+from synapse_git.history import line_matching, line_order, line_owners
+from synapse_git.history.line_matching import Hunk, is_significant, without_end
 from synapse_git.history.line_owners import Line
 from synapse_git.history.writers import NOBODY, Writer, Writers
 
@@ -16,7 +16,9 @@ Chosen = Callable[[Writer], bool]
 
 
 class Dependency(NamedTuple):
-    """``builders`` have edited a line that ``authors`` added, or nested a line under it."""
+    """``builders`` have edited a line that ``authors`` added, nested a line under it, or written into the middle
+    of what ``authors`` have rewritten.
+    """
 
     builders: Writers
     authors: Writers
@@ -30,23 +32,16 @@ class Place(NamedTuple):
 
 
 class Remainder(NamedTuple):
+    """``kept``: for each of the earlier lines, whether the file has it afterwards."""
+
     lines: list[Line]
     left: list[Place]
+    kept: list[bool]
 
 
 def join(texts: Sequence[bytes]) -> bytes:
     """A file's content. A line that was the last one gets a line end if another follows it now."""
-    return b"".join(_with_line_ends(texts))
-
-
-def _with_line_ends(texts: Sequence[bytes]) -> list[bytes]:
-    return [*(_ended(text, texts) for text in texts[:-1]), *texts[-1:]]
-
-
-def _ended(text: bytes, among: Sequence[bytes]) -> bytes:
-    if text.endswith(b"\n"):
-        return text
-    return text + (b"\r\n" if any(one.endswith(b"\r\n") for one in among) else b"\n")
+    return b"".join(line_matching.with_ends(texts))
 
 
 def prerequisites(lines: Iterable[Line], chosen: Chosen) -> Writers:
@@ -57,6 +52,25 @@ def prerequisites(lines: Iterable[Line], chosen: Chosen) -> Writers:
     )
 
 
+def to_commit(lines: Iterable[Line], chosen: Chosen) -> list[bool]:
+    """For each line, whether a commit of the chosen writers has it. One that another has only deleted stays out."""
+    kept = []
+    for block in _blocks(lines):
+        replaced = _replaced(block)
+        for line in block:
+            is_deleted = line.added_by and line.removed_by and line not in replaced
+            is_added = not line.added_by or any(map(chosen, line.added_by))
+            kept.append(is_added and not is_deleted and not any(map(chosen, line.removed_by)))
+    return kept
+
+
+def rewriters(lines: Sequence[Line], chosen: Chosen) -> Writers:
+    """The other writers without whom a commit of the chosen ones has text that is neither in HEAD nor in the file."""
+    existing = {without_end(line.text) for line in lines if not (line.added_by and line.removed_by)}
+    committed = compress(lines, to_commit(lines, chosen))
+    return NOBODY.union(*(line.removed_by for line in committed if without_end(line.text) not in existing))
+
+
 def without(lines: Sequence[Line], strip: Callable[[Writers], Writers], *, force: bool = False) -> Remainder:
     """Take changes out. ``strip`` gives the owners that a change keeps; it goes if there are none.
 
@@ -64,23 +78,32 @@ def without(lines: Sequence[Line], strip: Callable[[Writers], Writers], *, force
     """
     result: list[Line] = []
     left: list[Place] = []
+    is_kept: list[bool] = []
     number = 1
     for block in _blocks(lines):
         builders = NOBODY.union(*(strip(one.builders) for one in _dependencies(block) if not strip(one.authors)))
+        after: Sequence[Line | None] = block
         if builders and not force:
             left.append(Place(number, builders))
-            kept = block
         else:
-            stripped = ((line, Line(line.text, strip(line.added_by), strip(line.removed_by))) for line in block)
-            kept = [new for old, new in stripped if new.added_by or not old.added_by]
-        result += kept
-        number += sum(not line.removed_by for line in kept)
-    return Remainder(_mended(result, b"".join(line_owners.current(lines))), left)
+            after = [_stripped(line, strip) for line in block]
+        present = [line is not None and not line.removed_by for line in after]
+        result += filter(None, after)
+        is_kept += present
+        number += sum(present)
+    return Remainder(_mended(result, b"".join(line_owners.current(lines))), left, is_kept)
+
+
+def _stripped(line: Line, strip: Callable[[Writers], Writers]) -> Line | None:
+    adders = strip(line.added_by)
+    return Line(line.text, adders, strip(line.removed_by)) if adders or not line.added_by else None
 
 
 def _mended(lines: list[Line], whole: bytes) -> list[Line]:
     """With the line ends and commas that are due now. On a line of HEAD, they are a change of the next writer below."""
-    texts = json_commas.mended(_with_line_ends(line_owners.current(lines)), whole)
+    texts = json_commas.mended(line_matching.with_ends(line_owners.current(lines)), whole)
+    if _loses_final_newline(lines, whole):
+        texts[-1] = without_end(texts[-1])
     result: list[Line] = []
     owners = line_owners.owners(lines)
     for line in reversed(lines):
@@ -93,6 +116,15 @@ def _mended(lines: list[Line], whole: bytes) -> list[Line]:
     return result[::-1]
 
 
+def _loses_final_newline(lines: Sequence[Line], whole: bytes) -> bool:
+    """If the file has none and HEAD has none, an added line that is the last one now gets none either."""
+    last = next((line for line in reversed(lines) if not line.removed_by), None)
+    last_in_head = next((line.text for line in reversed(lines) if not line.added_by), b"")
+    if last is None or not last.added_by or whole.endswith(b"\n") or last_in_head.endswith(b"\n"):
+        return False
+    return without_end(last.text) not in (b"", last_in_head)
+
+
 def _blocks(lines: Iterable[Line]) -> Iterator[list[Line]]:
     """Runs of changed lines, and of unchanged ones."""
     return (list(block) for _, block in groupby(lines, _is_changed))
@@ -102,14 +134,21 @@ def _is_changed(line: Line) -> bool:
     return bool(line.added_by or line.removed_by)
 
 
+def _replaced(block: Sequence[Line]) -> set[Line]:
+    """The uncommitted lines in whose place another writer has put its own."""
+    adders = NOBODY.union(*{line.added_by for line in block if not line.removed_by})
+    replaced = set()
+    for line in reversed(block):
+        if line.added_by and line_order.overlap(line.removed_by, adders):
+            replaced.add(line)
+            adders |= line.added_by
+    return replaced
+
+
 def _dependencies(block: Sequence[Line]) -> set[Dependency]:
     added = [line for line in block if line.added_by and not line.removed_by]
-    adders = NOBODY.union(*{line.added_by for line in added})
-    found = {
-        Dependency(line.removed_by, line.added_by)
-        for line in block
-        if line.added_by and any(remover.overlaps(adder) for remover in line.removed_by for adder in adders)
-    }
+    found = {Dependency(line.removed_by, line.added_by) for line in _replaced(block)}
+    found |= {Dependency(adders, removers) for adders, removers in line_order.unordered(block)}
     parents: list[Line] = []
     for line in (line for line in added if is_significant(line.text)):
         while parents and _depth(parents[-1]) >= _depth(line):

@@ -2,25 +2,27 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from typing import Literal, NamedTuple
 
 import msgspec
 from msgspec.structs import replace
 
 from synapse_git import repo_paths
-from synapse_git.changes import renames, separation
+from synapse_git.changes import cross_check, hidden_content, renames, separation
 from synapse_git.changes.work import Blob, FileWork, Work, by, is_called, names_of
 from synapse_git.history import line_owners
 from synapse_git.history.file_owners import Owned
 from synapse_git.history.git_objects import GITLINK
 from synapse_git.history.line_owners import Line
-from synapse_git.history.records import Copy, FileState
+from synapse_git.history.records import Copy, Entry, FileState
 from synapse_git.history.working_tree import git_mode
 from synapse_git.history.writers import NOBODY, Writer, Writers
 
 Strip = Callable[[Writers], Writers]
-Why = Literal["built_on", "shared", "inherited", "no_copy", "submodule", "conflict", "failed"]
+Why = Literal["built_on", "shared", "inherited", "no_copy", "submodule", "conflict", "failed", "filtered", "unverified"]
+
+_HIDES = "it has content that its clean filter keeps out of Git. To discard that too, add --force"
 
 
 class Left(msgspec.Struct, frozen=True):
@@ -77,6 +79,7 @@ def plan_all(work: Work, files: Sequence[FileWork], name: str, strip: Strip, *, 
     chosen = by(name)
     own = [file for file in files if any(map(chosen, file.owned.owners))]
     renamed = {file.origin.file.path: file for file in own if file.origin}
+    from_head = []
     for file in (file for file in own if file.path not in renamed):
         rest = strip(file.owned.owners)
         if any(map(chosen, rest)):
@@ -88,16 +91,47 @@ def plan_all(work: Work, files: Sequence[FileWork], name: str, strip: Strip, *, 
         elif file.origin and renamed[file.origin.file.path] is not file:  # a second copy of it
             plan.left.append(Left(file.path, "built_on", names_of(rest)))
         elif file.origin:
-            _plan_renamed(plan, file, file.origin.file, strip, force=force)
+            _plan_renamed(plan, work, file, file.origin.file, strip, force=force)
         elif not rest:
             back_to_head = Step(file.path, file.state, None, lines=file.owned.lines)
             plan.steps.append(_overwritten_step(work, file, name) or back_to_head)
+            if plan.steps[-1] is back_to_head and (file.base or _others_wrote(work, file, strip)):
+                from_head.append(file.path)
         elif file.owned.lines is not None:
-            if step := _lines_step(plan, file, strip, force=force):
+            if step := _lines_step(plan, work, file, strip, force=force):
                 plan.steps.append(step)
         else:
             _plan_whole(plan, work, file, name, strip)
-    return plan
+    return plan if force else sparing_hidden_content(work, plan, from_head)
+
+
+def sparing_hidden_content(work: Work, plan: Plan, paths: Collection[str]) -> Plan:
+    """``plan`` without the steps for those of ``paths`` that have content which a clean filter hides.
+
+    ``paths``: files whose target comes from Git. A file that Git takes for unchanged has no copy in the history, so
+    nobody knows whose that content is. Raises: CheckoutError.
+    """
+    hiding = hidden_content.among(work.tree, paths)
+    left = [Left(path, "filtered", detail=_HIDES) for path in hiding]
+    return Plan([step for step in plan.steps if step.path not in hiding], [*plan.left, *left])
+
+
+def unverified(path: str, objection: str) -> Left:
+    return Left(path, "unverified", detail=f"{objection}. Edit it by hand, or add --force and check the result")
+
+
+def _others_wrote(work: Work, file: FileWork, strip: Strip) -> bool:
+    """Has anybody else saved the new file, if only with content that has no owners since a filter hides it?"""
+    return any(strip(frozenset({entry.writer})) for entry in _since_clean(work, file))
+
+
+def _since_clean(work: Work, file: FileWork) -> Iterator[Entry]:
+    """The changes of the file since it was as in HEAD, newest first, without those that `undo` made."""
+    for stored in work.store.entries("path = ? AND worktree = ?", repo_paths.to_bytes(file.path), work.worktree):
+        if not stored.entry.undone:
+            yield stored.entry
+        if stored.entry.before is None:
+            return
 
 
 def _overwritten_step(work: Work, file: FileWork, name: str) -> Step | None:
@@ -113,7 +147,7 @@ def _overwritten_step(work: Work, file: FileWork, name: str) -> Step | None:
     return None
 
 
-def _lines_step(plan: Plan, file: FileWork, strip: Strip, *, force: bool) -> Step | None:
+def _lines_step(plan: Plan, work: Work, file: FileWork, strip: Strip, *, force: bool) -> Step | None:
     """None if a text file stays as it is. What has to be left is added to ``plan``."""
     lines = file.owned.lines or []
     remainder = separation.without(lines, strip, force=force)
@@ -126,13 +160,19 @@ def _lines_step(plan: Plan, file: FileWork, strip: Strip, *, force: bool) -> Ste
     owned = Owned(remainder.lines, whole)
     if owned == file.owned:
         return None
-    target = Blob(mode, b"".join(line_owners.current(remainder.lines))) if owned.owners else None
+    content = b"".join(line_owners.current(remainder.lines))
+    if content != file.content and not force:
+        division = cross_check.Division(lines, remainder.kept, content)
+        if objection := cross_check.against_head(work.tree, division, file.original):
+            plan.left.append(unverified(file.path, objection))
+            return None
+    target = Blob(mode, content) if owned.owners else None
     return Step(file.path, file.state, target, lines=lines, owned=owned)
 
 
-def _plan_renamed(plan: Plan, new: FileWork, old: FileWork, strip: Strip, *, force: bool) -> None:
+def _plan_renamed(plan: Plan, work: Work, new: FileWork, old: FileWork, strip: Strip, *, force: bool) -> None:
     """If the rename is undone, the others' lines go back to the old name with the file."""
-    step = _lines_step(plan, new, strip, force=force)
+    step = _lines_step(plan, work, new, strip, force=force)
     if step is None or step.owned is None:
         return
     movers = step.owned.whole

@@ -7,15 +7,17 @@ import stat
 from collections.abc import Callable, Collection, Iterable, Sequence
 from fnmatch import fnmatchcase
 from functools import cache, cached_property
+from itertools import compress
 from typing import TYPE_CHECKING, NamedTuple
 
 from synapse_git import agent_names, git, repo_paths
-from synapse_git.changes import json_commas, renames, separation
+from synapse_git.changes import filters, json_commas, renames, separation
 from synapse_git.changes.separation import Chosen
 from synapse_git.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history import line_matching, line_owners
 from synapse_git.history.file_owners import EXISTS, Owned
 from synapse_git.history.git_objects import GITLINK, TreeEntry
+from synapse_git.history.line_owners import Line
 from synapse_git.history.records import FileState
 from synapse_git.history.store import Store
 from synapse_git.history.working_tree import WorkingTree, git_mode
@@ -82,7 +84,8 @@ class Origin(NamedTuple):
 class FileWork:
     """A file that differs from HEAD. ``mode``: the one that Git would record, 0 if the file is deleted.
 
-    ``load`` gives a blob of the history, and ``deleted`` the deleted text files of the checkout.
+    ``load`` gives a blob of the history, ``deleted`` the deleted text files of the checkout, and ``filtered`` the
+    paths that have a clean filter.
     """
 
     def __init__(
@@ -92,12 +95,14 @@ class FileWork:
         mode: int,
         load: Callable[[str], bytes | None],
         deleted: Callable[[], Sequence[Origin]],
+        filtered: Callable[[], Collection[str]],
     ) -> None:
         self.path = path
         self.state = state
         self.mode = mode
         self.load = load
         self._deleted = deleted
+        self._filtered = filtered
 
     @cached_property
     def base(self) -> TreeEntry | None:
@@ -110,6 +115,30 @@ class FileWork:
         copy = self.state.copy
         is_readable = copy.blob and not self.state.pending and copy.size <= HISTORY_MAX_FILE_BYTES
         return self.load(self.state.stored or copy.blob) if is_readable else None
+
+    @cached_property
+    def is_filtered(self) -> bool:
+        """Does Git store something else than the user sees, line ends aside? Then the file is one piece.
+
+        That is so with a clean filter, and where ``ident`` or ``working-tree-encoding`` change the content.
+        """
+        if not stat.S_ISREG(self.mode):
+            return False
+        if self.state.stored and self.content is not None:
+            seen = self.load(self.state.copy.blob) or b""
+            if seen.replace(b"\r\n", b"\n") != self.content.replace(b"\r\n", b"\n"):
+                return True
+        return self.path in self._filtered()
+
+    @property
+    def divisible_lines(self) -> list[Line] | None:
+        """None for a file that is one piece."""
+        return None if self.owned.lines is None or self.is_filtered else self.owned.lines
+
+    @property
+    def original(self) -> TreeEntry | None:
+        """What HEAD has, for a renamed file under its old name."""
+        return self.origin.file.base if self.origin else self.base
 
     @cached_property
     def owned(self) -> Owned:
@@ -126,7 +155,7 @@ class FileWork:
             return None
         shares = ((renames.kept_share(lines, one.head, one.file.owners), one) for one in self._deleted())
         share, best = max(shares, key=lambda pair: pair[0], default=(0.0, None))
-        return best if share >= _RENAME_SHARE else None
+        return best if share >= _RENAME_SHARE and not self.is_filtered else None
 
     @cached_property
     def _recorded(self) -> Owned:
@@ -145,13 +174,21 @@ class FileWork:
         return frozenset(one for one in self.owners if not chosen(one))
 
     def only(self, chosen: Chosen) -> Blob:
-        """HEAD's version with the chosen writers' changes. A file without line owners cannot be divided."""
-        if not self.others(chosen) or (lines := self.owned.lines) is None:
+        """HEAD's version with the chosen writers' changes, or the whole file if it is one piece."""
+        if not self.others(chosen) or (lines := self.divisible_lines) is None:
             return Blob(self.mode, self.content)
+        return self.part(chosen, line_owners.with_only(lines, chosen))
+
+    def part(self, chosen: Chosen, texts: Sequence[bytes]) -> Blob:
+        """A version that has the lines ``texts``, and a new mode if that is a change of the chosen writers."""
         whole = self.owned.whole
         mode = self.mode if not whole or any(map(chosen, whole)) else self.earlier_mode
-        texts = json_commas.mended(line_owners.with_only(lines, chosen), self.content or b"")
-        return Blob(mode, separation.join(texts))
+        return Blob(mode, separation.join(json_commas.mended(texts, self.content or b"")))
+
+    def texts_to_commit(self, chosen: Chosen) -> list[bytes]:
+        """See `separation.to_commit`. Only for a file with line owners."""
+        lines = self.owned.lines or ()
+        return [line.text for line in compress(lines, separation.to_commit(lines, chosen))]
 
     def place_for(self, chosen: Chosen) -> FileWork:
         """The file that has `only` the chosen writers' changes: the origin, if the rename is not one of them."""
@@ -160,8 +197,7 @@ class FileWork:
     @property
     def earlier_mode(self) -> int:
         """The mode of a text file before anybody changed it."""
-        base = self.origin.file.base if self.origin else self.base
-        return base.mode if base else REGULAR
+        return self.original.mode if self.original else REGULAR
 
     def prerequisites(self, chosen: Chosen) -> Writers:
         """The other writers without whose changes those of the chosen ones make no sense."""
@@ -181,7 +217,7 @@ class FileWork:
         lines, whole = self.owned.lines, self.owned.whole
         if not others or lines is None or content is None:
             return others
-        if Blob(mode, content) == self.only(chosen):
+        if Blob(mode, content) == self.part(chosen, self.texts_to_commit(chosen)):
             return NOBODY
         changes = {*separation.writers_in(separation.align(lines, line_matching.split(content)))}
         changes |= {whole} if whole and mode != self.earlier_mode else set()
@@ -263,11 +299,17 @@ class Work:
             stamp.inode,
         )
 
+    @property
+    def records_modes(self) -> bool:
+        """Does Git take the executable bit from the file system?"""
+        return self._supports["filemode"]
+
     def _visible(self, states: dict[str, FileState]) -> list[FileWork]:
         hidden = self.tree.hidden_paths() if any(state.base for state in states.values()) else frozenset()
         deleted = cache(self._deleted)
+        filtered = cache(lambda: filters.with_clean_filter(self.tree.root, states))
         return [
-            FileWork(path, state, self._mode(state), self.store.blobs.get, deleted)
+            FileWork(path, state, self._mode(state), self.store.blobs.get, deleted, filtered)
             for path, state in states.items()
             if path not in hidden and not self._is_nobodys(path, state)
         ]

@@ -3,25 +3,27 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 import click
 
 from synapse_git import refs, repo_paths, texts
 from synapse_git.changes import commit as committing
-from synapse_git.changes import index
+from synapse_git.changes import index, separation
 from synapse_git.changes.commit import Invocation, Outcome, Overtaken, Part
-from synapse_git.changes.work import Work, by, names_of
+from synapse_git.changes.separation import Chosen
+from synapse_git.changes.work import FileWork, Work, by, names_of
 from synapse_git.cli import output, work_access
 from synapse_git.cli.command import command, complete_files, text
 from synapse_git.cli.context import Context
 from synapse_git.errors import CheckoutError, Refused, UsageError
-from synapse_git.history.writers import YOU
+from synapse_git.history.writers import NOBODY, YOU, Writers
 from synapse_git.interruptions import interruptible
 
 _LOCK_PATIENCE_S = 15.0
 _ATTEMPTS = 3
 _SHOWN = 10
+_OTHER_FILES = "synapse-git commit -m TEXT -- PATH…"
 
 
 @command()
@@ -68,6 +70,7 @@ def commit(
     env = {**context.env, **({"SYNAPSE_AGENT": context.agent_option} if context.agent_option else {})}
     edits = not options
     options += [f"--{name.replace('_', '-')}" for name, given in flags.items() if given]
+    committing.check_writable(context.checkout.git_dir, context.checkout.common_dir)
     with work_access.open_work(context) as work, interruptible():
         pathspecs = work_access.pathspecs(context, work, paths)
         names = [*writers] or [_caller(context, work)]
@@ -105,7 +108,7 @@ def _commit(
 
 def _plan(context: Context, work: Work, names: Sequence[str], pathspecs: Sequence[str]) -> list[Part]:
     """Raises: Refused, UsageError."""
-    chosen, agent = by(*names), work_access.acting_agent(context)
+    chosen = by(*names)
     work_access.check_paths(work, pathspecs)
     for name in names:
         work_access.check_known(context, work, name)
@@ -115,20 +118,63 @@ def _plan(context: Context, work: Work, names: Sequence[str], pathspecs: Sequenc
         where = " in those paths" if pathspecs else ""
         detail = f"nothing to commit: there are no uncommitted changes{where} by {_listed(names)}"
         raise _refused(detail, "See whose there are: synapse-git diff --stat")
-    needed = {part.file.path: part.file.prerequisites(chosen) for part in planned}
-    if agent:  # a file without line owners would go in with all that the others did to it
-        needed |= {part.file.path: part.file.others(chosen) for part in planned if part.file.owned.lines is None}
-    needed = {path: authors for path, authors in needed.items() if authors}
-    if needed:
-        authors = names_of({author for some in needed.values() for author in some})
-        whose = " and ".join(work_access.called(context, name) for name in authors)
-        detail = f"in {output.listed([*needed])}, the changes of {_listed(names)} build on uncommitted ones of {whose}"
-        if agent:
-            fix = "Wait until those are committed, or commit your other files: synapse-git commit -m TEXT -- PATH…"
-        else:
-            fix = f"Commit those first, or all together: {_typed([*authors, *names])}"
-        raise _refused(f"{detail}. Nothing was committed", fix)
+    _check_separable(context, [part.file for part in planned], names)
+    for part in planned:
+        if objection := committing.objection(work.tree, part, chosen):
+            detail = f"{repo_paths.show(part.file.path)} cannot be divided safely: {objection}"
+            raise _only_together(context, detail, part.file.others(chosen), names)
     return planned
+
+
+def _check_separable(context: Context, files: Sequence[FileWork], names: Sequence[str]) -> None:
+    """Raises: Refused, if the changes cannot go in without those of other writers."""
+    chosen, agent = by(*names), work_access.acting_agent(context)
+    shared = [file for file in files if file.others(chosen)]
+
+    def involved(writers_in: Callable[[FileWork], Writers]) -> tuple[str, Writers]:
+        by_path = {file.path: writers for file in shared if (writers := writers_in(file))}
+        return output.listed([*by_path]), NOBODY.union(*by_path.values())
+
+    paths, others = involved(lambda file: file.others(chosen) if file.is_filtered else NOBODY)
+    if others:
+        detail = f"Git converts {paths} with a filter, so the changes of {_called(context, others)} cannot be left out"
+        raise _only_together(context, detail, others, names)
+    paths, others = involved(lambda file: separation.rewriters(file.owned.lines or (), chosen))
+    if others:
+        detail = f"in {paths}, lines of {_listed(names)} were rewritten by {_called(context, others)}"
+        raise _only_together(context, f"{detail}, and their earlier text is not in the file any more", others, names)
+    # A file without line owners would go in with all that the others did to it.
+    paths, others = involved(
+        lambda file: file.others(chosen) if agent and file.owned.lines is None else file.prerequisites(chosen)
+    )
+    if not others:
+        return
+    detail = f"in {paths}, the changes of {_listed(names)} build on uncommitted ones of {_called(context, others)}"
+    if any(_needs(file, by(*names_of(others)), chosen) for file in shared):
+        raise _only_together(context, detail, others, names)
+    if agent:
+        fix = f"Wait until those are committed, or commit your other files: {_OTHER_FILES}"
+    else:
+        fix = f"Commit those first, or all together: {_typed([*names_of(others), *names])}"
+    raise _refused(f"{detail}. Nothing was committed", fix)
+
+
+def _needs(file: FileWork, first: Chosen, second: Chosen) -> bool:
+    """Does a commit of the ``first`` writers need changes of the ``second`` ones?"""
+    return any(map(second, file.prerequisites(first) | separation.rewriters(file.owned.lines or (), first)))
+
+
+def _only_together(context: Context, detail: str, others: Writers, names: Sequence[str]) -> Refused:
+    together = _typed([*names_of(others), *names])
+    if work_access.acting_agent(context):
+        fix = f"Commit your other files: {_OTHER_FILES}. The person can commit all together: {together}"
+    else:
+        fix = f"Name only the other files, or commit all together: {together}"
+    return _refused(f"{detail}. Nothing was committed", fix)
+
+
+def _called(context: Context, writers: Writers) -> str:
+    return " and ".join(work_access.called(context, name) for name in names_of(writers))
 
 
 def _failure(outcome: Outcome) -> BaseException:
@@ -162,8 +208,8 @@ def _report(context: Context, names: Sequence[str], planned: Sequence[Part], out
         return
     notes = []
     for part in planned:
-        path, others = repo_paths.show(part.file.path), names_of(part.file.others(chosen))
-        whose = " and ".join(work_access.called(context, name) for name in others)
+        path, others = repo_paths.show(part.file.path), part.file.others(chosen)
+        whose = _called(context, others)
         if part.partial:
             notes.append(f"{path} went in only in part, without the changes by {whose}. That version was never tested.")
         elif others and part.file.owned.lines is None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from bisect import bisect_right
 from collections.abc import Iterator, Sequence
-from itertools import accumulate
+from itertools import accumulate, pairwise
 from typing import NamedTuple
 
 _LAYOUT = b" \t\r\n\f\v,;"
@@ -13,11 +13,15 @@ _QUOTES = bytes.maketrans(b"'", b'"')
 # Formatters also add and drop these when they wrap a line.
 _WRAPPING = b"()\\"
 _WORD = re.compile(rb"[0-9A-Za-z\x00\x80-\xff]")
+_FIRST_WORD = re.compile(rb"[0-9A-Za-z_\x80-\xff]+")
 
 _SIMILAR = 0.6
+# The share of their letter pairs that a line and an edit of it have in common, at least.
+_EDITED = 0.4
 _COMPARED_BYTES = 200
 # Bounds on the quadratic steps, for one hunk.
 _MAX_COMPARISONS = 2000
+_MAX_ALIGNED_PAIRS = 10_000
 _MAX_SEARCHED_BYTES = 100_000_000
 
 
@@ -33,6 +37,18 @@ def split(content: bytes) -> list[bytes]:
     """The lines with their ends. As in Git, only a line feed ends one."""
     *lines, last = content.split(b"\n")
     return [line + b"\n" for line in lines] + ([last] if last else [])
+
+
+def without_end(line: bytes) -> bytes:
+    return line.removesuffix(b"\n").removesuffix(b"\r")
+
+
+def with_ends(lines: Sequence[bytes]) -> list[bytes]:
+    """A line that was the last one gets a line end, like those of the others, if another follows it now."""
+    if all(line.endswith(b"\n") for line in lines[:-1]):
+        return list(lines)
+    end = b"\r\n" if any(line.endswith(b"\r\n") for line in lines) else b"\n"
+    return [*(line if line.endswith(b"\n") else line + end for line in lines[:-1]), *lines[-1:]]
 
 
 def fingerprint(line: bytes) -> bytes:
@@ -137,3 +153,56 @@ def similar_pairs(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[
                 free.remove(candidate)
                 yield index, candidate
                 break
+
+
+def edited_pairs(old: Sequence[bytes], new: Sequence[bytes]) -> list[tuple[int, int]]:
+    """The indexes of old lines and of the new lines that have taken their places, both ascending."""
+    if not old or not new:
+        return []
+    same = equal_pairs([*map(fingerprint, old)], [*map(fingerprint, new)])
+    pairs = []
+    for (old_above, new_above), (old_end, new_end) in pairwise([(-1, -1), *same, (len(old), len(new))]):
+        between = _aligned(old[old_above + 1 : old_end], new[new_above + 1 : new_end])
+        pairs += [(old_above + 1 + at_old, new_above + 1 + at_new) for at_old, at_new in between]
+        pairs.append((old_end, new_end))
+    return pairs[:-1]
+
+
+def _aligned(old: Sequence[bytes], new: Sequence[bytes]) -> list[tuple[int, int]]:
+    """The ascending pairs with the highest total likeness.
+
+    Unless all lines pair up, an edit has to keep the first word: `result = f(x)` is no edit of `return f(x)`.
+    """
+    old_letters, new_letters = [*map(_letter_pairs, old)], [*map(_letter_pairs, new)]
+    in_step = [(index, index) for index in range(len(old))]
+    is_in_step = len(old) == len(new) and all(map(_likeness, old_letters, new_letters))
+    if len(old) * len(new) > _MAX_ALIGNED_PAIRS:
+        return in_step if is_in_step else []
+    new_words = [*map(_first_word, new)]
+    # For each number of new lines: the best total, and its pairs.
+    best: list[tuple[float, tuple[tuple[int, int], ...]]] = [(0.0, ())] * (len(new) + 1)
+    for at_old, word in enumerate(map(_first_word, old)):
+        row = best[:1]
+        for at_new, (total, pairs) in enumerate(best[:-1]):
+            choices = [row[-1], best[at_new + 1]]
+            may_pair = word == new_words[at_new] or (is_in_step and at_old == at_new)
+            if may_pair and (likeness := _likeness(old_letters[at_old], new_letters[at_new])):
+                choices.append((total + likeness, (*pairs, (at_old, at_new))))
+            row.append(max(choices, key=lambda choice: choice[0]))
+        best = row
+    return list(best[-1][1])
+
+
+def _letter_pairs(line: bytes) -> set[tuple[int, int]]:
+    return set(pairwise(fingerprint(line)[:_COMPARED_BYTES].lower()))
+
+
+def _likeness(old: set[tuple[int, int]], new: set[tuple[int, int]]) -> float:
+    """The Dice coefficient, or 0 if it is too low for an edit."""
+    likeness = 2 * len(old & new) / (len(old) + len(new) or 1)
+    return likeness if likeness >= _EDITED else 0.0
+
+
+def _first_word(line: bytes) -> bytes:
+    word = _FIRST_WORD.search(line)
+    return word[0].lower() if word else b""

@@ -2,20 +2,20 @@
 
 A file is the list of all lines that HEAD or anybody since has had, in order, each with who added it and who removed it.
 `write` and `rebase` mark what they change with `FRESH`. `settle` then gives those lines to the writer, or back to the
-owners from whom they were taken earlier.
+owners from whom they were taken earlier. `line_order` says where a removed line stands among the added ones.
 """
 
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable, Sequence
-from itertools import groupby
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from itertools import groupby, pairwise
 from typing import NamedTuple
 
 import msgspec
 
-from synapse_git.history import line_matching
-from synapse_git.history.line_matching import Hunk, fingerprint, is_significant
+from synapse_git.history import line_matching, line_order
+from synapse_git.history.line_matching import Hunk, fingerprint, is_significant, without_end
 from synapse_git.history.writers import NOBODY, Writer, Writers
 
 FRESH: Writers = frozenset({Writer(("\0",))})
@@ -74,8 +74,7 @@ def with_only(lines: Iterable[Line], chosen: Callable[[Writer], bool]) -> list[b
         for line in lines
         if (not line.added_by or any(map(chosen, line.added_by))) and not any(map(chosen, line.removed_by))
     ]
-    # The line feed after what was the last line may be another writer's change.
-    return [text if text.endswith(b"\n") else text + b"\n" for text in texts[:-1]] + texts[-1:]
+    return line_matching.with_ends(texts)
 
 
 def added_hunks(lines: Iterable[Line]) -> list[Undone]:
@@ -93,13 +92,10 @@ def write(lines: Sequence[Line], writer: Writer, texts: Sequence[bytes], *, exac
 
     ``exact``: an edit tool replaced text that it had quoted, so nothing was undone by accident.
     """
-    places = [index for index, line in enumerate(lines) if not line.removed_by]
-    live = [lines[index] for index in places]
-    segments = []
-    for start, end, new in _hunks(live, texts, writer):
-        low = places[start - 1] + 1 if start else 0
-        high = places[end] if end < len(places) else len(lines)
-        segments.append(_Segment(low, lines[low:high], new))
+    hunks = _hunks([line for line in lines if not line.removed_by], texts, writer)
+    lines = line_order.interleaved(lines, hunks, frozenset({writer}))
+    bounds = _live_bounds(lines)
+    segments = [_Segment(lines, bounds[start] + 1, bounds[end + 1], new) for start, end, new in hunks]
     _follow_moves(segments)
     result: list[Line] = []
     undone: list[Undone] = []
@@ -110,28 +106,73 @@ def write(lines: Sequence[Line], writer: Writer, texts: Sequence[bytes], *, exac
         segment.follow_layout(NOBODY if exact else _owners_around(lines, segment, writer))
         result += [*lines[done : segment.low], *segment.lines(writer)]
         undone += [] if exact else segment.undone()
-        done = segment.low + len(segment.old)
+        done = segment.high
     result, cancelled = _realigned([*result, *lines[done:]])
     return Written(result, undone if exact else undone + cancelled)
 
 
 def rebase(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line]:
-    """The same file once HEAD has ``head``. What still differs keeps its owners."""
+    """The same file once HEAD has ``head``. What still differs keeps its owners and its order."""
     live = [line for line in lines if not line.removed_by]
     removers = {line.text: line.removed_by for line in lines if line.removed_by}
+    bounds = _live_bounds(lines)
     result: list[Line] = []
     at_head = at_live = 0
     for start, end, new in _hunks_against(head, live):
         result += from_head(head[at_head:start])
         at_live += start - at_head
-        # A file that was renamed has no record of its removals. Who wrote a replacement has removed the original.
-        adders = {line.added_by for line in live[at_live : at_live + len(new)]}
-        replacer = (adders.pop() if len(adders) == 1 else NOBODY) or FRESH
-        result += [Line(text, NOBODY, removers.get(text, replacer)) for text in head[start:end]]
-        result += [Line(line.text, line.added_by or FRESH) for line in live[at_live : at_live + len(new)]]
+        result += _rebased(lines[bounds[at_live] + 1 : bounds[at_live + len(new) + 1]], head[start:end], removers)
         at_live += len(new)
         at_head = end
     return result + from_head(head[at_head:])
+
+
+def _live_bounds(lines: Sequence[Line]) -> list[int]:
+    """The indexes of the lines that are in the file, between -1 and the length."""
+    return [-1, *(index for index, line in enumerate(lines) if not line.removed_by), len(lines)]
+
+
+def _rebased(old: Sequence[Line], gone: Sequence[bytes], removers: Mapping[bytes, Writers]) -> list[Line]:
+    """One hunk of `rebase`: the live lines of ``old`` stand where HEAD has ``gone``."""
+    dead = [index for index, line in enumerate(old) if line.removed_by]
+    pairs = line_matching.equal_pairs([without_end(old[index].text) for index in dead], [*map(without_end, gone)])
+    known = [(dead[at_dead], at_gone) for at_dead, at_gone in pairs]
+    # A file that was renamed has no record of its removals. Who wrote a replacement has removed the original.
+    adders = {line.added_by for line in old if not line.removed_by}
+    replacer = (adders.pop() if len(adders) == 1 else NOBODY) or FRESH
+    result: list[Line] = []
+    at_old = at_gone = 0
+    for old_end, gone_end in (*known, (len(old), len(gone))):
+        unknown = [Line(text, NOBODY, removers.get(text, replacer)) for text in gone[at_gone:gone_end]]
+        added = _still_uncommitted(old[at_old:old_end])
+        result += _with_originals(added, unknown) if len(adders) > 1 else [*unknown, *added]
+        if old_end < len(old):
+            result.append(Line(gone[gone_end], NOBODY, old[old_end].removed_by))
+        at_old, at_gone = old_end + 1, gone_end + 1
+    return result
+
+
+def _still_uncommitted(lines: Sequence[Line]) -> list[Line]:
+    """Of lines that HEAD lacks, those that are in the file, and the ones that these were built on."""
+    kept, adders = [], NOBODY
+    for line in reversed(lines):
+        if not line.removed_by or (line.added_by and line_order.overlap(line.removed_by, adders)):
+            kept.append(Line(line.text, line.added_by or FRESH, line.removed_by))
+            adders |= line.added_by
+    return kept[::-1]
+
+
+def _with_originals(added: Sequence[Line], originals: Sequence[Line]) -> list[Line]:
+    """Several writers' lines, each after the line of HEAD that it is an edit of."""
+    result: list[Line] = []
+    at_original = at_added = 0
+    for original, edit in line_matching.edited_pairs([line.text for line in originals], [line.text for line in added]):
+        text, edited = originals[original].text, added[edit]
+        if edit + 1 < len(added) and text.rstrip(b",\r\n") == edited.text.rstrip(b",\r\n"):
+            edited = edited._replace(added_by=added[edit + 1].added_by)  # the next line needs the comma
+        result += [*originals[at_original:original], *added[at_added:edit], Line(text, NOBODY, edited.added_by), edited]
+        at_original, at_added = original + 1, edit + 1
+    return [*result, *originals[at_original:], *added[at_added:]]
 
 
 def fresh_change(lines: Iterable[Line]) -> tuple[Counter[bytes], Counter[bytes]]:
@@ -170,7 +211,7 @@ def settle(lines: Iterable[Line], writers: Writers, returned: Iterable[Undone] =
 
 def _owners_around(lines: Sequence[Line], segment: _Segment, writer: Writer) -> Writers:
     """Who added the line before the segment, or else the one after it; nobody if ``writer`` added either."""
-    end = segment.low + len(segment.old)
+    end = segment.high
     marks = [line.added_by for line in (*lines[max(segment.low - 1, 0) : segment.low], *lines[end : end + 1])]
     if any(owner.overlaps(writer) for owners in marks for owner in owners):
         return NOBODY
@@ -212,14 +253,15 @@ def _hunks(live: Sequence[Line], texts: Sequence[bytes], writer: Writer) -> list
 
 
 def _hunks_against(head: Sequence[bytes], live: Sequence[Line]) -> list[Hunk]:
-    """The hunks from ``head`` to the file. Where one fits at several places, it covers the lines that have owners."""
+    """The hunks from ``head`` to the file. Where one fits at several places, it covers one writer's lines."""
 
-    def unowned(hunk: Hunk) -> int:
-        return sum(not line.added_by for line in live[hunk.start : hunk.end])
+    def misfits(hunk: Hunk) -> int:
+        marks = [line.added_by for line in live[hunk.start : hunk.end]]
+        return 2 * marks.count(NOBODY) + (len({*marks}) > 1)
 
     texts = [line.text for line in live]
     found, shift = [], 0
-    for start, end, removed in _slid(line_matching.hunks(texts, head), texts, unowned):
+    for start, end, removed in _slid(line_matching.hunks(texts, head), texts, misfits):
         found.append(Hunk(start + shift, start + shift + len(removed), texts[start:end]))
         shift += len(removed) - (end - start)
     return found
@@ -236,12 +278,14 @@ def _slid(hunks: list[Hunk], old: Sequence[bytes], cost: Callable[[Hunk], int]) 
 
 
 class _Segment:
-    """One hunk: ``old``, the lines of the list from index ``low`` on, removed ones included, give way to ``new``."""
+    """One hunk: ``old``, the ``lines`` from ``low`` to ``high``, removed ones included, give way to ``new``."""
 
-    def __init__(self, low: int, old: Sequence[Line], new: Sequence[bytes]) -> None:
+    def __init__(self, lines: Sequence[Line], low: int, high: int, new: Sequence[bytes]) -> None:
         self.low = low
-        self.old = old
+        self.high = high
+        self.old = old = _without_final_newline_change(lines[low:high], new)
         self.new = new
+        self._below = lines[high] if high < len(lines) else None
         dead = [index for index, line in enumerate(old) if line.removed_by]
         pairs = line_matching.equal_pairs([old[index].text for index in dead], new)
         # Removed lines that come back: their index in `old`, by their index in `new`.
@@ -298,12 +342,16 @@ class _Segment:
                     self.inherit(index, marks)
 
     def lines(self, writer: Writer) -> list[Line]:
-        """The new list. Removed lines stand before those that replace them."""
+        """The new list."""
         result: list[Line] = []
         at_old = at_new = 0
         for new_end, old_end in (*self._revived.items(), (len(self.new), len(self.old))):
-            result += filter(None, (self._removed(index, writer) for index in range(at_old, old_end)))
-            result += [Line(self.new[index], self._inherited.get(index, FRESH)) for index in range(at_new, new_end)]
+            below = self.old[old_end] if old_end < len(self.old) else self._below
+            old, new = range(at_old, old_end), range(at_new, new_end)
+            cuts = line_order.cuts(self.old[at_old:old_end], self.new[at_new:new_end], below, frozenset({writer}))
+            for (old_done, new_done), (old_cut, new_cut) in pairwise([(0, 0), *cuts]):
+                result += filter(None, (self._removed(index, writer) for index in old[old_done:old_cut]))
+                result += [Line(self.new[index], self._inherited.get(index, FRESH)) for index in new[new_done:new_cut]]
             if old_end < len(self.old):
                 result.append(self.old[old_end]._replace(removed_by=NOBODY))
             at_old, at_new = old_end + 1, new_end + 1
@@ -324,6 +372,16 @@ class _Segment:
             ((line.added_by, line.text) for line in gone if line.added_by),
             ((line.removed_by, line.text) for line in back),
         )
+
+
+def _without_final_newline_change(old: Sequence[Line], new: Sequence[bytes]) -> Sequence[Line]:
+    """A line of HEAD that has only gained or lost the final newline is still HEAD's to whoever changes it next."""
+    for index, (original, line) in enumerate(pairwise(old)):
+        is_replaced = original.removed_by and not original.added_by and line.added_by and not line.removed_by
+        differs_in_end = original.text.endswith(b"\n") != line.text.endswith(b"\n")
+        if is_replaced and differs_in_end and without_end(original.text) == without_end(line.text):
+            return [*old[:index], original if original.text in new else Line(original.text), *old[index + 2 :]]
+    return old
 
 
 def _follow_moves(segments: Sequence[_Segment]) -> None:

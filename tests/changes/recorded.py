@@ -60,10 +60,10 @@ class Recorded:
         """``writer``: a name, or several for overlapping commands."""
         names = (writer,) if isinstance(writer, str) else writer
         by = PERSON if writer == YOU else Writer(names, "sure" if len(names) == 1 else "probably")
-        self._with_recorder(lambda recorder: recorder.record(paths, lambda _: Cause(by, exact=paths is not None)))
+        self.with_recorder(lambda recorder: recorder.record(paths, lambda _: Cause(by, exact=paths is not None)))
 
     def begin_turn(self, agent):
-        self._with_recorder(lambda recorder: turns.record(recorder.store, agent, time.time()))
+        self.with_recorder(lambda recorder: turns.record(recorder.store, agent, time.time()))
 
     def undo(self, writer, *pathspecs, **options):
         request = undo.Request(writer, pathspecs=pathspecs, **options)
@@ -72,7 +72,7 @@ class Recorded:
             recorder.record(None, lambda _: Cause())
             return undo.undo(recorder, request, lambda _: Cause())
 
-        return self._with_recorder(act)
+        return self.with_recorder(act)
 
     def picture(self):
         """Each file's content or link target, and whether it is executable."""
@@ -84,7 +84,7 @@ class Recorded:
                 found[str(file.relative_to(self.root))] = state
         return found
 
-    def _with_recorder(self, act):
+    def with_recorder(self, act):
         results = []
 
         def main(_):

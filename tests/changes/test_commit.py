@@ -66,12 +66,11 @@ def test_the_editor_hooks_signing_and_filters_work(repo):
     repo.git("config", "core.editor", script(home / "editor", 'echo "from the editor" >"$1"'))
     repo.git("config", "filter.rot.clean", "tr a-z n-za-m")
     repo.box.write(".git/info/attributes", "*.rot filter=rot\n")
-    repo.run("ana", "echo ana >whole.rot; echo ana >part.rot")
-    repo.run("you", "echo you >>part.rot")
+    repo.run("ana", "echo ana >whole.rot")
     repo.synapse("commit", "--of", "ana")
     made = repo.git("cat-file", "commit", "HEAD")
     assert "gpgsig" in made and made.endswith("from the editor\nfrom the hook\n")
-    assert repo.git("show", "HEAD:whole.rot", "HEAD:part.rot") == "nan\nnan\n"
+    assert repo.git("show", "HEAD:whole.rot") == "nan\n"
 
 
 def test_a_hook_may_put_the_others_lines_aside_and_reformat(repo):
@@ -130,7 +129,45 @@ def test_paths_may_be_excluded_and_given_from_the_top(repo):
     assert repo.status() == [" M a", "?? d/x.lock"]
 
 
-def test_a_merge_is_not_divided(repo):
-    repo.git("update-ref", "MERGE_HEAD", "HEAD")
+@pytest.mark.parametrize(
+    ("stopped", "command"),
+    [
+        ("git merge other", "merge"),
+        ("git rebase other", "rebase"),
+        ("git rebase --apply other", "rebase"),
+        ("git format-patch -1 --stdout other~ | git am", "am"),
+        ("git cherry-pick other~ other; git commit -qam resolved", "cherry-pick"),
+        ("git revert other~ other; git commit -qam resolved", "revert"),
+    ],
+)
+def test_it_refuses_until_a_git_command_that_commits_is_finished(box, stopped, command):
+    repo = Recorded(box, {"a": "base\n"})
+    commits = "for text in 1 2; do echo $text >a; git commit -qam $text; done"
+    repo.run("you", f"git switch -qc other; {commits}; git switch -q -; echo 3 >a; git commit -qam 3; {stopped}; true")
+    repo.write("ana", "new", "new\n")
+    ended = box.synapse("commit", "-m", "x", "--of", "ana")
+    assert ended.code == 4 and f"git {command} --continue" in ended.err
+
+
+def test_neither_git_nor_a_hook_prunes_what_only_the_real_index_has(repo):
+    repo.run("you", "git repack -qd; git commit -q --allow-empty -m two; git repack -qd; echo staged >b; git add b")
+    for setting in ("gc.autoPackLimit=1", "gc.autoDetach=false", "gc.pruneExpire=now"):
+        repo.git("config", *setting.split("="))
+    script(repo.root / ".git/hooks/post-commit", "ls .git/objects/pack/*.pack >.git/packs; git gc -q")
+    repo.synapse("commit", "-m", "x", "--of", "ana")
+    assert len(repo.read(".git/packs").split()) == 2 and repo.git("show", ":b") == "staged\n"
+
+
+def test_a_mode_that_only_the_index_has_is_committed(repo):
+    repo.git("config", "core.fileMode", "false")
+    repo.run("ana", "echo true >new.sh; git add --chmod=+x new.sh")
+    repo.synapse("commit", "-m", "x", "--of", "ana")
+    assert repo.git("ls-tree", "HEAD", "new.sh").startswith("100755")
+
+
+def test_a_read_only_git_dir_is_answered_with_the_setting_for_codex(repo, monkeypatch):
+    git_dir, access = os.path.realpath(repo.root / ".git"), os.access
+    # Root may write whatever the permissions say.
+    monkeypatch.setattr(os, "access", lambda path, mode: (path, mode) != (git_dir, os.W_OK) and access(path, mode))
     ended = repo.box.synapse("commit", "-m", "x")
-    assert ended.code == 4 and "git merge --continue" in ended.err
+    assert ended.code == 4 and f'writable_roots = ["{git_dir}"]' in ended.err

@@ -53,7 +53,7 @@ def test_committing_all_writers_ends_in_the_working_tree(box, seed):
         if writer in done:
             continue
         ended = box.synapse("commit", "-m", writer, "--of", writer)
-        assert not ended.code or "build on" in ended.err, ended.text
+        assert not ended.code or "build on" in ended.err or "were rewritten by" in ended.err, ended.text
         if not ended.code:
             done.add(writer)
             committed = repo.git("grep", "-hI", "", "HEAD").splitlines(keepends=True)

@@ -1,0 +1,139 @@
+"""A file that several have written is divided in the right way, or it is left."""
+
+import pytest
+from msgspec.structs import replace
+
+from synapse_git.changes import cross_check
+from synapse_git.history.file_owners import Run
+from synapse_git.history.line_owners import Line
+from synapse_git.history.writers import PERSON, Writer
+from tests.changes.recorded import Recorded, numbered
+
+ANA, YOU = frozenset({Writer(("ana",))}), frozenset({PERSON})
+
+
+def left(outcome):
+    return [(place.path, place.why) for place in outcome.left]
+
+
+def refusal(repo, *arguments):
+    head = repo.git("rev-parse", "HEAD")
+    ended = repo.box.synapse("commit", "-m", "x", *arguments)
+    assert ended.code == 1 and repo.git("rev-parse", "HEAD") == head
+    return ended.err
+
+
+@pytest.mark.parametrize(
+    ("head", "anas", "both", "yours"),
+    [
+        ("open()|send(a)|", "open()|other|", "open()|check()|other|", "open()|check()|send(a)|"),
+        ("open()|send(a)|", "open()|send(b)|", "start|send(b)|", "start|send(a)|"),
+        ("lock(a)|free(a)|", "lock(b)|free(b)|", "lock(b)|use()|free(b)|", "lock(a)|use()|free(a)|"),
+        ("send(a)|", "log()|send(a, b)|", "log()|check()|send(a, b)|", "check()|send(a)|"),
+        ("top|end", "top|end|ana", "top|END|ana", "top|END"),
+        ("top", "top|ana", "top|ana|you", "top|you"),
+    ],
+)
+def test_a_line_stays_on_its_side_of_what_another_has_replaced(box, head, anas, both, yours):
+    repo = Recorded(box, {"a": head.replace("|", "\n")})
+    repo.begin_turn("ana")
+    repo.write("ana", "a", anas.replace("|", "\n"))
+    repo.write("you", "a", both.replace("|", "\n"))
+    assert repo.undo("ana", last=True).left == []
+    assert repo.read("a").split() == yours.replace("|", "\n").split()
+
+
+def test_the_order_and_the_dependencies_outlast_a_commit_of_other_lines(box):
+    repo = Recorded(box, {"a": numbered(9) + "end"})
+    repo.edit("ana", "a", "end", "by ana")
+    repo.edit("you", "a", "by ana", "above\nby ana\nbelow")
+    repo.edit("ana", "a", "line 3\n", "x = 1\n")
+    repo.edit("bob", "a", "x = 1\n", "x = 2\n")
+    repo.synapse("commit", "-m", "x")
+    assert repo.git("show", "HEAD:a") == numbered(9) + "above\nend\nbelow"
+    assert "--of ana --of bob" in refusal(repo, "--of", "bob")
+    repo.undo("bob")
+    repo.undo("ana")
+    assert repo.status() == []
+
+
+def test_a_line_in_the_middle_of_a_rewrite_has_no_place_without_it(box):
+    repo = Recorded(box, {"a": "return send(a)\n"})
+    repo.write("ana", "a", "answer = send(a)\nfinish(answer)\n")
+    repo.edit("you", "a", "finish", "log(answer)\nfinish")
+    assert left(repo.undo("ana")) == [("a", "built_on")]
+    assert "Commit those first" in refusal(repo)
+    repo.synapse("commit", "-m", "x", "--of", "ana")
+    assert repo.git("show", "HEAD:a") == "answer = send(a)\nfinish(answer)\n"
+
+
+def test_text_that_another_has_taken_out_of_the_file_is_not_committed(box):
+    repo = Recorded(box, {"deleted": numbered(), "rewritten": numbered()})
+    for path in ("deleted", "rewritten"):
+        repo.edit("you", path, "line 2\n", "line 2\nfine\ntoken = 1234\n")
+    repo.edit("ana", "deleted", "token = 1234\n", "")
+    repo.edit("ana", "rewritten", "1234", "lookup()")
+    assert refusal(repo).endswith("commit all together: synapse-git commit --of ana --of you\n")
+    assert "Commit those first" not in refusal(repo, "--of", "ana")
+    repo.synapse("commit", "-m", "x", "--", "deleted")
+    repo.synapse("commit", "-m", "x", "--of", "ana", "--of", "you")
+    assert repo.status() == [] and "1234" not in repo.git("log", "-p")
+
+
+def test_line_owners_that_do_not_fit_head_are_not_used(box):
+    repo = Recorded(box, {"a": "1\n2\n"})
+    repo.write("ana", "a", "ana\n2\n")
+    repo.write("you", "a", "ana\n2\nyou\n")
+
+    def damage(recorder):
+        state = recorder.store.file(recorder.id, "a")
+        runs = (Run(1, removed_by=ANA, texts=(b"never there\n",)), *state.ownership.runs[1:])
+        recorder.store.put_file(recorder.id, "a", replace(state, ownership=replace(state.ownership, runs=runs)))
+
+    repo.with_recorder(damage)
+    assert left(repo.undo("ana")) == [("a", "unverified")]
+    assert repo.read("a") == "ana\n2\nyou\n"
+
+
+@pytest.mark.parametrize(
+    ("result", "objection"),
+    [(b"1\n2\n3\nyou\n", ""), (b"1\n2\n3you\n", "other lines"), (b"1\n2\nyou\n3\n", "do not give the file")],
+)
+def test_a_result_is_compared_with_the_file_and_with_gits_merge(box, result, objection):
+    lines = [Line(b"ana\n", ANA), Line(b"1\n"), Line(b"2\n"), Line(b"3\n"), Line(b"you\n", YOU)]
+    division = cross_check.Division(lines, [line.added_by != ANA for line in lines], result)
+    said = Recorded(box, {}).with_recorder(lambda recorder: cross_check.objection(recorder.tree, division))
+    assert objection in said and bool(said) == bool(objection)
+
+
+@pytest.fixture
+def converted(box):
+    """ana and you have changed files whose content Git converts. No driver is set for `plain`."""
+    attributes = "notebook filter=strip\nplain filter=unknown\nid ident\nlatin working-tree-encoding=ISO-8859-1\n"
+    files = dict.fromkeys(("notebook", "plain", "latin"), numbered()) | {"id": "$Id$\n" + numbered()}
+    repo = Recorded(box, files | {".gitattributes": attributes})
+    repo.git("config", "filter.strip.clean", "sed /^output/d")
+    repo.run("ana", r"rm id; git checkout -q id; for f in notebook plain id latin; do printf 'an\344\n' >>$f; done")
+    repo.run("you", "for f in notebook plain id latin; do echo you >>$f; done")
+    return repo
+
+
+def test_a_converted_file_is_shown_and_committed_as_one_piece(converted):
+    assert "Git converts id, latin, notebook with a filter" in refusal(converted, "--of", "ana")
+    for path, is_divided in (("notebook", False), ("plain", True)):
+        assert f"| {1 if is_divided else 2} +" in converted.synapse("diff", "--stat", "ana", "--", path)
+    converted.synapse("commit", "-m", "x", "--of", "ana", "--of", "you")
+    assert converted.status() == []
+
+
+@pytest.mark.parametrize("last", [False, True])
+def test_undo_spares_what_a_clean_filter_hides(box, last):
+    repo = Recorded(box, {".gitattributes": "*.nb filter=strip\n", "run.nb": numbered(), "fresh.nb": numbered()})
+    repo.git("config", "filter.strip.clean", "sed /^output/d")
+    repo.run("you", "echo output >>run.nb")
+    repo.begin_turn("ana")
+    repo.run("ana", "for f in run fresh new; do echo ana >>$f.nb; done; echo output >>new.nb")
+    assert left(repo.undo("ana", last=last)) == [("run.nb", "filtered")]
+    assert repo.status() == [" M run.nb"] and "output" in repo.read("run.nb")
+    repo.undo("ana", last=last, force=True)
+    assert repo.status() == []
