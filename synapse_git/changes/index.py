@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import os
+import re
+import stat
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 
-from synapse_git import git, refs, repo_paths, texts, uncommitted
-from synapse_git.changes.scratch import scratch_directory
-from synapse_git.constants import PRIVATE_INDEX
+from synapse_git import git, refs, repo_paths, texts, uncommitted, watchdog
+from synapse_git.changes import index_lock, scratch
+from synapse_git.changes.scratch import process_token, scratch_directory
+from synapse_git.constants import HISTORY_MAX_FILE_BYTES, PRIVATE_INDEX
 from synapse_git.errors import CheckoutError
 from synapse_git.history.blobs import blob_id
 from synapse_git.history.git_objects import TreeEntry
@@ -21,6 +24,7 @@ _LOCK_POLL_S = 0.05
 _SAY_WAITING_AFTER_S = 1.0
 # Maximum paths per Git call.
 _MAX_ARGUMENTS = 400
+_AFTER_KILL = "synapse_git.changes.after_kill"
 
 
 def run(root: str, arguments: Sequence[str], env: Mapping[str, str], stdin: bytes = b"") -> bytes:
@@ -38,6 +42,12 @@ def object_format(tree: WorkingTree) -> str:
     """``sha1`` or ``sha256``."""
     by_length = {40: "sha1", 64: "sha256"}
     return by_length.get(len(refs.head(tree.git_dir))) or git.output(tree.root, "rev-parse", "--show-object-format")
+
+
+def file_at(tree: WorkingTree, commit: str, path: str) -> TreeEntry | None:
+    """What ``commit`` has at ``path``, unless that is a directory. Raises: CheckoutError."""
+    entry = tree.objects.entry(commit, path)
+    return None if entry and stat.S_ISDIR(entry.mode) else entry
 
 
 def argument(path: str) -> str:
@@ -71,6 +81,12 @@ class Index:
                 mode, object_id, stage = facts.decode("ascii").split()
                 found[path] = TreeEntry(int(mode, 8) if stage == "0" else 0, object_id)
         return found
+
+    def cached_sizes(self, paths: Collection[str]) -> dict[str, int]:
+        """The size that each file had in the worktree when Git last found it equal to its entry; 0 if unknown."""
+        listed = self.git("ls-files", "--debug", "-z", "--", *uncommitted.specs(paths)) if paths else b""
+        rows = re.findall(rb"([^\0]+)\0(?:  .*\n)*?  size: (\d+).*\n", listed)
+        return {repo_paths.from_bytes(name): int(size) for name, size in rows}
 
     def put(self, entries: Mapping[str, TreeEntry | None]) -> None:
         """None removes a path."""
@@ -109,7 +125,7 @@ def private_copy(tree: WorkingTree) -> Iterator[Index]:
     """A copy of the real index. It lies in the git dir, so that it can be renamed. Raises: CheckoutError."""
     import shutil  # `diff` does without it
 
-    index = Index(tree, f"{tree.git_dir}/{PRIVATE_INDEX}{os.urandom(4).hex()}")
+    index = Index(tree, f"{tree.git_dir}/{PRIVATE_INDEX}{process_token()}-{os.urandom(4).hex()}")
     try:
         try:
             # Git needs the modification time to tell which cached stat data it can trust.
@@ -129,36 +145,107 @@ def private_copy(tree: WorkingTree) -> Iterator[Index]:
 def locked(tree: WorkingTree, patience_s: float, waiting: Callable[[], None] | None = None) -> Iterator[None]:
     """Hold ``index.lock`` as Git does, so that nobody stages or commits meanwhile. Raises: CheckoutError.
 
-    ``waiting`` is called once if the lock is not free soon.
+    ``waiting`` is called once if the lock is not free soon. If this process is killed, a watchdog runs `repair`.
     """
-    lock, began = f"{tree.git_dir}/index.lock", time.monotonic()
-    while not _create(lock):
+    with ExitStack() as stack:
+        try:
+            stack.enter_context(watchdog.if_killed(_AFTER_KILL, tree.root, tree.git_dir, process_token()))
+            stack.callback(index_lock.release, tree.git_dir, _wait_for_lock(tree, patience_s, waiting))
+        except OSError as error:
+            advice = f"Is this a sandbox? {texts.OUTSIDE_SANDBOX}"
+            raise CheckoutError(f"{tree.git_dir} cannot be written: {error.strerror}. {advice}") from error
+        yield
+
+
+def _wait_for_lock(tree: WorkingTree, patience_s: float, waiting: Callable[[], None] | None) -> int:
+    began = time.monotonic()
+    while (descriptor := index_lock.take(tree.git_dir, process_token())) is None:
+        if repair(tree):
+            continue
         waited_s = time.monotonic() - began
         if waited_s > patience_s:
             raise CheckoutError(
                 "another Git command is running in this checkout. Nothing was changed: try again when it has ended. "
-                f"If none is running, one has crashed: rm {texts.shell(lock)}"
+                f"If none is running, one has crashed: rm {texts.shell(index_lock.path(tree.git_dir))}"
             )
         if waiting and waited_s > _SAY_WAITING_AFTER_S:
             waiting()
             waiting = None
         time.sleep(_LOCK_POLL_S)
-    try:
-        yield
-    finally:
-        with suppress(FileNotFoundError):
-            os.unlink(lock)
+    return descriptor
 
 
-def _create(lock: str) -> bool:
-    try:
-        os.close(os.open(lock, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o666))
-    except FileExistsError:
-        return False
-    except OSError as error:
-        advice = f"Is this a sandbox? {texts.OUTSIDE_SANDBOX}"
-        raise CheckoutError(f"{os.path.dirname(lock)} cannot be written: {error.strerror}. {advice}") from error
+def repair(tree: WorkingTree, patience_s: float = 0.0) -> bool:
+    """If a killed process of ours has left the lock: finish its index update, and remove its lock and its files.
+
+    Returns whether it did. ``patience_s``: how long to wait for the holder to end. Raises: CheckoutError, OSError.
+    """
+    with index_lock.abandoned(tree.git_dir, patience_s) as abandoned:
+        if abandoned is None or index_lock.is_committing(abandoned[0].token):
+            return False
+        holder, descriptor = abandoned
+        try:
+            head = refs.head(tree.git_dir)
+            if head != holder.head and _has_committed(tree, holder.token, head):
+                _stage_commit(tree, holder.head, head)
+        finally:
+            remove_temporary_files(tree, holder.token)
+            index_lock.remove(tree.git_dir, descriptor)
     return True
+
+
+def remove_temporary_files(tree: WorkingTree, token: str) -> None:
+    """Those of the killed process with that `process_token`."""
+    for file in _private_files(tree, token):
+        with suppress(FileNotFoundError):
+            os.unlink(file)
+    scratch.remove_all(tree, token)
+
+
+def _private_files(tree: WorkingTree, token: str) -> list[str]:
+    return [f"{tree.git_dir}/{name}" for name in os.listdir(tree.git_dir) if name.startswith(PRIVATE_INDEX + token)]
+
+
+def _has_committed(tree: WorkingTree, token: str, head: str) -> bool:
+    """Was ``head`` made from one of that process's indexes? `git reset --soft` moves HEAD without the lock."""
+    for file in _private_files(tree, token):
+        with suppress(git.GitFailed):  # a lock file, or half a copy
+            if not Index(tree, file).git("diff-index", "--cached", "--name-only", head, "--"):
+                return True
+    return False
+
+
+def _stage_commit(tree: WorkingTree, old: str, new: str) -> None:
+    """Put a commit's changes into the real index, where they would show as staged reversals. Staged work stays."""
+    with private_copy(tree) as real:
+        listed = real.git("diff-tree", "-r", "-z", "--name-only", "--no-commit-id", "--root", *filter(None, (old, new)))
+        changed = [repo_paths.from_bytes(path) for path in listed.split(b"\0")[:-1]]
+        staged = real.entries(changed)
+        entries: dict[str, TreeEntry | None] = {}
+        contents: dict[str, tuple[int, bytes]] = {}
+        for path in changed:
+            base, committed, entry = file_at(tree, old, path), file_at(tree, new, path), staged.get(path)
+            if entry == base:
+                entries[path] = committed
+            elif entry and committed and entry != committed and (merged := _merged(tree, entry, base, committed)):
+                contents[path] = committed.mode if base and entry.mode == base.mode else entry.mode, merged
+        real.put(entries)
+        real.put_contents(contents)
+        real.install()
+
+
+def _merged(tree: WorkingTree, staged: TreeEntry, base: TreeEntry | None, committed: TreeEntry) -> bytes | None:
+    """None unless all three are text. Where they collide, the staged lines stay."""
+    if not all(stat.S_ISREG(entry.mode) for entry in (staged, base, committed) if entry):
+        return None
+    with scratch_directory(tree) as folder:
+        for number, entry in enumerate((staged, base, committed)):
+            content = tree.objects.read(entry.id, HISTORY_MAX_FILE_BYTES) if entry else b""
+            if content is None or b"\0" in content:
+                return None
+            with open(f"{folder}/{number}", "wb") as file:
+                file.write(content)
+        return run(tree.root, ["merge-file", "--stdout", "--ours", *(f"{folder}/{number}" for number in range(3))], {})
 
 
 def _store_blobs(tree: WorkingTree, contents: Sequence[bytes]) -> list[str]:

@@ -5,10 +5,23 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from functools import cache
 
 from synapse_git import repo_paths
 from synapse_git.errors import CheckoutError
 from synapse_git.history.working_tree import WorkingTree
+
+_PREFIX = "synapse-git-"
+
+
+def process_token() -> str:
+    """It is in the names of this process's temporary files. A PID would not do: each sandbox counts from 1."""
+    return _token(os.getpid())
+
+
+@cache
+def _token(_pid: int) -> str:
+    return os.urandom(4).hex()
 
 
 @contextmanager
@@ -22,11 +35,24 @@ def scratch_directory(tree: WorkingTree) -> Iterator[str]:
             _delete(folder)
 
 
-def _create(tree: WorkingTree) -> str:
+def remove_all(tree: WorkingTree, token: str) -> None:
+    """Delete the directories that a killed process has left."""
+    for place in _places(tree):
+        with suppress(OSError):
+            for entry in list(os.scandir(place)):
+                if entry.name.startswith(f"{_PREFIX}{token}-") and entry.is_dir(follow_symlinks=False):
+                    _delete(entry.path)
+
+
+def _places(tree: WorkingTree) -> list[str]:
     """In the checkout, its files would count as somebody's work. A sandbox may leave only the git dir writable."""
     usual = (os.path.realpath(place) for place in (os.environ.get("TMPDIR"), "/tmp") if place)  # noqa: S108 - a new name
-    for place in (*(one for one in usual if not repo_paths.covers(tree.root, one)), tree.git_dir):
-        folder = f"{place}/synapse-git-{os.urandom(8).hex()}"
+    return [*(place for place in usual if not repo_paths.covers(tree.root, place)), tree.git_dir]
+
+
+def _create(tree: WorkingTree) -> str:
+    for place in _places(tree):
+        folder = f"{place}/{_PREFIX}{process_token()}-{os.urandom(8).hex()}"
         with suppress(OSError):
             os.mkdir(folder, 0o700)
             return folder

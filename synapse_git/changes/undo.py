@@ -5,26 +5,31 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import Literal, NamedTuple
 
 import msgspec
 from msgspec.structs import replace
 
 from synapse_git import repo_paths
-from synapse_git.changes import index, last_turn, separation, undo_steps, worktree_files
-from synapse_git.changes.index import Index
+from synapse_git.changes import ignored_files, index, last_turn, undo_steps, worktree_files
+from synapse_git.changes.ignored_files import Updated
 from synapse_git.changes.undo_steps import Left, Plan, Step, Strip
+from synapse_git.changes.unstaging import Unstaging
 from synapse_git.changes.work import Blob, FileWork, Work, by
-from synapse_git.constants import HISTORY_MAX_FILE_BYTES
-from synapse_git.history import line_matching, line_owners
+from synapse_git.history import entry_queries, line_owners, replacing, safe_copies
 from synapse_git.history.file_owners import Ownership
-from synapse_git.history.git_objects import TreeEntry
-from synapse_git.history.reading import Reading, has_content
+from synapse_git.history.git_objects import GITLINK, TreeEntry
+from synapse_git.history.reading import Reading
 from synapse_git.history.recorder import CauseOf, Recorder
 from synapse_git.history.records import Copy, Entry, FileState, Stamp
+from synapse_git.history.replacing import Changed, Replacer, Snapshot
+from synapse_git.history.working_tree import git_mode
 from synapse_git.history.writers import PERSON, YOU, Cause, Writer
 
 _LOCK_PATIENCE_S = 3.0
+
+Result = Literal["deleted", "clean", "modified", "restored"]
 
 
 class Request(NamedTuple):
@@ -39,18 +44,46 @@ class Request(NamedTuple):
     last: bool = False
     force: bool = False
 
+    @property
+    def acting(self) -> Writer:
+        return Writer((self.actor,)) if self.actor else PERSON
+
 
 class Done(msgspec.Struct, frozen=True):
-    """``result``: the file is gone, is as HEAD has it, or still has changes. ``kept``: `recover` can reverse it."""
+    """``result``: the file is gone, is as HEAD has it, still has changes, or is an ignored one that is back.
+
+    ``kept``: `recover` can reverse it.
+    """
 
     path: str
-    result: Literal["deleted", "clean", "modified"]
+    result: Result
     kept: bool = True
 
 
+class Unstaged(msgspec.Struct, frozen=True):
+    """The index had lines that the file did not. ``at``: the time of that version's copy."""
+
+    path: str
+    at: float
+
+
 class Outcome(NamedTuple):
+    """``ignored``: the ignored files that the last turn changed, and that stay as they are."""
+
     done: list[Done]
     left: list[Left]
+    ignored: Sequence[Updated] = ()
+    unstaged: Sequence[Unstaged] = ()
+
+
+class _Write(NamedTuple):
+    """``standing``, whose copy is ``copy``, becomes ``target``, with the permissions of ``model``."""
+
+    step: Step
+    standing: Snapshot
+    copy: Copy
+    target: Blob
+    model: Copy
 
 
 def undo(recorder: Recorder, request: Request, cause_of: CauseOf) -> Outcome:
@@ -59,20 +92,36 @@ def undo(recorder: Recorder, request: Request, cause_of: CauseOf) -> Outcome:
     # An agent discards what it has inherited only by name.
     named = bool(request.pathspecs) and repo_paths.ROOT not in request.pathspecs
     strip = undo_steps.stripper(request.writer, inherited=named or not request.actor)
-    with index.locked(work.tree, _LOCK_PATIENCE_S), index.private_copy(work.tree) as real:
+    with index.locked(work.tree, _LOCK_PATIENCE_S):
         _copy_large_files(recorder, work, request, cause_of)
-        plan = _plan(work, request, strip)
-        staged = real.entries([step.path for step in plan.steps])
+        _repair_copies(work, request)
+        turn = ignored_files.last_turn(work, request.writer) if request.last else None
+        plan, updated = _plan(work, request, turn, strip)
+        with index.private_copy(work.tree) as real:
+            staged = real.entries([step.path for step in plan.steps])
         steps = [step for step in plan.steps if _is_possible(step, staged.get(step.path), request, plan.left)]
         files = {step.path: file for step in steps if (file := work.file(step.path))}
-        copies = {step.path: step.state.copy if step.state else _copy_clean_file(work, step.path) for step in steps}
-        written = _write(work, steps, files, plan.left)
+        relabelled = [step for step in steps if _only_relabels(step, files.get(step.path))]
+        changing = [step for step in steps if not _only_relabels(step, files.get(step.path))]
+        earlier = {
+            step.path: _before_writer(work, step.path, request, turn.start if turn else 0.0) for step in changing
+        }
+        writes = _prepare(work, changing, files, earlier, plan.left)
+        copies = {write.step.path: write.copy for write in writes}
+        unstaging = Unstaging(work, files, staged, strip, request.acting)
+        unstaging.begin([write.step for write in writes])
+        written = _write(work, writes, plan.left)
         _record(recorder, request, written, copies, cause_of)
-        for step in (*written, *(step for step in steps if _only_relabels(step, files.get(step.path)))):
+        for step in (*written, *relabelled):
             _set_owners(work, step)
-        _update_index(work, real, written, files, staged, strip)
-    done = [Done(step.path, _result(work, step.path), _is_kept(copies[step.path])) for step in written]
-    return Outcome(sorted(done, key=lambda one: one.path), sorted(plan.left, key=lambda one: (one.path, one.line)))
+        unstaging.end([step.path for step in written])
+    paths = sorted(step.path for step in written)
+    return Outcome(
+        [Done(path, _result(work, path), _is_kept(copies[path])) for path in paths],
+        sorted(plan.left, key=lambda one: (one.path, one.line)),
+        updated,
+        [Unstaged(path, unstaging.kept_at[path]) for path in paths if path in unstaging.kept_at],
+    )
 
 
 def _copy_large_files(recorder: Recorder, work: Work, request: Request, cause_of: CauseOf) -> None:
@@ -82,10 +131,34 @@ def _copy_large_files(recorder: Recorder, work: Work, request: Request, cause_of
         recorder.record(paths, cause_of, paths)
 
 
-def _plan(work: Work, request: Request, strip: Strip) -> Plan:
-    if request.last:
-        return last_turn.plan_last_turn(work, request.writer, request.pathspecs, strip, force=request.force)
-    return undo_steps.plan_all(work, work.files(request.pathspecs), request.writer, strip, force=request.force)
+def _repair_copies(work: Work, request: Request) -> None:
+    """The line owners mean nothing without the text. A file that is still as recorded can supply it again."""
+    blobs = work.store.blobs
+    for file in work.files(request.pathspecs):
+        state, full = file.state, work.tree.full(file.path)
+        wanted = filter(None, (state.copy.blob, state.stored))
+        if state.pending or state.copy.mode == GITLINK or all(map(blobs.is_intact, wanted)):
+            continue
+        with suppress(OSError):  # `_prepare` then leaves the file
+            safe_copies.keep(blobs, full, replacing.snapshot(full))
+            if state.stored and (content := blobs.get(state.copy.blob)):
+                blobs.put(work.tree.as_stored({file.path: content}).get(file.path, content))
+
+
+def _plan(work: Work, request: Request, turn: ignored_files.Turn | None, strip: Strip) -> tuple[Plan, list[Updated]]:
+    name, pathspecs = request.writer, request.pathspecs
+    if not request.last:
+        return undo_steps.plan_all(work, work.files(pathspecs), name, strip, force=request.force), []
+    plan = Plan([], [])
+    if turn is None or turn.has_work:
+        plan = last_turn.plan_last_turn(work, name, pathspecs, strip, force=request.force)
+    if turn is None:
+        return plan, []
+    ignored = ignored_files.plan(work, name, turn, pathspecs)
+    planned = {step.path for step in plan.steps}  # a file may have been ignored for a part of the turn
+    plan.steps.extend(step for step in ignored.steps if step.path not in planned)
+    plan.left.extend(ignored.left)
+    return plan, ignored.updated
 
 
 def _is_possible(step: Step, staged: TreeEntry | None, request: Request, left: list[Left]) -> bool:
@@ -102,71 +175,106 @@ def _is_kept(copy: Copy) -> bool:
     return not copy.mode or (bool(copy.blob) and not copy.outdated)
 
 
-def _copy_clean_file(work: Work, path: str) -> Copy:
-    """The last turn may have left a file as HEAD has it, and the history keeps no copy of those."""
-    full = work.tree.full(path)
-    if not os.path.isfile(full) or os.path.islink(full):
-        return Copy()
-    found = os.stat(full)
-    with open(full, "rb") as file:
-        return Copy(found.st_mode, found.st_size, work.store.blobs.put_stream(file, found.st_size), time.time())
-
-
 def _only_relabels(step: Step, file: FileWork | None) -> bool:
     return file is not None and not step.raw and step.target == Blob(file.mode, file.content)
 
 
-def _result(work: Work, path: str) -> Literal["deleted", "clean", "modified"]:
+def _result(work: Work, path: str) -> Result:
     if not os.path.lexists(work.tree.full(path)):
         return "deleted"
-    return "modified" if work.store.file(work.worktree, path) else "clean"
+    state = work.store.file(work.worktree, path)
+    return "clean" if state is None else "restored" if state.ignored else "modified"
 
 
 # ---- the files ----
 
 
-def _write(work: Work, steps: Sequence[Step], files: Mapping[str, FileWork], left: list[Left]) -> list[Step]:
-    """Returns the steps that were taken. Deletions come first, since a directory may have replaced a file."""
-    steps = [step for step in steps if not _only_relabels(step, files.get(step.path))]
-    targets = _in_worktree_form(work, steps, files)
-    written = []
-    for step in sorted(steps, key=lambda one: bool(targets[one.path].mode)):
-        target, file = targets[step.path], files.get(step.path)
-        if not work.is_as_recorded(step.path, step.state):
-            left.append(Left(step.path, "failed", detail="somebody is writing to it"))
-            continue
+def _before_writer(work: Work, path: str, request: Request, since: float) -> Copy | None:
+    """The file before the writer's latest changes in a row since that time; None if no copy was made of it."""
+    earlier = None
+    for entry in entry_queries.entries_of(work.store, work.worktree, path):
+        if entry.at < since or entry.undone or not by(request.writer)(entry.writer):
+            break
+        earlier = entry.before
+    return earlier if earlier and earlier.mode else None
+
+
+def _prepare(
+    work: Work,
+    steps: Sequence[Step],
+    files: Mapping[str, FileWork],
+    earlier: Mapping[str, Copy | None],
+    left: list[Left],
+) -> list[_Write]:
+    """The steps whose files are as recorded, and have a copy that can be read back."""
+    targets = _in_worktree_form(work, steps, files, earlier)
+    writes = []
+    for step in steps:
+        file, target = files.get(step.path), targets[step.path]
         try:
-            if target.mode:
-                worktree_files.write(work.tree, step.path, target, keep_mode=bool(file and file.mode == target.mode))
-            else:
-                worktree_files.delete(work.tree, step.path)
+            standing, copy = _copy(work, step)
         except OSError as error:
-            left.append(Left(step.path, "failed", detail=error.strerror or str(error)))
-        else:
-            written.append(step)
+            left.append(_failed(step, error))
+            continue
+        model = earlier[step.path] or copy
+        if not earlier[step.path] and file and file.mode == target.mode != git_mode(copy.mode):
+            target = target._replace(mode=git_mode(copy.mode))  # with core.fileMode off, Git's mode says nothing
+        writes.append(_Write(step, standing, copy, target, model))
+    return writes
+
+
+def _copy(work: Work, step: Step) -> tuple[Snapshot, Copy]:
+    """What stands there, and its copy. Raises: OSError."""
+    full, state = work.tree.full(step.path), step.state
+    standing = replacing.snapshot(full)
+    # The last turn may have left a file as HEAD has it, and the history keeps no copy of those.
+    copy = state.copy if state else Copy(standing.mode, standing.size, standing.blob, time.time())
+    if not work.is_as_recorded(step.path, state) or (_is_kept(copy) and copy.blob != standing.blob):
+        raise Changed
+    if copy.mode and _is_kept(copy):
+        safe_copies.keep(work.store.blobs, full, standing)
+    return standing, copy
+
+
+def _write(work: Work, writes: Sequence[_Write], left: list[Left]) -> list[Step]:
+    """Returns the steps that were taken. Deletions come first, since a directory may have replaced a file."""
+    written = []
+    with Replacer(work.store.folder) as replacer:
+        for step, standing, _, target, model in sorted(writes, key=lambda write: bool(write.target.mode)):
+            try:
+                if target.mode:
+                    worktree_files.write(replacer, work.tree, step.path, standing, target, model)
+                else:
+                    worktree_files.delete(replacer, work.tree, step.path, standing)
+            except OSError as error:
+                left.append(_failed(step, error))
+            else:
+                written.append(step)
     return written
 
 
-def _in_worktree_form(work: Work, steps: Sequence[Step], files: Mapping[str, FileWork]) -> dict[str, Blob]:
-    found: dict[str, Blob] = {}
+def _failed(step: Step, error: OSError) -> Left:
+    return Left(step.path, "failed", detail=error.strerror or str(error))
+
+
+def _in_worktree_form(
+    work: Work, steps: Sequence[Step], files: Mapping[str, FileWork], earlier: Mapping[str, Copy | None]
+) -> dict[str, Blob]:
+    ready: dict[str, Blob] = {}
     for_git: dict[str, TreeEntry | Blob] = {}
+    models: dict[str, bytes] = {}
     for step in steps:
-        file, target = files.get(step.path), step.target
+        file, target, copy = files.get(step.path), step.target, earlier[step.path]
+        model = work.store.blobs.get(copy.blob) if copy and copy.blob and not step.raw else None
+        models |= {step.path: model} if model else {}
         if target is None:
-            found[step.path] = Blob(0, b"")
+            ready[step.path] = Blob(0, b"")
             for_git |= {step.path: file.base} if file and file.base else {}
-        elif step.raw or file is None or (file.mode and not file.state.stored):
-            found[step.path] = target
-        elif file.mode and _has_only_other_line_ends(file):
-            found[step.path] = target._replace(content=(target.content or b"").replace(b"\n", b"\r\n"))
+        elif step.raw or file is None or (file.mode and not file.state.stored and b"\r\n" not in (model or b"")):
+            ready[step.path] = target
         else:
             for_git[step.path] = target
-    return found | worktree_files.checked_out(work.tree, for_git)
-
-
-def _has_only_other_line_ends(file: FileWork) -> bool:
-    """Then it keeps its CRLF, also where Git would check it out without."""
-    return (file.content or b"").replace(b"\n", b"\r\n") == file.load(file.state.copy.blob)
+    return ready | worktree_files.checked_out(work.tree, for_git, models)
 
 
 # ---- the history ----
@@ -186,7 +294,6 @@ def _record(
 
     for paths in index.batches(by_path):
         recorder.record(paths, cause, paths)
-    actor = Writer((request.actor,)) if request.actor else PERSON
     with store.transaction():
         for step in steps:
             where = "path = ? AND worktree = ?"
@@ -195,7 +302,7 @@ def _record(
             entry = own.entry if own else Entry(time.time(), call=call, reason=reason)
             # The last turn may have left the file as HEAD has it, and then there is no state.
             undone = step.state or FileState(copies[step.path], Stamp(), Ownership(), entry.at)
-            entry = replace(entry, writer=actor, before=copies[step.path], removal=True, undone=undone)
+            entry = replace(entry, writer=request.acting, before=copies[step.path], removal=True, undone=undone)
             store.put_entry(recorder.id, step.path, entry, replaces=own.id if own else None)
 
 
@@ -206,46 +313,3 @@ def _set_owners(work: Work, step: Step) -> None:
         lines = step.owned.lines
         if lines is None or b"".join(line_owners.current(lines)) == file.content:
             work.store.put_file(work.worktree, step.path, replace(file.state, ownership=Ownership.of(step.owned)))
-
-
-# ---- the index ----
-
-
-def _update_index(
-    work: Work,
-    real: Index,
-    steps: Sequence[Step],
-    files: Mapping[str, FileWork],
-    staged: Mapping[str, TreeEntry],
-    strip: Strip,
-) -> None:
-    """Unstage what was undone, and keep what the others have staged. ``files``: as they were before."""
-    entries: dict[str, TreeEntry | None] = {}
-    contents: dict[str, tuple[int, bytes]] = {}
-    restaged = []
-    for step in steps:
-        before, now, entry = files.get(step.path), work.file(step.path), staged.get(step.path)
-        if before is None or entry == before.base:
-            entries |= {step.path: entry} if entry else {}  # drops the cached size, which line endings may have changed
-            continue
-        content = work.tree.objects.read(entry.id, HISTORY_MAX_FILE_BYTES) if entry else None
-        was_whole = has_content(entry, before.content) if entry else not before.mode
-        if now is None or (now.mode and not before.mode and not entry):  # lines that come back were not staged
-            entries[step.path] = before.base
-        elif was_whole and now.mode:
-            restaged.append(step.path)
-        elif not now.mode:
-            entries[step.path] = None if was_whole else before.base
-        elif entry and content and step.lines is not None:
-            spans = separation.align(step.lines, line_matching.split(content))
-            rest = separation.join(separation.switched(spans, lambda owners: not strip(owners), on=False))
-            if rest or before.base:
-                contents[step.path] = now.mode if entry.mode == before.mode else entry.mode, rest
-            else:
-                entries[step.path] = None
-    if steps:
-        real.put(entries)
-        real.put_contents(contents)
-        real.add(restaged)
-        real.refresh()
-        real.install()

@@ -3,22 +3,33 @@
 from __future__ import annotations
 
 import os
+import time
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
 import click
 
 from synapse_git import repo_paths, texts
+from synapse_git.changes import index
+from synapse_git.changes.work import Work
 from synapse_git.cli import work_access
 from synapse_git.cli.command import complete_files, text
 from synapse_git.cli.context import Context
-from synapse_git.errors import EXIT_REFUSED, CheckoutError, UsageError
+from synapse_git.errors import EXIT_REFUSED, CheckoutError, HubUnreachable, UsageError
+from synapse_git.history import replacing
 from synapse_git.history.writers import YOU
 
 _PATIENCE_S = 600.0
+_CLEAN_UP_PATIENCE_S = 10.0
 _SHOWN = 30
 _MAX_TYPED_PATHS = 10
-_RESULTS = {"deleted": "deleted", "clean": "as in HEAD again", "modified": "other changes remain"}
+_RESULTS = {
+    "deleted": "deleted",
+    "clean": "as in HEAD again",
+    "modified": "other changes remain",
+    "restored": "restored (ignored by Git)",
+}
 
 
 @click.command(cls=work_access.WriterCommand)
@@ -55,12 +66,44 @@ def undo(context: Context, writer: str, paths: tuple[str, ...], last: bool, forc
             "last": last,
             "force": force,
         }
-        answer = context.command("/v2/undo", body, patience_s=_PATIENCE_S).document
+        answer = _ask_hub(context, work, body)
         done, left = answer["undone"], answer["left"]
-        told = _text(context, work.tree.root, writer, done, left, last=last)
-        context.answer({"writer": writer, "undone": done, "left": left}, told)
+        # A hub of an earlier release sends neither.
+        extra = {key: answer[key] for key in ("ignored", "unstaged") if answer.get(key)}
+        told = [_text(context, work.tree.root, writer, done, left, last=last), *_not_undone(work.tree.root, extra)]
+        context.answer({"writer": writer, "undone": done, "left": left} | extra, "\n".join(told))
         work_access.mention_submodules(work, [writer], f"synapse-git undo {texts.shell(writer)}{' --last' * last}")
     return EXIT_REFUSED if any(one["why"] != "shared" for one in left) else 0
+
+
+def _ask_hub(context: Context, work: Work, body: Mapping[str, object]) -> dict[str, Any]:
+    """Raises: Refused, HubUnreachable."""
+    try:
+        return context.command("/v2/undo", body, patience_s=_PATIENCE_S).document
+    except HubUnreachable:
+        # If the hub was killed, its watchdog cleans up too. But the user's next command must not have to wait for it.
+        with suppress(CheckoutError, OSError):
+            replacing.clean_up(work.store.folder, _CLEAN_UP_PATIENCE_S)
+            index.repair(work.tree, _CLEAN_UP_PATIENCE_S)
+        raise
+
+
+def _not_undone(root: str, extra: Mapping[str, Sequence[Mapping[str, Any]]]) -> list[str]:
+    headings = {
+        "ignored": "Not undone, since other programs or people may have written these ignored files too:",
+        "unstaged": "The index had lines that were not in the file. Its version is kept:",
+    }
+    lines = []
+    for key, rows in extra.items():
+        lines += [headings[key], *_limited([f"  {_path(row)}: {_way_back(root, row)}" for row in rows])]
+    return lines
+
+
+def _way_back(root: str, row: Mapping[str, Any]) -> str:
+    if not row["at"]:
+        return "the history has no earlier copy"
+    moment = time.strftime("%Y-%m-%dT%H:%M:%S", time.localtime(row["at"]))
+    return f"synapse-git recover {_typed(root, [repo_paths.from_wire(row['path'])])} --at {moment}"
 
 
 def _text(

@@ -52,12 +52,10 @@ class Blobs:
 
     def put(self, content: bytes) -> str:
         blob = blob_id(content)
-        try:
-            if os.path.getsize(self._path(blob)):  # a power cut can leave an empty file
+        if self.is_intact(blob):  # a power cut can leave an empty or short file
+            with suppress(FileNotFoundError):
                 os.utime(self._path(blob))
                 return blob
-        except FileNotFoundError:
-            pass
         self._check_room(len(content))
         return self._write([content], len(content))
 
@@ -77,13 +75,33 @@ class Blobs:
     def has(self, blob: str) -> bool:
         return bool(blob) and os.path.exists(self._path(blob))
 
-    def get(self, blob: str) -> bytes | None:
-        """None if it is missing or damaged."""
+    def is_intact(self, blob: str) -> bool:
+        """Can it be read, and is it the content that its id names? It needs little memory."""
+        digest, unpacker = _digest_for(blob), zlib.decompressobj()
         try:
             with open(self._path(blob), "rb") as file:
-                return zlib.decompress(file.read()).partition(b"\0")[2]
+                while not unpacker.eof and (chunk := unpacker.unconsumed_tail or file.read(_CHUNK_BYTES)):
+                    digest.update(unpacker.decompress(chunk, _CHUNK_BYTES))
+            digest.update(unpacker.flush())
+        except (OSError, zlib.error):
+            return False
+        return unpacker.eof and digest.hexdigest() == blob
+
+    def get(self, blob: str) -> bytes | None:
+        """None if it is missing or damaged."""
+        digest = _digest_for(blob)
+        try:
+            with open(self._path(blob), "rb") as file:
+                stored = zlib.decompress(file.read())
         except (OSError, zlib.error):
             return None
+        digest.update(stored)
+        return stored.partition(b"\0")[2] if digest.hexdigest() == blob else None
+
+    def sync(self, blob: str) -> None:
+        """Write it to disk now, because it is about to be the only copy. Raises: OSError."""
+        with open(self._path(blob), "rb") as file:
+            os.fsync(file.fileno())
 
     def sizes(self) -> dict[str, int]:
         """The bytes that each object takes."""
@@ -141,6 +159,11 @@ class Blobs:
 
     def _path(self, blob: str) -> str:
         return f"{self._folder}/{blob[:2]}/{blob[2:]}"
+
+
+def _digest_for(blob: str) -> hashlib._Hash:
+    """A folder that Git has written may have SHA-256 ids."""
+    return hashlib.new("sha256" if len(blob) == 64 else "sha1", usedforsecurity=False)
 
 
 def _header(size: int) -> bytes:

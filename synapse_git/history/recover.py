@@ -20,7 +20,7 @@ from synapse_git.history.recorder import Cause, Recorder
 from synapse_git.history.store import HistoryError, Store
 from synapse_git.history.versions import Version
 from synapse_git.history.working_tree import WorkingTree
-from synapse_git.history.write_back import write_back
+from synapse_git.history.write_back import replacer_for, write_back
 
 # Removals by one writer that follow each other within this time are one loss.
 _SAME_LOSS_S = 30.0
@@ -150,15 +150,16 @@ class Archive:
     def _write_all(self, chosen: Sequence[Version], progress: Callable[[int, int], None]) -> Outcome:
         outcome = Outcome([], [])
         # Deletions come first: they may clear the place of a file or directory that comes back.
-        for done, version in enumerate(sorted(chosen, key=lambda one: bool(one.copy.mode))):
-            progress(done, len(chosen))
-            try:
-                if not version.is_kept:
-                    raise CheckoutError(f"no copy was kept of its {texts.size(version.copy.size)}")
-                kept_at = write_back(self.store, version.root, version)
-                outcome.recovered.append(Recovered(version, version.root, kept_at))
-            except CheckoutError as error:
-                outcome.failed.append((version, str(error)))
+        with replacer_for(self.store) as replacer:
+            for done, version in enumerate(sorted(chosen, key=lambda one: bool(one.copy.mode))):
+                progress(done, len(chosen))
+                try:
+                    if not version.is_kept:
+                        raise CheckoutError(f"no copy was kept of its {texts.size(version.copy.size)}")
+                    kept_at = write_back(self.store, version.root, version, replacer)
+                    outcome.recovered.append(Recovered(version, version.root, kept_at))
+                except CheckoutError as error:
+                    outcome.failed.append((version, str(error)))
         return outcome
 
     def _why_nothing(self, root: str, path: str) -> str:

@@ -3,46 +3,46 @@
 from __future__ import annotations
 
 import os
-import stat
+import tempfile
 import time
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 
 from synapse_git import repo_paths, texts, uncommitted
 from synapse_git.errors import CheckoutError
-from synapse_git.history.reading import open_file
+from synapse_git.history import safe_copies
 from synapse_git.history.records import Copy, Entry
+from synapse_git.history.replacing import Changed, NewFile, Replacer, Snapshot, snapshot
 from synapse_git.history.store import Store
-from synapse_git.history.versions import Version, matches
+from synapse_git.history.versions import Version
 
 
-def write_back(store: Store, root: str, version: Version) -> float:
+def replacer_for(store: Store) -> Replacer:
+    """A sandbox cannot write to the history's folder."""
+    return Replacer(store.folder if store.writable else tempfile.gettempdir())
+
+
+def write_back(store: Store, root: str, version: Version, replacer: Replacer | None = None) -> float:
     """Write ``version`` into the worktree at ``root``. Returns when a copy was made of what stood there, else 0.
 
-    Raises: CheckoutError, which leaves the file as it is.
+    Many files are quicker with one ``replacer``. Raises: CheckoutError, which leaves the file as it is.
     """
     full, name = version._replace(root=root).full, repo_paths.show(version.path)
     content = version.load() if version.copy.mode else b""
     if content is None:
         raise CheckoutError(f"the copy of {name} is damaged or was erased")
     _check_way(root, version.path)
-    draft = f"{os.path.dirname(full)}/.synapse.recovered-{os.getpid()}"
     try:
-        standing = _stamp(full)
-        kept_at = _keep(store, root, version.path, full) if standing else 0.0
+        standing = snapshot(full)
+        kept_at = _keep(store, root, version.path, full, standing) if standing.mode else 0.0
         if version.copy.mode:
             _make_directories(root, version)
-            _write(draft, content, version.copy.mode)
-        if _stamp(full) != standing:
-            raise CheckoutError(f"{name} is being written to right now. Try again")
-        if version.copy.mode:
-            os.replace(draft, full)
-        elif standing:
-            os.unlink(full)
+        with ExitStack() as stack:
+            replacer = replacer or stack.enter_context(replacer_for(store))
+            replacer.replace(full, standing, NewFile(version.copy.mode, content) if version.copy.mode else None)
+    except Changed as error:
+        raise CheckoutError(f"{name} is left as it is: {error.strerror}") from error
     except OSError as error:
         raise CheckoutError(f"{name} is left as it is: {error}") from error
-    finally:
-        with suppress(OSError):
-            os.unlink(draft)
     return kept_at
 
 
@@ -79,45 +79,23 @@ def _make_directories(root: str, version: Version) -> None:
         directory += b"/" + name
 
 
-def _stamp(full: str) -> tuple[int, ...]:
-    try:
-        found = os.lstat(full)
-    except FileNotFoundError:
-        return ()
-    return found.st_ino, found.st_size, found.st_ctime_ns
-
-
-def _keep(store: Store, root: str, path: str, full: str) -> float:
+def _keep(store: Store, root: str, path: str, full: str, standing: Snapshot) -> float:
     if not store.writable:
-        return _kept_by_the_hub(store, root, path, full)
-    found = os.lstat(full)
-    if stat.S_ISLNK(found.st_mode):
-        blob = store.blobs.put(os.readlink(os.fsencode(full)))
-    else:
-        with open_file(full) as file:
-            blob = store.blobs.put_stream(file, found.st_size, beyond_limit=True)
+        return _kept_by_the_hub(store, root, path, standing)
+    safe_copies.keep(store.blobs, full, standing)
     now = time.time()
-    entry = Entry(now, after=Copy(found.st_mode, found.st_size, blob, now))
+    entry = Entry(now, after=Copy(standing.mode, standing.size, standing.blob, now))
     store.put_entry(store.worktree(root).id, path, entry)
     return now
 
 
-def _kept_by_the_hub(store: Store, root: str, path: str, full: str) -> float:
+def _kept_by_the_hub(store: Store, root: str, path: str, standing: Snapshot) -> float:
     """A sandbox cannot add a copy. The hub must have made one, unless the file is as committed."""
     state = store.file(store.worktree(root).id, path)
-    if state and state.copy.blob and not state.copy.outdated and matches(state.copy, full):
+    if state and state.copy.blob == standing.blob and store.blobs.is_intact(standing.blob):
         return state.copy.at
     status = ["status", "--porcelain", "--ignored", "--untracked-files=all", "--", *uncommitted.specs([path])]
     if state or uncommitted.ask(root, status):
         name = repo_paths.show(path)
         raise CheckoutError(f"no copy of the present {name} can be kept from here. {texts.OUTSIDE_SANDBOX}")
     return 0.0
-
-
-def _write(draft: str, content: bytes, mode: int) -> None:
-    if stat.S_ISLNK(mode):
-        os.symlink(content, os.fsencode(draft))
-        return
-    with open(os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
-        file.write(content)
-        os.fchmod(file.fileno(), mode & 0o777)

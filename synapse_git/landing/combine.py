@@ -23,11 +23,16 @@ Method = Literal["rebase", "merge", "squash"]
 
 _TEMPORARY = "synapse-git-land-"
 _LIST_CONFLICTS = "git diff-files -z --name-only --diff-filter=U"
+# An abort resets every file, so what somebody has saved during the rebase is taken along as a patch.
 _REBASE = f"""
 git -c rebase.updateRefs=false -c rebase.rebaseMerges=false \
     rebase --quiet --merge --no-autostash --no-autosquash --no-rerere-autoupdate "$base" >&2 && exit
 {_LIST_CONFLICTS}
-git rebase --abort >/dev/null 2>&1
+git diff-files -0 --patch --binary --diff-filter=MT --ignore-submodules >"$saved"
+if git rebase --abort >/dev/null 2>&1 && [ -s "$saved" ]; then
+    git apply --whitespace=nowarn "$saved" || exit
+fi
+rm -f "$saved"
 false"""
 # On a detached HEAD, so that main is the first parent. A squash is that merge without its second parent.
 _MERGE = f"""
@@ -58,8 +63,9 @@ def combine(here: Checkout, steps: Steps, branch: Branch, main: Branch, method: 
     _protect_ignored(here, branch, main)
     given = {"base": main.commit, "tip": branch.commit, "ref": branch.ref}
     title = f"Merge branch '{branch.name}'"
+    saved = f"{state.folder(here)}/saved-{os.urandom(4).hex()}.patch"
     if method == "rebase":
-        done = steps.run(branch.root, _REBASE, **given)
+        done = steps.run(branch.root, _REBASE, **given, saved=saved)
     elif method == "merge":
         done = steps.run(branch.root, _NO_SQUASH + _MERGE, **given, title=title, unchecked="")
     else:
@@ -67,6 +73,10 @@ def combine(here: Checkout, steps: Steps, branch: Branch, main: Branch, method: 
         done = steps.run(branch.root, _SQUASH + _MERGE, **given, title=title, unchecked="--no-verify")
     if done.ok:
         return refs.head(checkout.at(branch.root))
+    if os.path.lexists(saved):
+        detail = f"Git could not rebase it on {main.shown}, and files in its worktree were saved meanwhile"
+        fix = f"Bring those edits back: git -C {texts.shell(branch.root)} apply --3way {texts.shell(saved)}"
+        raise NotLanded("git", detail, fix)
     if paths := sorted(set(os.fsdecode(done.printed).split("\0")[:-1])):
         verb = "rebase" if method == "rebase" else "merge"
         raise NotLanded(

@@ -135,7 +135,7 @@ def test_last_goes_back_to_the_start_of_the_last_turn_that_wrote(box):
     assert repo.picture() == first_turn | {"a": (first_turn["a"][0].replace(b"line 9", b"by hand"), False)}
     own = repo.synapse("diff", "ana")
     assert "+first try" in own and "+a file of the first turn" in own and "by hand" not in own
-    assert repo.undo("ana", last=True) == ([], [])
+    assert repo.undo("ana", last=True) == ([], [], [], [])
     repo.synapse("recover", *(one.path for one in outcome.done))
     assert repo.picture() == second_turn
 

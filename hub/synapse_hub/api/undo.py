@@ -33,7 +33,7 @@ class UndoBody(Body, frozen=True, kw_only=True):
 
 
 async def ask(host: Host, services: Services, request: Request) -> Response:
-    """``POST /v2/undo``: `{undone, left}`."""
+    """``POST /v2/undo``: `{undone, left, ignored, unstaged}`."""
     body = await requests.read(request, UndoBody)
     root = os.fsdecode(repo_paths.to_bytes(repo_paths.from_wire(body.root)))
     if not os.path.isabs(root) or "\0" in root or not body.writer:
@@ -47,7 +47,14 @@ async def ask(host: Host, services: Services, request: Request) -> Response:
     except SynapseError as error:
         raise Rejected("INVALID_REQUEST", str(error)) from error
     document = {
-        key: [msgspec.structs.asdict(one) | {"path": repo_paths.to_wire(one.path)} for one in rows]
-        for key, rows in (("undone", outcome.done), ("left", outcome.left))
+        "undone": [*map(_row, outcome.done)],
+        "left": [*map(_row, outcome.left)],
+        "ignored": [*map(_row, outcome.ignored)],
+        "unstaged": [*map(_row, outcome.unstaged)],
     }
     return responses.document(document, services.hub.state.seq, services.hub.now())
+
+
+def _row(about_file: msgspec.Struct) -> dict[str, object]:
+    fields = msgspec.structs.asdict(about_file)
+    return fields | {"path": repo_paths.to_wire(fields["path"])}

@@ -1,0 +1,29 @@
+"""What the watchdog of a killed `commit` or `undo` runs: ``python -m … ROOT GIT_DIR TOKEN``."""
+
+from __future__ import annotations
+
+import sys
+import time
+from contextlib import closing
+
+from synapse_git import checkout
+from synapse_git.changes import index, index_lock
+from synapse_git.history.git_objects import GitObjects
+from synapse_git.history.working_tree import WorkingTree
+
+_COMMIT_POLL_S = 0.1
+# A dying process may release its lock just after its watchdog has started.
+_DEATH_PATIENCE_S = 2.0
+
+
+def main(root: str, git_dir: str, token: str) -> None:
+    while index_lock.is_committing(token):
+        time.sleep(_COMMIT_POLL_S)
+    with closing(GitObjects(checkout.shared(git_dir))) as objects:
+        tree = WorkingTree(root, git_dir, objects)
+        index.repair(tree, _DEATH_PATIENCE_S)
+        index.remove_temporary_files(tree, token)
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

@@ -1,0 +1,68 @@
+"""File operations that not every system or file system has, each with a fallback."""
+
+from __future__ import annotations
+
+import errno
+import fcntl
+import os
+import signal
+import sys
+from contextlib import suppress
+
+_AT_FDCWD = -100
+# RENAME_EXCHANGE on Linux, and RENAME_SWAP on macOS.
+_EXCHANGE = 2
+
+
+def exchange(first: str, second: str) -> bool:
+    """Swap two names atomically. False if that has failed or is not supported, and nothing has changed then."""
+    import ctypes  # slow to load
+
+    library, names = ctypes.CDLL(None), (os.fsencode(first), os.fsencode(second))
+    if hasattr(library, "renameat2"):
+        return not library.renameat2(_AT_FDCWD, names[0], _AT_FDCWD, names[1], _EXCHANGE)
+    return hasattr(library, "renamex_np") and not library.renamex_np(*names, _EXCHANGE)
+
+
+def rename_if_free(source: str, target: str) -> bool:
+    """False if ``target`` exists. Without hard links, the check and the rename are two steps. Raises: OSError."""
+    try:
+        os.link(source, target, follow_symlinks=False)
+    except FileExistsError:
+        return False
+    except (OSError, NotImplementedError):
+        if os.path.lexists(target):
+            return False
+        os.rename(source, target)
+    else:
+        os.unlink(source)
+    return True
+
+
+def is_open_for_writing(path: str) -> bool:
+    """Does a process have this regular file open for writing? Only Linux can tell; elsewhere it is False."""
+    if sys.platform == "linux":
+        try:
+            descriptor = os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK)
+        except OSError:
+            return False
+        try:
+            fcntl.fcntl(descriptor, fcntl.F_SETSIG, signal.SIGURG)  # the default for a broken lease would kill us
+            fcntl.fcntl(descriptor, fcntl.F_SETLEASE, fcntl.F_RDLCK)
+            fcntl.fcntl(descriptor, fcntl.F_SETLEASE, fcntl.F_UNLCK)
+        except OSError as error:
+            # Network file systems also refuse a lease when nobody writes.
+            return error.errno == errno.EAGAIN and _has_writer_in_proc(os.path.realpath(path))
+        finally:
+            os.close(descriptor)
+    return False
+
+
+def _has_writer_in_proc(path: str) -> bool:
+    for pid in filter(str.isdigit, os.listdir("/proc")):
+        with suppress(OSError):
+            for link in [f"/proc/{pid}/fd/{number}" for number in os.listdir(f"/proc/{pid}/fd")]:
+                with suppress(OSError):
+                    if os.readlink(link) == path and os.lstat(link).st_mode & 0o200:
+                        return True
+    return False
