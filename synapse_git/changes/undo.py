@@ -17,7 +17,7 @@ from synapse_git.changes.ignored_files import Updated
 from synapse_git.changes.undo_steps import Left, Plan, Step, Strip
 from synapse_git.changes.unstaging import Unstaging
 from synapse_git.changes.work import Blob, FileWork, Work, by
-from synapse_git.history import entry_queries, line_owners, replacing, safe_copies
+from synapse_git.history import line_owners, replacing, safe_copies
 from synapse_git.history.file_owners import Ownership
 from synapse_git.history.git_objects import GITLINK, TreeEntry
 from synapse_git.history.reading import Reading
@@ -192,7 +192,7 @@ def _result(work: Work, path: str) -> Result:
 def _before_writer(work: Work, path: str, request: Request, since: float) -> Copy | None:
     """The file before the writer's latest changes in a row since that time; None if no copy was made of it."""
     earlier = None
-    for entry in entry_queries.entries_of(work.store, work.worktree, path):
+    for entry in (stored.entry for stored in work.store.entries_of(work.worktree, path)):
         if entry.at < since or entry.undone or not by(request.writer)(entry.writer):
             break
         earlier = entry.before

@@ -10,11 +10,11 @@ from synapse_git.changes import index, separation, worktree_files
 from synapse_git.changes.undo_steps import Step, Strip
 from synapse_git.changes.work import Blob, FileWork, Work
 from synapse_git.constants import HISTORY_MAX_FILE_BYTES
-from synapse_git.history import entry_queries, line_matching, safe_copies
+from synapse_git.history import line_matching, safe_copies
 from synapse_git.history.git_objects import TreeEntry
 from synapse_git.history.line_owners import Line
 from synapse_git.history.reading import has_content
-from synapse_git.history.writers import Writer
+from synapse_git.history.writers import Writer, Writers
 
 
 class Unstaging:
@@ -79,6 +79,9 @@ class Unstaging:
             real.refresh()
             real.install()
 
+    def _is_undone(self, owners: Writers) -> bool:
+        return bool(owners) and not self._strip(owners)
+
     def _is_staged(self, file: FileWork) -> bool:
         return self._staged.get(file.path) != file.base
 
@@ -92,7 +95,7 @@ class Unstaging:
         lines = _stored_lines(step, file)
         if lines is not None and content and b"\0" not in content and stat.S_ISREG(entry.mode):
             spans = separation.align(lines, line_matching.split(content))
-            text = separation.join(separation.switched(spans, lambda owners: not self._strip(owners), on=False))
+            text = separation.join(separation.switched(spans, self._is_undone, on=False))
             mode = (target.mode if target and target.mode else file.earlier_mode) if entry.mode == file.mode else 0
             rest = Blob(mode or entry.mode, text if text or file.base else None)
         elif vanishes or (target is None and self._is_the_writers(step.path, entry)):
@@ -111,8 +114,8 @@ class Unstaging:
     def _is_the_writers(self, path: str, staged: TreeEntry) -> bool:
         """Did the writer ever leave the file with this content?"""
         blob = worktree_files.checked_out(self._work.tree, {path: staged}).get(path)
-        entries = entry_queries.entries_of(self._work.store, self._work.worktree, path)
-        own = (entry.after.blob for entry in entries if not self._strip(frozenset({entry.writer})))
+        entries = (stored.entry for stored in self._work.store.entries_of(self._work.worktree, path))
+        own = (entry.after.blob for entry in entries if self._is_undone(frozenset({entry.writer})))
         return blob is not None and any(has_content(TreeEntry(0, written), blob.content) for written in own if written)
 
 

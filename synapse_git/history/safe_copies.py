@@ -8,7 +8,6 @@ import stat
 import time
 
 from synapse_git.history.blobs import Blobs
-from synapse_git.history.entry_queries import entries_of
 from synapse_git.history.file_owners import Ownership
 from synapse_git.history.reading import open_file
 from synapse_git.history.records import Copy, Entry, FileState, Stamp
@@ -35,7 +34,7 @@ def keep_staged(store: Store, worktree: int, path: str, mode: int, content: byte
     blob = store.blobs.put(content)
     _read_back(store.blobs, blob)
     # People name a version by its second, so no other may share it.
-    now, entries = time.time(), entries_of(store, worktree, path)
+    now, entries = time.time(), (stored.entry for stored in store.entries_of(worktree, path))
     taken = {int(copy.at) for entry in entries for copy in (entry.before, entry.after) if copy}
     at = next(second for second in range(int(now) - 1, 0, -1) if second not in taken)
     copy, state = Copy(mode, len(content), blob, at), store.file(worktree, path)

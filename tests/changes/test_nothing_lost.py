@@ -101,7 +101,8 @@ def test_a_save_at_the_last_moment_stands(box, monkeypatch, command):
 def test_what_only_the_index_has_stays_staged(box):
     files = {name: numbered() for name in ("line", "deleted", "untracked", "mode", "turn")}
     repo = Recorded(box, files | {"binary": "\0base"})
-    repo.run("you", r"for f in line deleted turn; do echo staged >>$f; done; printf '\0staged' >binary; git add .")
+    repo.run("you", "for f in line deleted turn; do sed s/9/staged/ $f >x; mv x $f; done")
+    repo.run("you", r"printf '\0staged' >binary; git add .")
     repo.run("you", "git restore -s HEAD -W .; git rm -q --cached untracked; git update-index --chmod=+x mode")
     staged = repo.git("ls-files", "--stage")
     repo.begin_turn("ana")

@@ -8,7 +8,7 @@ def test_a_save_during_a_rebase_survives_its_abort(project):
     hook = "#!/bin/sh\n[ -e ../saved ] || { touch ../saved; echo saved >>src/b.py; }\n"
     project.box.write("hooks/post-checkout", hook, cwd=project.root.parent).chmod(0o755)
 
-    assert "conflicts" in project.land(cwd=one).text
+    assert project.land(cwd=one).code == 1
 
     assert project.status(one).splitlines() == ["## one", " M src/b.py"]
     assert (one / "src/b.py").read_text().endswith("saved\n")
