@@ -117,17 +117,31 @@ def _ask(request: bytes, env: Mapping[str, str], ping_s: float, deadline: float)
 def _check_alive(env: Mapping[str, str], ping_s: float, deadline: float) -> None:
     """Tell a hub that hangs from one that is slow, on a large commit or a loaded machine. Raises: HubUnreachable."""
     pipes = hub_process.pipes_dir(hub_process.state_dir(env))
-    try:
-        _post("/v2/ping", b"", env, _HANGING_S if os.path.exists(f"{pipes}/hung") else ping_s, deadline)
-    except AnotherHub:
-        raise
-    except HubUnreachable as error:
-        with suppress(OSError, ValueError):
+    hung_before = os.path.exists(f"{pipes}/hung")
+    # A slow hub may be idle again by the time that it is looked at. Then it answers a second ping at once.
+    timeouts_s = [_HANGING_S] if hung_before else [ping_s, _HANGING_S]
+    while True:
+        try:
+            _post("/v2/ping", b"", env, timeouts_s.pop(0), deadline)
+            return
+        except AnotherHub:
+            raise
+        except HubUnreachable as error:
             timed_out = isinstance(error.__cause__, TimeoutError)
-            if timed_out and processes.is_busy(int(files.read(f"{pipes}/pid", _MAX_PID_BYTES))):
+            if timed_out and _is_busy(pipes):
                 return
-            os.rename(f"{pipes}/pid", f"{pipes}/hung")  # later hooks do not wait for it, until it recovers
-        raise
+            if not (timed_out and timeouts_s):
+                with suppress(OSError):
+                    os.rename(f"{pipes}/pid", f"{pipes}/hung")  # later hooks do not wait for it, until it recovers
+                raise
+
+
+def _is_busy(pipes: str) -> bool:
+    """Is the hub at work? Its PID file has another name while it counts as hanging."""
+    for name in ("hung", "pid"):  # a hub that recovers writes the second before it removes the first
+        with suppress(OSError, ValueError):
+            return processes.is_busy(int(files.read(f"{pipes}/{name}", _MAX_PID_BYTES)))
+    return False
 
 
 def _post(target: str, body: bytes, env: Mapping[str, str], timeout_s: float, deadline: float) -> bytes:
