@@ -252,7 +252,6 @@ def test_completion_of_tasks_starts_no_hub(alone: Box) -> None:
 def test_interrupted_is_130_and_quiet(box: Box) -> None:
     """Ctrl-C while the hub does not answer ends at once without a word."""
     import socket
-    import time
 
     path = os.path.join(box.env["XDG_RUNTIME_DIR"], "silent.sock")
     with socket.socket(socket.AF_UNIX) as listener:
@@ -267,7 +266,7 @@ def test_interrupted_is_130_and_quiet(box: Box) -> None:
             stderr=subprocess.PIPE,
         ) as waiting:
             line, _ = listener.accept()
-            time.sleep(0.05)
+            assert line.recv(1)  # it has asked, and waits for the answer
             waiting.send_signal(signal.SIGINT)
             assert waiting.communicate(timeout=5) == (b"", b"")
             assert waiting.returncode == 130

@@ -6,14 +6,17 @@ import json
 import os
 import signal
 import subprocess
+import threading
 import time
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from synapse_git import hub_client, hub_process
 from tests.box import PROGRAMS, Box
-from tests.faults.scale import timed
+from tests.e2e.waiting_claims import until_queued
+from tests.watch.watching import until
 
 
 @pytest.fixture
@@ -111,7 +114,7 @@ def waiting(box: Box, *words: str, agent: str = "ben") -> subprocess.Popen[str]:
         text=True,
     )
     assert process.stderr and process.stderr.readline().startswith("waiting up to 10 min for ana")
-    time.sleep(0.2)
+    until_queued(box)
     return process
 
 
@@ -132,24 +135,31 @@ def test_claim_wait_ends_with_its_time(held: Box) -> None:
 def test_claim_wait_goes_on_over_a_restart_of_the_hub(held: Box) -> None:
     """Killed while somebody waits: it waits on for what is left of its time, with the next hub, and gets it there."""
     process = waiting(held, "--wait", "10m", "src", "-t", "mine")
-    os.kill(held.hub_pid(), signal.SIGKILL)
-    time.sleep(1)
+    assert hub_process.end(held.hub_pid(), signal.SIGKILL)
+    until(held.hub_pid)  # the command that waits starts it
+    until_queued(held)
     assert held.synapse("release", "-t", "login", agent="ana").code == 0
     out, err = process.communicate(timeout=20)
     assert process.returncode == 0 and out.startswith("claimed src for task mine as ben"), err
 
 
-@timed
-def test_a_wait_over_a_restart_is_no_longer_than_asked_for(held: Box) -> None:
-    """A hub that is killed late in a wait does not make it begin anew: the refusal comes when the time is over."""
-    begun = time.monotonic()
-    argv = [str(PROGRAMS / "synapse-git"), "claim", "--wait", "6", "src", "--agent", "ben"]
-    with subprocess.Popen(argv, cwd=held.cwd, env=held.env, stderr=subprocess.PIPE, text=True) as process:
-        time.sleep(5)
-        os.kill(held.hub_pid(), signal.SIGKILL)
-        _, err = process.communicate(timeout=30)
-    assert process.returncode == 1 and "SCOPE_CONFLICT" in err
-    assert time.monotonic() - begun < 9.5
+def test_a_wait_over_a_restart_is_no_longer_than_asked_for(held: Box, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A hub that is killed during a wait does not make it begin anew: the next one is asked for what is left."""
+    command, waits_s = hub_client.command, []
+    killer = threading.Timer(1, os.kill, (held.hub_pid(), signal.SIGKILL))
+
+    def recording_command(env, target, body, **options):
+        if "wait_s" in body:
+            waits_s.append(body["wait_s"])
+            if len(waits_s) == 1:
+                killer.start()
+        return command(env, target, body, **options)
+
+    monkeypatch.setattr(hub_client, "command", recording_command)
+    refused = held.synapse("claim", "--wait", "4", "src", agent="ben")
+    killer.join()
+    assert refused.code == 1 and "SCOPE_CONFLICT" in refused.err
+    assert waits_s[0] <= 4 and waits_s[1] <= 3
 
 
 def test_an_interrupted_wait_leaves_nothing_behind(held: Box) -> None:

@@ -6,10 +6,10 @@ import os
 import signal
 import socket
 import subprocess
-import time
 from pathlib import Path
 
 from tests.box import PROGRAMS, Box
+from tests.watch.watching import until
 
 
 def test_start_comes_back_when_the_hub_grants(box: Box) -> None:
@@ -60,10 +60,7 @@ def test_run_is_the_hub_in_the_foreground(box: Box) -> None:
     with subprocess.Popen(
         [PROGRAMS / "synapse-git", "hub", "run"], env=box.env, cwd=box.cwd, stderr=subprocess.PIPE
     ) as hub:
-        patience = time.monotonic() + 10
-        while not box.hub_pid() and time.monotonic() < patience:
-            time.sleep(0.02)
-        assert box.hub_pid() == hub.pid
+        assert until(box.hub_pid) == hub.pid
         hub.send_signal(signal.SIGTERM)
         assert hub.wait(10) == 0
 
@@ -106,10 +103,7 @@ def test_stop_ends_a_hub_that_hangs(box: Box) -> None:
         signal.pause()
         os._exit(0)
     try:
-        patience = time.monotonic() + 5
-        while not os.path.exists(path) and time.monotonic() < patience:
-            time.sleep(0.01)
-        time.sleep(0.1)
+        until(box.hub_pid)
         ended = box.synapse("hub", "stop")
         assert ended.code == 0
         assert f"pid {child}" in ended.out

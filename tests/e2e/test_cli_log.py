@@ -127,7 +127,7 @@ def test_following_goes_on_without_a_gap_over_a_restart(busy: Box, way: str) -> 
         else:
             os.kill(busy.synapse("hub", "status", "--json").json()["pid"], 9)
         assert "went away" in process.stderr.readline()
-        time.sleep(0.5)
+        time.sleep(0.5)  # time to start a hub, which it must not do
         assert busy.synapse("hub", "status").code == 3
         busy.done("synapse-git", "claim", "docs", "-t", "more", agent="ana")
         busy.done("synapse-git", "release", "-t", "login", agent="ana")

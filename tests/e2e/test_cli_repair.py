@@ -5,12 +5,12 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 import pytest
 
 from tests.box import Box
+from tests.watch.watching import until
 
 _OLD_HUB = "import sys, synapse_git; synapse_git.__version__ = '0.0.1'; " + (
     "from synapse_hub.__main__ import main; sys.exit(main(['run']))"
@@ -114,9 +114,7 @@ def test_a_hub_of_an_older_version_makes_way(alone: Box) -> None:
     subprocess.run(
         ["sh", "-c", 'exec >/dev/null 2>&1; "$0" -c "$1" &', sys.executable, _OLD_HUB], env=alone.env, check=True
     )
-    patience = time.monotonic() + 10
-    while not (old := alone.hub_pid()) and time.monotonic() < patience:
-        time.sleep(0.02)
+    old = until(alone.hub_pid)
     ended = alone.synapse("doctor", "--fix", cwd=alone.home)
     assert ended.code == 0, ended.text
     assert "the hub ran version 0.0.1 and makes way" in ended.err

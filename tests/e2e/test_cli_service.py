@@ -5,7 +5,6 @@ from __future__ import annotations
 import plistlib
 import shutil
 import sys
-import time
 from pathlib import Path
 
 import pytest
@@ -13,6 +12,7 @@ import pytest
 from synapse_git.cli.hub import service
 from synapse_git.errors import UsageError
 from tests.box import Box
+from tests.watch.watching import until
 
 pytestmark = pytest.mark.skipif(not sys.platform.startswith("linux"), reason="plays systemd's part")
 
@@ -131,9 +131,7 @@ def test_a_hub_named_by_the_environment_has_no_service(managed: Box) -> None:
 def test_the_unit_starts_a_hub_on_the_state_directory_of_its_user(managed: Box) -> None:
     """Its first word is this interpreter, and the hub it starts grants."""
     managed.done("synapse-git", "hub", "install-service")
-    patience = time.monotonic() + 10
-    while not managed.hub_pid() and time.monotonic() < patience:
-        time.sleep(0.02)
+    until(managed.hub_pid)
     assert Path(managed.synapse("hub", "status", "--json").json()["journal"]).is_relative_to(managed.state)
 
 

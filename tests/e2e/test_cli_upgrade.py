@@ -5,13 +5,13 @@ from __future__ import annotations
 import os
 import signal
 import sys
-import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from synapse_git import __version__, hub_process
 from tests.box import Box
+from tests.watch.watching import until
 
 OTHER_VERSION = """
 import sys, synapse_git
@@ -27,13 +27,10 @@ def start(box: Box, version: str) -> int:
     # Started in the background of a shell that ends: the hub is nobody's child, as in real life.
     script = '"$0" -c "$1" "$2" >/dev/null 2>&1 & echo $!'
     started = int(box.done("sh", "-c", script, sys.executable, OTHER_VERSION, version))
-    for _ in range(3000):
-        if (serving := box.hub_pid()) not in (0, before):
-            if serving != started:  # it would wait for its turn, and outlive the test
-                hub_process.end(started, signal.SIGTERM)
-            return serving
-        time.sleep(0.02)
-    raise AssertionError("the hub did not start")
+    until(lambda: box.hub_pid() not in (0, before), 60)
+    if (serving := box.hub_pid()) != started:  # it would wait for its turn, and outlive the test
+        hub_process.end(started, signal.SIGTERM)
+    return serving
 
 
 def test_an_older_hub_makes_way_and_its_claims_stay(box: Box) -> None:

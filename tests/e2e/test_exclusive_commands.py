@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 
 from tests.box import PROGRAMS, Box
+from tests.e2e.waiting_claims import until_queued
 
 FREE_WITHIN_S = 10.0
 
@@ -78,7 +79,7 @@ def test_whoever_waits_sees_for_whom(place: Box, running: Running) -> None:
         line, cwd=place.cwd, env=place.env | {"SYNAPSE_AGENT": "ana"}, stderr=subprocess.PIPE
     ) as first:
         assert first.stderr and first.stderr.readline() == "waiting for ana … (Ctrl-C ends it)\n".encode()
-        time.sleep(0.2)  # it says so, and then it waits
+        until_queued(place)
         second = place.synapse("with", "tests", "--wait", "1s", "--", "true", agent="ben")
         assert second.code == 1 and "waiting up to 1 s for ana, after 1 more … (Ctrl-C ends it)" in second.err
         first.send_signal(signal.SIGINT)

@@ -21,8 +21,7 @@ from synapse_git import hub_process, processes
 from synapse_git.errors import HubUnreachable, SynapseError
 from synapse_git.hub_client import Line, connect
 from tests.box import Box
-from tests.faults.scale import timed
-from tests.team.hosts import until
+from tests.watch.watching import until
 
 JSON = (("Content-Type", "application/json"),)
 CLIENTS = """
@@ -58,8 +57,7 @@ def kill(box: Box, number: signal.Signals = signal.SIGKILL) -> None:
     pid = box.hub_pid()
     assert pid
     os.kill(pid, number)
-    while box.hub_pid() == pid:
-        time.sleep(0.01)
+    until(lambda: box.hub_pid() != pid)
 
 
 def test_a_hundred_first_clients_start_one_hub_and_are_all_served(box: Box) -> None:
@@ -83,11 +81,7 @@ def test_sigterm_folds_the_journal_and_takes_the_socket_away(box: Box) -> None:
     path = ask(box, "GET", "/v2/health")["socket"]
     kill(box, signal.SIGTERM)
     wal = box.state / "journal.db-wal"
-    for _ in range(500):
-        if not os.path.exists(path) and not wal.exists():
-            break
-        time.sleep(0.02)
-    assert not os.path.exists(path) and not wal.exists()
+    until(lambda: not os.path.exists(path) and not wal.exists())
 
 
 def test_the_socket_is_0600_and_its_directories_0700(box: Box) -> None:
@@ -158,10 +152,7 @@ def test_a_socket_that_another_hub_serves_is_left_alone(box: Box, tmp_path: Path
     shutil.copy(box.state / "address", tmp_path / "other/synapse-git/address")
     with subprocess.Popen([sys.executable, "-I", "-m", "synapse_hub", "run"], env=other) as second:
         recorded = tmp_path / "other/synapse-git/address"
-        patience = time.monotonic() + 20
-        while recorded.read_text().strip() == first["socket"] and time.monotonic() < patience:
-            time.sleep(0.02)
-        assert recorded.read_text().strip() != first["socket"]
+        until(lambda: recorded.read_text().strip() != first["socket"])
         assert ask(box, "GET", "/v2/health")["hub_id"] == first["hub_id"]
         second.terminate()
 
@@ -266,22 +257,18 @@ def test_twenty_kills_under_load_lose_nothing_and_reuse_no_epoch(box: Box) -> No
     assert {task for task, epoch in latest.items() if live.get(task, 0) < epoch} == set()
 
 
-@timed
+@pytest.mark.skipif(sys.platform != "linux", reason="reads another process's clock")
 def test_an_idle_hub_uses_no_processor(box: Box) -> None:
-    """Two rounds of looking after itself cost less than a hundredth of a second."""
+    """Two rounds of looking after itself cost about a hundredth of a second. The first also starts threads."""
     ask(box, "GET", "/v2/health")
-    pid = box.hub_pid()
-    time.sleep(0.5)
-    used = [ticks(pid)]
+    clock = ~box.hub_pid() << 3 | 2  # as clock_getcpuclockid(3) computes it
+    pid_file = box.state / "pipes/pid"
+    until(pid_file.exists)
+    pid_file.unlink()
+    until(pid_file.exists)  # the first round has written it again
+    before_s = time.clock_gettime(clock)
     time.sleep(4.2)
-    used.append(ticks(pid))
-    assert used[1] - used[0] <= 2
-
-
-def ticks(pid: int) -> int:
-    """Clock ticks that a process has used."""
-    fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
-    return int(fields[11]) + int(fields[12])
+    assert time.clock_gettime(clock) - before_s < 0.03
 
 
 def test_the_client_refuses_a_socket_that_others_can_use(box: Box) -> None:

@@ -7,13 +7,13 @@ import shutil
 import signal
 import subprocess
 import sys
-import time
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from tests.box import PROGRAMS, Box
+from tests.watch.watching import until
 
 ROOT = Path(__file__).resolve().parent.parent.parent
 # What a machine's owner sets so that packages can be fetched at all.
@@ -142,9 +142,7 @@ def test_interrupted_it_leaves_no_half_environment(newcomer: Box) -> None:
         stderr=subprocess.PIPE,
     )
     with running:
-        patience = time.monotonic() + 30
-        while not (environment / "bin").exists() and time.monotonic() < patience:
-            time.sleep(0.01)
+        until((environment / "bin").exists)
         os.killpg(running.pid, signal.SIGINT)
         running.communicate(timeout=30)
     assert running.returncode == 130

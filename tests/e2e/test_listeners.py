@@ -185,11 +185,9 @@ class Partner:
 
 
 @pytest.fixture
-def partner(box: Box) -> Iterator[Partner]:
-    """A hub that knows one peer, a second after its start."""
-    made = Partner(box)
-    time.sleep(1.1)  # what was signed in the very second of a start might be from before it
-    yield made
+def partner(box: Box) -> Partner:
+    """A hub that knows one peer."""
+    return Partner(box)
 
 
 def test_inv_ck_2_over_the_wire(partner: Partner) -> None:

@@ -13,13 +13,7 @@ from synapse_hooks.agents import configuration
 from synapse_hooks.git import hook_files
 from tests.hooking import allowed, claim, refused
 from tests.releases import Installation
-
-
-def _soon(condition):
-    deadline = time.monotonic() + 20
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
+from tests.watch.watching import until
 
 
 def _version(box):
@@ -65,21 +59,21 @@ def test_the_watcher_of_an_old_hub_replaces_it_and_so_does_the_next_upgrade(box,
     program.upgrade()
     assert _version(box) == "0.1.0"
     assert _edit(box, "docs/guide.md") == "{}\n"  # now somebody is at work, and the old hub starts a watcher
-    _soon(lambda: _version(box) == __version__ and _releases(box) == {__version__})
+    until(lambda: _version(box) == __version__ and _releases(box) == {__version__})
     claim(box, "bob", "src/b.py")
     _is_guarded(box)
 
     pid = box.hub_pid()
     (init,) = program.program.parent.parent.glob("lib/*/site-packages/synapse_git/__init__.py")
     init.write_text('__version__ = "99.0.0"\n')
-    _soon(lambda: _version(box) == "99.0.0" and _releases(box) == {"99.0.0"})
+    until(lambda: _version(box) == "99.0.0" and _releases(box) == {"99.0.0"})
     assert box.hub_pid() == pid
     _is_guarded(box)
 
 
 def test_old_hooks_work_with_the_old_hub_until_one_of_them_replaces_it(box, program):
     claim(box, "bob", "src/b.py")
-    _soon(lambda: os.path.exists(box.cwd / ".git/synapse/watching"))
+    until(lambda: os.path.exists(box.cwd / ".git/synapse/watching"))
     program.upgrade()
     _is_guarded(box)
     assert _version(box) == "0.1.0"
@@ -87,7 +81,7 @@ def test_old_hooks_work_with_the_old_hub_until_one_of_them_replaces_it(box, prog
         (slot / "question").touch()  # all are taken, so the next hook takes its slow path
     assert "src/b.py is held by bob" in _edit(box, "src/b.py")
     assert _version(box) == __version__
-    _soon(lambda: _releases(box) == {__version__})
+    until(lambda: _releases(box) == {__version__})
     _is_guarded(box)
 
 

@@ -23,6 +23,7 @@ from synapse_hub.writer import Hub
 from tests import browser, busy_day
 from tests.box import PROGRAMS, Box
 from tests.hub.services import running
+from tests.watch.watching import until
 
 TEAM = ("claude-1", "claude-2", "codex-1", "gemini-1")
 
@@ -194,8 +195,5 @@ def test_the_desktop_tells_of_a_refusal_if_that_is_wanted(repo: Path, box: Box) 
     box.done("git", "config", "synapse.notify", "true")
     box.done("synapse-git", "claim", "src", "-t", "other", agent="ana")
     assert box.synapse("claim", "src/b.py", agent="claude-1").code == 1
-    end = time.monotonic() + 10
-    while not said.exists() or not said.read_text().endswith("|"):
-        assert time.monotonic() < end, "nobody was told"
-        time.sleep(0.01)
+    until(lambda: said.exists() and said.read_text().endswith("|"))
     assert said.read_text() == "--app-name=synapse-git|--|claude-1|was refused src/b.py: ana is working on it|"

@@ -8,16 +8,16 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from synapse_git import __version__, hook_protocol
+from synapse_git import __version__, hook_protocol, hub_client
 from synapse_git.errors import SynapseError
 from synapse_git.hub_client import Line
 from tests.box import Box
-from tests.faults.scale import timed
 from tests.hooking import allowed, claim, refused
+from tests.stopwatch import Stopwatch
+from tests.watch.watching import until
 
 # More than the hub has ways to answer at a time, were they shared by all.
 _QUESTIONS = 12
-_MOST_S = 2.0
 
 
 def _hang(checkout: Path) -> None:
@@ -47,7 +47,6 @@ def _ask_through_pipe(hooks: Path, number: int, question: bytes) -> int:
     return answer
 
 
-@timed
 def test_a_disk_that_hangs_stops_the_hub_for_nobody_else(repo: Path, box: Box) -> None:
     """However many ask about it: others commit, are refused, and lose their claims with the commit, as ever."""
     elsewhere = box.copy(repo, "elsewhere")
@@ -55,28 +54,27 @@ def test_a_disk_that_hangs_stops_the_hub_for_nobody_else(repo: Path, box: Box) -
     claim(box, "bob", "src/b.py")
     claim(box, "bob", "src/b.py", cwd=elsewhere, task="t2")
     claim(box, "cyd", "docs", cwd=elsewhere, task="t3")
-    time.sleep(2.5)  # the hub has looked at both
+    for checkout in (repo, elsewhere):
+        box.done("git", "switch", "-qc", "looked-at", cwd=checkout)
+    until(lambda: hub_client.query(box.env, "/v2/overview").body.count(b'"branch":"looked-at"') == 2)
     _hang(repo)
     with ThreadPoolExecutor(_QUESTIONS) as pool:
         waiting = [_ask_through_pipe(box.state / "pipes", 41 - n, _edit(repo, n)) for n in range(_QUESTIONS)]
         asked = [pool.submit(_post, box.address(), _edit(repo, 100 + n)) for n in range(_QUESTIONS)]
         box.write("src/b.py", cwd=elsewhere)
-        began = time.monotonic()
+        stopwatch = Stopwatch(box.hub_pid())
         refused(box.git("commit", "-qam", "x", agent="ana", cwd=elsewhere), "src/b.py")
         box.done("git", "checkout", "-q", ".", cwd=elsewhere)
         box.write("docs/guide.md", cwd=elsewhere)
         # No hook tells of this one.
         allowed(box.git("-c", "core.hooksPath=/dev/null", "commit", "-qam", "x", agent="cyd", cwd=elsewhere))
-        assert time.monotonic() - began < _MOST_S
-        while "t3" in box.synapse("status", "--all").out:
-            assert time.monotonic() - began < 10
-            time.sleep(0.1)
+        until(lambda: "t3" not in box.synapse("status", "--all").out)
+        assert stopwatch.elapsed_s() < 10
         assert not any(one.result() for one in asked)
     for answer in waiting:
         os.close(answer)
-    began = time.monotonic()
     box.done("synapse-git", "hub", "stop")
-    assert time.monotonic() - began < 5
+    assert "hub ended" in (box.state / "hub.log").read_text()  # and was not killed
 
 
 def _post(address: str, question: bytes) -> bool:

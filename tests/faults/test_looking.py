@@ -8,6 +8,7 @@ import threading
 import time
 from collections.abc import Iterator
 from contextlib import suppress
+from functools import partial
 from itertools import chain
 from pathlib import Path
 from typing import Any
@@ -20,6 +21,8 @@ from synapse_hub.core.commands import RegisterWorktree, TakeClaim
 from tests.box import Box
 from tests.faults import scale
 from tests.hub.services import running
+from tests.stopwatch import Stopwatch
+from tests.watch.watching import until
 
 AGENTS, CLAIMS, PATHS = 50, 100, 10
 WORKTREES = 5
@@ -50,33 +53,35 @@ def processor_s(pid: int) -> float:
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
-@scale.timed
 @pytest.mark.skipif(not Path("/proc/self/stat").exists(), reason="the kernel does not tell what a process has used")
 def test_a_change_shows_within_half_a_second_and_looking_costs_little(busy: Box) -> None:
     """Two changes a second; what the same changes cost without anybody looking is not counted."""
-    seen: dict[str, float] = {}
+    seen, looking = set[str](), threading.Event()
 
     def look() -> None:
         with suppress(HubUnreachable):  # until it is stopped
             for event in hub_client.stream(busy.env, "/v2/overview?follow=true"):
+                looking.set()
                 agents = chain(*(one["agents"] for one in json.loads(event["data"])["view"]["worktrees"]))
                 for task in chain(*(one["tasks"] for one in agents if one["name"] == "ana")):
-                    seen.setdefault(task["task"], time.monotonic())
+                    seen.add(task["task"])
 
     pid, costs, late = busy.hub_pid(), [0.0, 0.0], [0.0]
     for looked_at in (0, 1) if scale.LONG else (1,):
         if looked_at:
             threading.Thread(target=look, daemon=True).start()
-            time.sleep(1.0)
+            assert looking.wait(30)
+            time.sleep(PAUSE_S)  # as between two changes
         before = processor_s(pid)
         for number in range(looked_at * CHANGES, (looked_at + 1) * CHANGES):
-            began = time.monotonic()
+            stopwatch, next_at = Stopwatch(pid), time.monotonic() + PAUSE_S
             task = {"agent": "ana", "namespace": "shop", "task_id": f"new{number}"}
             hub_client.command(busy.env, "/v2/claim", task | {"worktree": "wt:0", "paths": [f"docs/{number}"]})
-            time.sleep(PAUSE_S)
-            hub_client.command(busy.env, "/v2/release", task)
             if looked_at:
-                late.append(seen.get(f"new{number}", float("inf")) - began)
+                until(partial(seen.__contains__, task["task_id"]))
+                late.append(stopwatch.elapsed_s())
+            time.sleep(max(0.0, next_at - time.monotonic()))
+            hub_client.command(busy.env, "/v2/release", task)
         costs[looked_at] = (processor_s(pid) - before) / (CHANGES * PAUSE_S)
     print(f"shown after {max(late):.3f} s at most, for {100 * (costs[1] - costs[0]):.2f} % of a processor")
     assert max(late) < 0.5

@@ -71,14 +71,13 @@ def test_what_is_committed_goes_back_and_the_rest_is_kept(box: Box, releasing: P
 
 def test_a_directory_goes_back_when_nothing_in_it_is_left(box: Box, releasing: Path) -> None:
     """Neither changed nor untracked; what Git ignores does not count."""
-    claim(box, "ana", "src")
+    claim(box, "ana", "src", "docs/guide.md")
     box.write(".git/info/exclude", "*.log\n")
-    for path in ("src/a.py", "src/b.py", "src/new.py", "src/noise.log"):
+    for path in ("src/a.py", "src/b.py", "src/new.py", "src/noise.log", "docs/guide.md"):
         box.write(path)
     allowed(box.git("commit", "-qm", "x", "src/a.py", agent="ana"))
-    allowed(box.git("commit", "-qm", "x", "src/b.py", agent="ana"))
-    time.sleep(0.5)
-    assert _held(box) == {"t1": ["src"]}
+    allowed(box.git("commit", "-qm", "x", "src/b.py", "docs/guide.md", agent="ana"))
+    _await(box, {"t1": ["src"]})  # the file's end shows that the hub has seen this commit
     box.done("git", "add", "src/new.py")
     allowed(box.git("commit", "-qm", "x", agent="ana"))
     _await(box, {})
@@ -141,7 +140,7 @@ def test_what_is_merged_goes_back_in_the_checkout_it_came_from(box: Box, repo: P
     claim(box, "ana", "src/a.py", "src/b.py", cwd=linked)
     box.write("src/a.py", cwd=linked)
     allowed(box.git("commit", "-qam", "x", agent="ana", cwd=linked))
-    time.sleep(0.5)
+    time.sleep(0.5)  # nothing shows that the hub has decided to keep it
     assert _held(box) == {"t1": ["src/a.py", "src/b.py"]}
     allowed(box.git("merge", "-q", "--no-ff", "--no-edit", "side", agent="ana"))
     _await(box, {"t1": ["src/b.py"]})

@@ -6,7 +6,6 @@ import json
 import os
 import signal
 import time
-from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -14,6 +13,7 @@ import pytest
 from synapse_git import checkout_ids
 from tests.box import Box
 from tests.hooking import act, allowed, claim, refused, script
+from tests.watch.watching import until
 
 WHY = {"SYNAPSE_OVERRIDE": "the build is red"}
 AWAY = {"SYNAPSE_HUB": "/nowhere/hub.sock"}
@@ -34,11 +34,9 @@ def _overrides(box: Box) -> list[dict[str, object]]:
     return [event for event in events if event["kind"] == "guard_override" and event["namespace"] == project]
 
 
-def _until(true: Callable[[], object]) -> None:
-    patience = time.monotonic() + 10
-    while not true():
-        assert time.monotonic() < patience
-        time.sleep(0.05)
+def _waits_for_the_hub(box: Box) -> list[Path]:
+    """What hooks have left for it: questions, and records of overrides."""
+    return [*box.state.glob("pipes/*/question"), *box.state.glob("overrides/*.json")]
 
 
 def test_an_override_goes_through_and_is_recorded_once(box: Box, held: Path) -> None:
@@ -126,7 +124,7 @@ def test_with_the_hub_away_it_waits_in_a_file(own_hub: Box) -> None:
     assert (document["agent"], document["paths"], document["reason_text"]) == ("ana", ["src/b.py"], "the build is red")
     assert abs(document["spooled_at"] - time.time()) < 60
     assert box.synapse("hub", "start").code == 0
-    _until(lambda: not _spooled(box))
+    until(lambda: not _spooled(box))
     assert len(_overrides(box)) == 1
 
 
@@ -159,7 +157,7 @@ def test_beside_a_hub_that_hangs_it_is_on_record_once(own_hub: Box) -> None:
         allowed(own_hub.git("commit", "-qam", "x", agent="ana", env=WHY))
     finally:
         os.kill(pid, signal.SIGCONT)
-    _until(lambda: _overrides(own_hub))
-    time.sleep(0.3)
+    until(lambda: _overrides(own_hub))
+    until(lambda: not _waits_for_the_hub(own_hub))
     assert len(_overrides(own_hub)) == 1
     assert "was refused" not in own_hub.done("synapse-git", "log")

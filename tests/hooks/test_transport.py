@@ -11,12 +11,13 @@ from pathlib import Path
 
 import pytest
 
-from synapse_git import agent_names, files, hook_protocol, hub_client
+from synapse_git import agent_names, files, hook_protocol, hub_client, hub_process
 from synapse_git.constants import MAX_HOOK_PAYLOAD_BYTES
 from synapse_hooks.agents import configuration
 from synapse_hub.guard.hook_pipes import HookPipes
-from tests.faults.scale import timed
+from tests.faults.scale import times
 from tests.hooking import allowed, claim, log, script
+from tests.watch.watching import until
 
 AGENTS_TIMEOUT_S = 10
 
@@ -62,11 +63,10 @@ def test_every_variable_that_tells_who_asks_is_sent():
     assert variables <= set(hook_protocol.VARIABLES)
 
 
-@timed
 def test_a_large_call_is_checked_while_the_hub_starts(own_hub):
     claim(own_hub, "bob", "src/b.py")
     own_hub.stop_hub()
-    told = _before(own_hub, "cat >src/b.py <<'END'\n" + "some text here\n" * 350_000 + "END")
+    told = _before(own_hub, "cat >src/b.py <<'END'\n" + "some text here\n" * times(80_000, 350_000) + "END")
     assert "src/b.py is held by bob" in told["permissionDecisionReason"]
 
 
@@ -75,7 +75,6 @@ def test_a_call_over_the_limit_is_denied_with_the_limit(box, repo):
     assert told["permissionDecision"] == "deny" and "64 MiB" in told["permissionDecisionReason"]
 
 
-@timed
 def test_without_a_working_hub_only_harmless_calls_pass(own_hub):
     """It hangs; then it cannot start; then another one stands in its place."""
     pid = own_hub.hub_pid()
@@ -83,7 +82,7 @@ def test_without_a_working_hub_only_harmless_calls_pass(own_hub):
     try:
         _fails_closed(own_hub, "timed out")
     finally:
-        os.kill(pid, signal.SIGKILL)
+        assert hub_process.end(pid, signal.SIGKILL)
     (own_hub.state / "journal.db").write_bytes(b"broken")
     for file in own_hub.state.glob("journal.db-*"):
         file.unlink()
@@ -121,13 +120,6 @@ def test_the_periodic_task_goes_on_after_an_exception(own_hub):
     obstacle = own_hub.state / f"pipes/pid{files.DRAFT}"
     obstacle.mkdir()
     pid_file.unlink()
-    _soon(lambda: "Traceback" in (own_hub.state / "hub.log").read_text())
+    until(lambda: "Traceback" in (own_hub.state / "hub.log").read_text())
     obstacle.rmdir()
-    _soon(pid_file.exists)
-
-
-def _soon(condition):
-    deadline = time.monotonic() + 10
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
+    until(pid_file.exists)

@@ -7,8 +7,8 @@ import time
 import psutil
 
 from synapse_git.history import location
-from tests.faults.scale import timed
 from tests.hooking import claim
+from tests.stopwatch import Stopwatch
 from tests.watch.in_process import copies
 from tests.watch.watching import conflict_finders, foreign_edits, is_live, until, worktree
 
@@ -27,15 +27,16 @@ def test_the_hub_watches_where_somebody_is_and_stops_when_nobody_is(box, repo):
     assert worktree(box)["layers"] == ["guard"]
 
 
-@timed
 def test_an_edit_is_kept_within_two_seconds_and_comes_back(box, repo):
     """Nobody had to ask for copies."""
     claim(box, "ana", "src", task="t1")
     until(lambda: is_live(box))
     for number in range(3):
         text = f"by hand, never committed {number}\n"
+        stopwatch = Stopwatch(box.hub_pid())
         box.write("docs/guide.md", text)
-        until(lambda: copies(box.env, repo).get("docs/guide.md") == text.encode(), 2.0)  # noqa: B023
+        until(lambda: copies(box.env, repo).get("docs/guide.md") == text.encode())  # noqa: B023
+        assert stopwatch.elapsed_s() < 2
     box.done("git", "reset", "-q", "--hard")
     box.done("synapse-git", "recover", "docs/guide.md")
     assert (repo / "docs/guide.md").read_text() == text
@@ -73,7 +74,7 @@ def test_a_worktree_without_the_guard_is_not_watched(box):
     """Nobody asked for it there."""
     box.cwd = box.init()
     claim(box, "ana", "src", task="t1")
-    time.sleep(1)
+    time.sleep(1)  # nothing shows that the hub has decided against it
     assert conflict_finders(box) == [] and worktree(box)["watch"]["state"] == "off"
     assert location.every(box.env) == []
 
