@@ -339,7 +339,6 @@ uninstall_program() {
 
 # Once, in two halves, instead of in each process of the run. What is wrong with them the run will say.
 compile_tests() (
-    cd "$checkout"
     "$environment/bin/python" -I -m pytest --collect-only tests/[a-h]*/ &
     "$environment/bin/python" -I -m pytest --collect-only tests/[i-z]*/ || true
     wait
@@ -359,7 +358,6 @@ print(hashlib.sha256(open(sys.argv[1], "rb").read() + sys.executable.encode()).h
 groups = tomllib.load(open(sys.argv[1], "rb"))["dependency-groups"]
 print(*groups["test"], *groups["lint"], sep="\n")' "$checkout/pyproject.toml" >"$environment/dev.txt"
         install_into "$environment" "$fingerprint" -e "$checkout" -r "$environment/dev.txt"
-        compile_tests
     fi
 }
 
@@ -368,6 +366,7 @@ run_tests() {
     rm -f "$log"
     trap - EXIT INT TERM HUP
     cd "$checkout"
+    [ -d tests/__pycache__ ] || compile_tests
     # Without bytecode every process of the run would prepare all of the tests anew.
     unset PYTHONDONTWRITEBYTECODE
     exec "$environment/bin/python" -m pytest -n 5 --dist worksteal "$@"

@@ -17,7 +17,7 @@ from hypothesis import HealthCheck, settings
 from tests import postgres
 from tests.box import Box
 from tests.faults.scale import LONG
-from tests.preloaded_hub import forked_hubs
+from tests.preloaded_hub import forked_hubs, reap
 
 # How long an example takes says more about the other tests that run meanwhile.
 settings.register_profile("patient", deadline=None, suppress_health_check=[HealthCheck.too_slow])
@@ -39,16 +39,27 @@ def pytest_configure(config: pytest.Config) -> None:
         config.add_cleanup(folder.cleanup)
 
 
+def pytest_collectstart() -> None:
+    """Importing and collecting leave little garbage."""
+    gc.disable()
+
+
 def pytest_collection_finish() -> None:
     """Thousands of collected tests need not be walked whenever garbage is collected."""
     gc.freeze()
+    gc.enable()
 
 
 @pytest.fixture(scope="session", autouse=True)
-def _quick_hubs() -> Iterator[None]:
+def _quick_hubs() -> Iterator[set[int]]:
     """Starting a hub is what most tests would spend their time on."""
-    with forked_hubs():
-        yield
+    with forked_hubs() as hubs:
+        yield hubs
+
+
+@pytest.fixture(autouse=True)
+def _no_zombies(_quick_hubs: set[int]) -> None:
+    reap(_quick_hubs)
 
 
 @pytest.fixture(scope="session", autouse=True)

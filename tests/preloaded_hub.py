@@ -16,7 +16,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from importlib import import_module
 from threading import Lock
 from typing import Any
@@ -30,10 +30,11 @@ _MESSAGE_BYTES = 1 << 17
 
 
 @contextmanager
-def forked_hubs() -> Iterator[None]:
-    """Until the block ends, `os.posix_spawn` forks hubs. On Linux only."""
+def forked_hubs() -> Iterator[set[int]]:
+    """Until the block ends, `os.posix_spawn` forks hubs, and adds their PIDs to the set. On Linux only."""
+    hubs = set[int]()
     if sys.platform != "linux":
-        yield
+        yield hubs
         return
     spawn, lock, adopt = os.posix_spawn, Lock(), ctypes.CDLL(None).prctl
     ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
@@ -50,13 +51,23 @@ def forked_hubs() -> Iterator[None]:
                 adopt(_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
                 try:
                     socket.send_fds(ours, [json.dumps(dict(env)).encode()], [log])
-                    return int(ours.recv(_MESSAGE_BYTES))
+                    hubs.add(hub := int(ours.recv(_MESSAGE_BYTES)))
+                    return hub
                 finally:
                     adopt(_SET_CHILD_SUBREAPER, 0, 0, 0, 0)
 
         with mock.patch.object(os, "posix_spawn", posix_spawn):
-            yield
+            yield hubs
         ours.close()
+
+
+def reap(hubs: set[int]) -> None:
+    """Remove those that have ended. Hundreds of zombies would slow down every hub that scans the process table."""
+    for hub in list(hubs):
+        with suppress(ChildProcessError):  # its starter has reaped it
+            if not os.waitpid(hub, os.WNOHANG)[0]:
+                continue
+        hubs.remove(hub)
 
 
 def _serve(line: socket.socket) -> int:
