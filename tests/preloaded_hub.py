@@ -1,5 +1,7 @@
 """Hubs that start in a tenth of the processor time, forked from a process that has loaded their modules.
 
+So are the runs of the hub's program that work on a journal, such as ``verify``.
+
 Only what starts a hub from within the tests' own process gets such a one. Git hooks, and commands that are processes
 of their own, start theirs as everywhere.
 """
@@ -14,6 +16,7 @@ import random
 import socket
 import subprocess
 import sys
+import tempfile
 import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
@@ -22,9 +25,14 @@ from threading import Lock
 from typing import Any
 from unittest import mock
 
-_HUB = ["-I", "-m", "synapse_hub", "run", "--detach"]
-# What a hub loads once it meets another.
-_OF_TEAMS = ("synapse_hub.team.identity", "httpx", "httpcore", "anyio._backends._asyncio")
+_PROGRAM = ["-I", "-m", "synapse_hub"]
+_RUN = ["run", "--detach"]
+_ON_JOURNAL = ("verify", "export", "import", "share", "standby")
+# What a hub loads only when it needs it, most of it once it meets another.
+_LOADED_LATE = (
+    *("synapse_hub.team.identity", "synapse_hub.team.standby_hubs", "httpx", "httpcore", "anyio._backends._asyncio"),
+    *("platformdirs", "uvicorn.lifespan.off", "uvicorn.protocols.websockets.auto"),
+)
 _SET_CHILD_SUBREAPER = 36  # of prctl(2)
 _MESSAGE_BYTES = 1 << 17
 
@@ -36,27 +44,39 @@ def forked_hubs() -> Iterator[set[int]]:
     if sys.platform != "linux":
         yield hubs
         return
-    spawn, lock, adopt = os.posix_spawn, Lock(), ctypes.CDLL(None).prctl
+    spawn, run, lock, adopt = os.posix_spawn, subprocess.run, Lock(), ctypes.CDLL(None).prctl
     ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     with ours, theirs, subprocess.Popen([sys.executable, "-I", __file__], stdin=theirs.fileno()) as parent:
         theirs.close()
         ours.recv(_MESSAGE_BYTES)  # its imports must not count against the deadline of the first hub's start
 
-        def posix_spawn(path: str, argv: list[str], env: Mapping[str, str], **given: Any) -> int:
-            if argv[1:] != _HUB or parent.poll() is not None:
-                return spawn(path, argv, env, **given)
-            log = next(source for _, source, target in given["file_actions"][1:] if target == 1)
+        def fork(arguments: list[str], env: Mapping[str, str], directory: str, out: int, err: int) -> int:
             with lock:
                 # The hub has to be our child, as its starter expects, not that of the process which forks it.
                 adopt(_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
                 try:
-                    socket.send_fds(ours, [json.dumps(dict(env)).encode()], [log])
-                    hubs.add(hub := int(ours.recv(_MESSAGE_BYTES)))
-                    return hub
+                    socket.send_fds(ours, [json.dumps([arguments, dict(env), directory]).encode()], [out, err])
+                    return int(ours.recv(_MESSAGE_BYTES))
                 finally:
                     adopt(_SET_CHILD_SUBREAPER, 0, 0, 0, 0)
 
-        with mock.patch.object(os, "posix_spawn", posix_spawn):
+        def posix_spawn(path: str, argv: list[str], env: Mapping[str, str], **given: Any) -> int:
+            if argv[1:] != [*_PROGRAM, *_RUN] or parent.poll() is not None:
+                return spawn(path, argv, env, **given)
+            log = next(source for _, source, target in given["file_actions"][1:] if target == 1)
+            hubs.add(hub := fork(_RUN, env, "/", log, log))
+            return hub
+
+        def run_forked(argv: Any, *more: Any, **given: Any) -> subprocess.CompletedProcess[Any]:
+            on_journal = argv[:4] == [sys.executable, *_PROGRAM] and argv[4] in _ON_JOURNAL
+            if not on_journal or given.get("stdout") != subprocess.PIPE or parent.poll() is not None:
+                return run(argv, *more, **given)
+            with tempfile.TemporaryFile() as out:
+                _, status = os.waitpid(fork(argv[4:], given["env"], os.getcwd(), out.fileno(), 2), 0)
+                out.seek(0)
+                return subprocess.CompletedProcess(argv, os.waitstatus_to_exitcode(status), out.read())
+
+        with mock.patch.object(os, "posix_spawn", posix_spawn), mock.patch.object(subprocess, "run", run_forked):
             yield hubs
         ours.close()
 
@@ -71,17 +91,18 @@ def reap(hubs: set[int]) -> None:
 
 
 def _serve(line: socket.socket) -> int:
-    """Fork a hub for each message: its environment and, as a file, its log. Returns when the tests end."""
+    """Fork for each message: arguments, environment, directory, and two files for output. Ends with the tests."""
     from synapse_hub.__main__ import main
     from synapse_hub.api.app import make_app
 
-    for module in _OF_TEAMS:
-        import_module(module)
+    for module in _LOADED_LATE:
+        with suppress(ImportError):  # psycopg is an extra
+            import_module(module)
     make_app(mock.Mock())  # compiles the patterns of the routes
     gc.freeze()
     line.send(b"ready")
     while True:
-        text, files, _, _ = socket.recv_fds(line, _MESSAGE_BYTES, 1)
+        text, files, _, _ = socket.recv_fds(line, _MESSAGE_BYTES, 2)
         if not text:
             return 0
         told, tell = os.pipe()
@@ -89,8 +110,10 @@ def _serve(line: socket.socket) -> int:
             if hub := os.fork():
                 os.write(tell, str(hub).encode())
                 os._exit(0)
-            _become(json.loads(text), files[0])
-            status = main(_HUB[3:])
+            arguments, env, directory = json.loads(text)
+            _become(env, directory, *files)
+            status = main(arguments)
+            sys.stdout.flush()
             # Tidying up the interpreter would copy all of the memory that is shared with the others.
             os._exit(status)
         os.waitpid(between, 0)
@@ -99,11 +122,12 @@ def _serve(line: socket.socket) -> int:
             os.close(file)
 
 
-def _become(env: dict[str, str], log: int) -> None:
+def _become(env: dict[str, str], directory: str, out: int, err: int) -> None:
     """What is settled when a process starts, for one that did not start with ``env``."""
     import pygit2
     from pygit2.enums import ConfigLevel, Option
 
+    os.chdir(directory)
     os.environ.clear()
     os.environ.update(env)
     time.tzset()
@@ -114,8 +138,8 @@ def _become(env: dict[str, str], log: int) -> None:
     pygit2.option(Option.SET_SEARCH_PATH, ConfigLevel.XDG, f"{env.get('XDG_CONFIG_HOME') or home + '/.config'}/git")
     with open(os.devnull, "rb") as nothing:
         os.dup2(nothing.fileno(), 0)
-    os.dup2(log, 1)
-    os.dup2(log, 2)
+    os.dup2(out, 1)
+    os.dup2(err, 2)
 
 
 if __name__ == "__main__":

@@ -10,12 +10,16 @@ An installation borrows its dependencies from the environment that runs the test
 
 from __future__ import annotations
 
+import compileall
+import fcntl
 import importlib.util
 import io
 import shutil
 import subprocess
+import sys
 import sysconfig
 import tarfile
+import tempfile
 import tomllib
 import venv
 from pathlib import Path
@@ -43,13 +47,12 @@ class Installation:
         for name in _FORMER_DEPENDENCIES:
             if importlib.util.find_spec(name) is None:
                 pytest.skip(f"release {commit} needs the package {name}, which is not installed")
-        self.source = root / "source"
+        self.source = _compiled(commit)
         self.python = root / "bin/python"
         self.program = root / "bin/synapse-git"
         self._site = Path(sysconfig.get_path("purelib", "venv", {"base": str(root)}))
         self._installed = []
 
-        _extract(commit, self.source)
         venv.create(root, symlinks=True)
         # Python does not follow the .pth files of a directory that a .pth file names, so the checkout stays out.
         borrowed = {sysconfig.get_path("purelib"), sysconfig.get_path("platlib")}
@@ -76,6 +79,20 @@ class Installation:
         self._installed = [shutil.copytree(source / path, self._site / Path(path).name) for path in wheel["packages"]]
         for path, target in wheel.get("force-include", {}).items():
             shutil.copytree(source / path, self._site / target)
+
+
+def _compiled(commit):
+    """The tree of ``commit`` with its bytecode, kept for later tests. Compiling takes longer than a hub may start."""
+    source = _CHECKOUT / ".pytest_cache/releases" / f"{commit}-{sys.implementation.cache_tag}"
+    source.parent.mkdir(parents=True, exist_ok=True)
+    with open(f"{source}.lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not source.exists():
+            draft = Path(tempfile.mkdtemp(dir=source.parent))
+            _extract(commit, draft)
+            compileall.compile_dir(draft, quiet=1)
+            draft.rename(source)
+    return source
 
 
 def _extract(commit, into):

@@ -8,6 +8,7 @@ import re
 import signal
 from collections.abc import Iterator
 from contextlib import ExitStack
+from functools import cache
 from pathlib import Path
 from typing import get_args
 
@@ -139,6 +140,8 @@ def _matches(expected: list[str], printed: str) -> bool:
 def test_the_sessions_in_a_page_run_as_printed(page: Path, box: Box) -> None:
     """Typed into one shell, one after the other, the commands print what the page shows."""
     steps = _steps(page)
+    if page.name != "tutorial.md":  # a new user has no hub yet
+        box.done("synapse-git", "hub", "start")  # forked, which is far quicker than from the shell
     script = "exec 2>&1 </dev/null\n" + "".join(f"{command}\nprintf '\\0'\n" for command, _ in steps)
     printed = box.run("bash", "-c", script, timeout_s=120).out.split("\0")
     assert len(printed) == len(steps) + 1
@@ -311,11 +314,16 @@ def test_settings_reference_names_every_setting() -> None:
     assert listed == {text.lower() for text in _texts() if pattern.fullmatch(text)}
 
 
+@cache
+def _nodes(path: Path) -> list[ast.AST]:
+    return list(ast.walk(ast.parse(path.read_text())))
+
+
 def _texts() -> Iterator[str]:
     """Every string constant of the sources."""
     for root in ("synapse_git", "hub/synapse_hub", "hooks/synapse_hooks"):
         for source in sorted((ROOT / root).rglob("*.py")):
-            for node in ast.walk(ast.parse(source.read_text())):
+            for node in _nodes(source):
                 if isinstance(node, ast.Constant) and isinstance(node.value, str):
                     yield node.value
 
@@ -332,10 +340,9 @@ def _rules() -> dict[str, str]:
 
 def _symbols(path: Path) -> set[str]:
     """Every name that a module defines, at any depth."""
-    tree = ast.parse(path.read_text())
     kinds = (ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef)
-    named = {node.name for node in ast.walk(tree) if isinstance(node, kinds)}
-    return named | {target.id for node in ast.walk(tree) if isinstance(node, ast.Assign) for target in node.targets
+    named = {node.name for node in _nodes(path) if isinstance(node, kinds)}
+    return named | {target.id for node in _nodes(path) if isinstance(node, ast.Assign) for target in node.targets
                     if isinstance(target, ast.Name)}  # fmt: skip
 
 

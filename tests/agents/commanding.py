@@ -17,6 +17,7 @@ from tests.box import Box
 
 FREE = ""
 _NUMBERS = count()
+_AGENTS: list[Agent] = []
 
 
 @pytest.fixture(scope="module")
@@ -39,6 +40,8 @@ def repo(box: Box) -> Iterator[Path]:
     root = box.home / f"repo{next(_NUMBERS)}"
     shutil.copytree(box.home.parent / "work/pattern", root)
     yield root
+    while _AGENTS:  # each session that goes on makes the hub slower for all later tests
+        _AGENTS.pop().say("SessionEnd", "end")
     for held in hub_client.claims(box.env):
         task = {"task_id": held["task_id"], "namespace": held["namespace"], "agent": held["owner"]}
         hub_client.command(box.env, "/v2/release", task)
@@ -52,6 +55,7 @@ class Agent(Session):
         super().__init__(box, "claude", name or f"s{next(_NUMBERS)}", box.home, cwd=root)
         self.env = {"CLAUDECODE": "1", "CLAUDE_CODE_SESSION_ID": self.name, "CLAUDE_CODE_SESSION_ATTENDED": "1"}
         self.verdict = ""
+        _AGENTS.append(self)
 
     def edit(self, path: str, text: str = "mine\n") -> str:
         """Why not; '' if it is done."""

@@ -13,6 +13,7 @@ from tests.agents.agents import HARNESSES, KINDS, OpenCode, agent
 from tests.agents.harness import installed_as, named
 from tests.agents.test_claude import held
 from tests.box import PROGRAMS, Box
+from tests.faults.scale import variants
 from tests.hooking import claim, refused
 from tests.team.hosts import until
 
@@ -53,6 +54,7 @@ def test_two_agents_in_a_checkout(box: Box, harness: str, project: Path) -> None
     assert two.edit(project / "src/a.py") == FREE
 
 
+@pytest.mark.parametrize("harness", variants(HARNESSES, short=["claude", "cursor", "gemini"]))
 def test_a_session_hears_what_others_hold(box: Box, harness: str, project: Path) -> None:
     """And by what name others know it. Nothing, where it is alone."""
     assert agent(box, harness, "s1", project).start() == FREE
@@ -62,6 +64,7 @@ def test_a_session_hears_what_others_hold(box: Box, harness: str, project: Path)
     assert second == "  ana: docs (for 59 min more at most)"
 
 
+@pytest.mark.parametrize("harness", variants(HARNESSES, short=["claude", "codex", "copilot"]))
 def test_a_message_is_shown_once(box: Box, harness: str, project: Path) -> None:
     """At the start, and after an edit if one has come since; quiet otherwise."""
     session = agent(box, harness, "s1", project)

@@ -11,6 +11,7 @@ import pytest
 
 from synapse_git import __version__, hub_process
 from tests.box import Box
+from tests.faults.scale import times
 from tests.watch.watching import until
 
 OTHER_VERSION = """
@@ -87,7 +88,7 @@ def test_swapping_versions_under_load_loses_nothing(box: Box) -> None:
     def claim(task):
         return box.synapse("claim", task, "-t", task, agent=f"agent-{task}")
 
-    for round_ in range(3):
+    for round_ in range(times(1, 3)):
         box.stop_hub()
         old = start(box, "0.0.1")
         tasks += [f"t{round_}-{number}" for number in range(3)]

@@ -21,13 +21,14 @@ from synapse_git import hub_process, processes
 from synapse_git.errors import HubUnreachable, SynapseError
 from synapse_git.hub_client import Line, connect
 from tests.box import Box
+from tests.faults.scale import times
 from tests.watch.watching import until
 
 JSON = (("Content-Type", "application/json"),)
 CLIENTS = """
-import time, os
+import os, sys, time
 from synapse_git.hub_client import connect
-for _ in range(99):
+for _ in range(int(sys.argv[1]) - 1):
     if not os.fork():
         break
 end = time.monotonic() + 30
@@ -60,10 +61,11 @@ def kill(box: Box, number: signal.Signals = signal.SIGKILL) -> None:
     until(lambda: box.hub_pid() != pid)
 
 
-def test_a_hundred_first_clients_start_one_hub_and_are_all_served(box: Box) -> None:
+def test_many_first_clients_start_one_hub_and_are_all_served(box: Box) -> None:
     """However many race, one process grants and nobody is turned away."""
-    answers = box.done(sys.executable, "-c", CLIENTS).splitlines()
-    assert [json.loads(answer)["pid"] for answer in answers] == [box.hub_pid()] * 100
+    clients = times(25, 100)
+    answers = box.done(sys.executable, "-c", CLIENTS, str(clients)).splitlines()
+    assert [json.loads(answer)["pid"] for answer in answers] == [box.hub_pid()] * clients
 
 
 def test_after_kill_9_the_next_client_finds_every_claim(box: Box) -> None:

@@ -11,6 +11,7 @@ import pytest
 from synapse_git import hub_client, texts
 from tests.agents.agents import NODE, agent
 from tests.box import PROGRAMS, Box
+from tests.faults.scale import variants
 
 HOSTILE = ["app/(auth)/$id.tsx", "-rf", "it's; touch ran", "`touch ran`", "new\nline", "a*b", "=ls", "~", "!x #y"]
 PAGE = Path(__file__).parents[2] / "hub/synapse_hub/api/page.html"
@@ -28,7 +29,7 @@ def paste(box: Box, text: str, after: str, **given: object) -> str:
     return box.done("bash", "-c", re.split(r"\n|    ", text.partition(after)[2])[0], **given)
 
 
-@pytest.mark.parametrize("name", HOSTILE)
+@pytest.mark.parametrize("name", variants(HOSTILE, short=HOSTILE[:3]))
 def test_the_suggested_claim_can_be_pasted(guarded: Box, name: str) -> None:
     """Also in a subdirectory, although the hub names paths from the root."""
     guarded.done("git", "config", "synapse.guard.unclaimed", "refuse")

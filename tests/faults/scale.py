@@ -3,18 +3,26 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Collection, Iterable
 
 import pytest
 
 LONG = os.environ.get("SYNAPSE_FAULTS", "") == "long"
 
 long_only = pytest.mark.skipif(not LONG, reason="only in the long form: nox -s faults")
-"""For tests that wait for real, and those which show of other tests that they can fail."""
+"""For tests that wait for real, those which show of other tests that they can fail, and slow variants."""
 
 timed = pytest.mark.flaky(reruns=2)
 """For tests that hold the product to a time by the clock. Other work only adds, so the best of three counts."""
 
 
 def times(short: int, long: int) -> int:
-    """How often to cause a fault."""
+    """How often to cause a fault, or to repeat anything slow."""
     return long if LONG else short
+
+
+def variants(cases: Iterable[object], *, short: Collection[object]) -> list[object]:
+    """Parameters for a slow test: all of ``cases`` in the long form, and else only ``short``."""
+    cases = list(cases)
+    assert short and all(case in cases for case in short), "the short form must be some of the cases"
+    return [case if case in short else pytest.param(case, marks=long_only) for case in cases]

@@ -79,7 +79,7 @@ def taken_early(hub: Served) -> Iterator[str]:
 
 def test_one_at_a_time_has_the_name(tmp_path: Path) -> None:
     """And the name comes back to whoever hung up, before anybody else can have it."""
-    processes, seconds = times(12, 100), float(times(3, 60))
+    processes, seconds = times(6, 100), float(times(3, 60))
     with tree.copy(BRIEF) as root, Served(tmp_path, root) as hub:
         said = contend(hub, root, processes, seconds)
         assert set(said) == {TURN} and len(said) > processes / 2, said

@@ -14,7 +14,7 @@ from tests.faults.scale import LONG
 from tests.hooking import act, log, picture, script
 
 # Quick runs take a step here and there, the long form every one.
-STRIDE = 1 if LONG else 11
+STRIDE = 1 if LONG else 23
 
 _KILLED = """
 import os, signal, sys

@@ -103,7 +103,7 @@ def findings(copies: Copies, rounds: int) -> list[str]:
 
 def test_flipped_bits_and_cut_files_are_noticed_or_harmless(copies: Copies) -> None:
     """Either the hub does not start, or it knows exactly what it knew."""
-    assert findings(copies, times(300, 3000)) == []
+    assert findings(copies, times(150, 3000)) == []
 
 
 @long_only

@@ -87,7 +87,7 @@ def test_a_fault_at_any_write_or_sync_loses_nothing_and_answers_unknown(tmp_path
     chosen = all_faults(tmp_path)
     assert len(chosen) > 150
     if not LONG:
-        chosen = random.Random(3).sample(chosen, 24)
+        chosen = random.Random(3).sample(chosen, 10)
     with ThreadPoolExecutor(2) as pool:
         found = pool.map(lambda one: suffered(one[1], tmp_path / str(one[0])), enumerate(chosen))
     assert [finding for findings in found for finding in findings] == []

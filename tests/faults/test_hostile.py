@@ -100,7 +100,7 @@ def test_malformed_requests_are_refused_and_leave_nothing(tmp_path: Path) -> Non
         path = hub.path()
 
         @settings(
-            max_examples=times(1000, 20_000), deadline=None, database=None, derandomize=True,
+            max_examples=times(300, 20_000), deadline=None, database=None, derandomize=True,
             suppress_health_check=[HealthCheck.too_slow, HealthCheck.data_too_large],
         )  # fmt: skip
         @given(HOSTILE)

@@ -46,7 +46,7 @@ def findings(tmp_path: Path, memory: Path, root: Path, images: int, seed: int) -
 @pytest.mark.parametrize("share", range(SHARES))
 def test_a_power_cut_loses_nothing_acknowledged(tmp_path: Path, memory: Path, share: int) -> None:
     """Whatever part of the unsynced writes reached the disk."""
-    assert findings(tmp_path, memory, tree.ROOT, times(2000, 50_000) // SHARES, share) == []
+    assert findings(tmp_path, memory, tree.ROOT, times(600, 50_000) // SHARES, share) == []
 
 
 @long_only

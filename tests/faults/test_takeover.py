@@ -23,7 +23,7 @@ from tests import postgres
 from tests.faults import history, tree
 from tests.faults.clients import Client, Crowd
 from tests.faults.history import Call
-from tests.faults.scale import LONG, times
+from tests.faults.scale import LONG, long_only, times
 from tests.faults.served import Served, ask
 from tests.faults.tree import Breakage, breakage
 from tests.team.hosts import until
@@ -211,7 +211,9 @@ def test_two_hubs_on_one_database_lose_nothing_and_grant_nothing_twice(tmp_path:
 
 
 @pytest.mark.skipif(bool(postgres.MISSING), reason=postgres.MISSING)
-@pytest.mark.parametrize(("broken", "status"), [((), 503), ((NEVER_LOOKS,), 200)], ids=["as it is", "broken"])
+@pytest.mark.parametrize(
+    ("broken", "status"), [((), 503), pytest.param((NEVER_LOOKS,), 200, marks=long_only)], ids=["as it is", "broken"]
+)
 def test_a_leader_that_was_stopped_answers_nothing_from_what_it_knew(
     tmp_path: Path, broken: tuple[Breakage, ...], status: int
 ) -> None:

@@ -10,6 +10,7 @@ import pytest
 
 from synapse_hooks.git import install
 from tests.box import Box, Result
+from tests.faults.scale import variants
 from tests.hooking import GIT, claim
 
 PAGE = Path(__file__).resolve().parent.parent.parent / "docs/reference/git.md"
@@ -187,6 +188,15 @@ ACTS = {
 LATER = {"git rebase --update-refs": (2, 38), "git replay": (2, 55), "git history fixup": (2, 55)}
 """Operations that Git has, or does by itself, only from that version on."""
 
+SHORT = (
+    *("git commit -a", "git commit -n", "git commit --amend", "git commit, the first", "git commit, after a conflict"),
+    *("git commit, of a submodule", "git merge", "git pull --rebase", "git cherry-pick", "git revert", "git rebase"),
+    *("git rebase --continue", "git am", "git push, into a checkout", "git update-ref HEAD", "git fast-import"),
+    *("git reset --hard, to what plumbing has made", "git push", "git merge --ff-only", "git checkout BRANCH"),
+    *("git reset --hard", "git stash, git stash pop", "git worktree remove"),
+)
+"""Each outcome, each way out, and each hook that judges. The other operations run in the long form."""
+
 
 class Row(NamedTuple):
     """``outcome``: where somebody else has claimed what it changes; ``way_out``: what undoes the rest, or ''."""
@@ -239,7 +249,7 @@ def _perform(box: Box, unguarded: Path, act: Act, path: str, *, strict: bool) ->
     return _outcome(ended), root, before
 
 
-@pytest.mark.parametrize("operation", list(ACTS))
+@pytest.mark.parametrize("operation", variants(ACTS, short=SHORT))
 def test_the_operation_ends_as_the_page_says(box: Box, unguarded: Path, operation: str) -> None:
     """It passes where nobody is in its way. Else the page tells what comes of it, and what takes away what is left."""
     if LATER.get(operation, ()) > GIT:

@@ -129,7 +129,7 @@ def _above(path: str, held: str) -> bool:
 
 
 @settings(
-    max_examples=times(20, 300),
+    max_examples=times(8, 300),
     deadline=None,
     database=None,
     suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow, HealthCheck.filter_too_much],

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.box import Box
+from tests.faults.scale import variants
 from tests.hooking import GIT, act, allowed, claim, refused, script
 
 
@@ -165,7 +166,13 @@ KINDS: dict[str, Callable[[Box], None]] = {
 }
 
 
-@pytest.mark.parametrize("kind", list(KINDS))
+SHORT = (
+    *("sparse index", "partial clone", "sha256", "worktree of a bare repository", "core.worktree"),
+    *("references in tables", "submodule", "where case does not count", "odd name"),
+)
+
+
+@pytest.mark.parametrize("kind", variants(KINDS, short=SHORT))
 def test_every_kind_of_repository_is_guarded(box: Box, kind: str) -> None:
     """What is held is refused, committed or made by plumbing; what is free goes in, and the holder's goes in."""
     KINDS[kind](box)

@@ -8,6 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.faults.scale import variants
+
 STAND_IN = Path(__file__).parent.parent / "agents/stand_in.py"
 
 
@@ -52,7 +54,7 @@ def test_an_agent_s_uncommitted_work_is_named_on_either_side(project):
         assert "src/a.py (claude-" in project.outcome("one")["detail"]
 
 
-@pytest.mark.parametrize("option", ["", "--merge", "--squash"])
+@pytest.mark.parametrize("option", variants(["", "--merge", "--squash"], short=[""]))
 def test_an_allowed_agent_lands_without_a_refusal_or_a_loss_and_the_agent_on_main_is_told(project, option):
     one = project.branch("one")
     project.commit("echo m >m.txt")

@@ -6,7 +6,7 @@ import shutil
 import pytest
 
 from synapse_git import processes
-from tests.faults.scale import LONG
+from tests.faults.scale import LONG, long_only
 
 # Stands in for `git`. At the step with the number $STEP it runs $FAULT.
 GIT = """#!/bin/sh
@@ -23,7 +23,15 @@ FAULTS = {"kill": 'kill -9 "$LAND"', "ctrl-c": 'kill -INT "$LAND"', "hub": 'kill
 CHANGING = re.compile(r" rebase --quiet| merge --quiet|^version| checkout --quiet| reset --quiet")
 
 
-@pytest.mark.parametrize(("fault", "passing"), [(fault, passing) for fault in FAULTS for passing in (True, False)])
+@pytest.mark.parametrize(
+    ("fault", "passing"),
+    [
+        *((fault, True) for fault in FAULTS),
+        ("ctrl-c", False),
+        ("kill", False),
+        pytest.param("hub", False, marks=long_only),
+    ],
+)
 def test_main_is_old_or_tested_no_work_is_lost_and_the_next_landing_goes_through(project, tmp_path, fault, passing):
     box, steps = project.box, tmp_path / "steps"
     box.write("git", GIT.format(git=shutil.which("git")), cwd=tmp_path).chmod(0o755)
@@ -60,7 +68,7 @@ def test_main_is_old_or_tested_no_work_is_lost_and_the_next_landing_goes_through
     chosen = [number for number, line in enumerate(listed, 1) if LONG or CHANGING.search(line)]
     assert len(chosen) >= 3
     if not LONG:
-        chosen = chosen if passing else chosen[-3:] if fault == "kill" else chosen[-3:-2]
+        chosen = chosen[-3:-2] if not passing else chosen if fault == "kill" else chosen[-1:]
     for step in chosen:
         attempt(step)
 

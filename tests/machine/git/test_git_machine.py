@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import rule, run_state_machine_as_test
 
 from tests.box import Box
-from tests.faults.scale import LONG, times
+from tests.faults.scale import LONG, times, variants
 from tests.machine.git.checkouts import PLACES, Actor, Checkouts, actors, refused
 from tests.machine.git.layouts import FILES, LAYOUTS
 from tests.machine.git.oracle import Touched
@@ -305,7 +305,7 @@ def _words(form: str) -> list[str]:
     return form.split(" ", 1) if form.startswith("--exec") else form.split()
 
 
-@pytest.mark.parametrize("layout", list(LAYOUTS))
+@pytest.mark.parametrize("layout", variants(LAYOUTS, short=["linked"]))
 def test_nothing_held_is_changed_and_nothing_free_is_refused(box: Box, layout: str) -> None:
     """Whatever three agents do with Git in two checkouts, wherever these lie."""
 
