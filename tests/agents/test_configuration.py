@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from hypothesis import given
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from synapse_git.errors import CheckoutError
@@ -17,6 +17,7 @@ from synapse_hooks.agents.coding_agents import CODING_AGENTS
 from synapse_hooks.agents.configuration import Configuration
 from synapse_hooks.agents.json_hooks import JsonHooks, read
 from tests.box import PROGRAMS, Box
+from tests.faults.scale import times
 
 FOREIGN = {
     "empty object": "{}",
@@ -257,6 +258,7 @@ def test_a_plugin_is_a_file_of_its_own(tmp_path: Path) -> None:
 OBJECTS = st.dictionaries(st.text(max_size=4) | st.just("hooks"), VALUES, max_size=4)
 
 
+@settings(max_examples=times(30, 300))
 @given(OBJECTS, st.sampled_from([None, 1, 2, "\t"]), st.sampled_from(["\n", "\r\n"]), st.sampled_from(LISTING))
 def test_any_configuration_comes_out_as_it_went_in(value: Any, indent: Any, newline: str, harness: str) -> None:
     """To the value, where nobody remembers how it was, unless it is refused."""

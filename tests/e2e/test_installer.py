@@ -7,12 +7,14 @@ import shutil
 import signal
 import subprocess
 import sys
+import sysconfig
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from tests.box import PROGRAMS, Box
+from tests.faults.scale import variants
 from tests.watch.watching import until
 
 ROOT = Path(__file__).resolve().parent.parent.parent
@@ -61,8 +63,26 @@ def test_uninstall_spares_the_edit_history_and_says_how_to_erase_it(newcomer: Bo
     assert kept.exists() and f"rm -r '{kept.parent.parent}'" in told
 
 
-def test_a_life_from_install_to_uninstall(newcomer: Box) -> None:
+# Stands in for uv. It installs the clone's packages, and borrows their dependencies from the tests' environment.
+_OFFLINE_UV = """
+set -e
+if [ "$1" = venv ]; then exec "$4" -m venv --without-pip "$5"; fi
+python=$5 clone=$6
+site=$("$python" -I -c 'import sysconfig; print(sysconfig.get_path("purelib"))')
+echo '{dependencies}' >"$site/dependencies.pth"
+cp -Rp "$clone/synapse_git" "$clone/hub/synapse_hub" "$clone/hooks/synapse_hooks" "$site"
+for name in synapse-git git-synapse; do
+    printf '#!/bin/sh\\nexec "%s" -m synapse_git "$@"\\n' "$python" >"${{python%/*}}/$name"
+    chmod +x "${{python%/*}}/$name"
+done
+"""
+
+
+@pytest.mark.parametrize("dependencies", variants(["borrowed", "downloaded"], short=["borrowed"]))
+def test_a_life_from_install_to_uninstall(newcomer: Box, dependencies: str) -> None:
     """It installs, outlives its clone, upgrades and plays the demo, and takes away all that it made."""
+    if dependencies == "borrowed":
+        _stub(newcomer, "uv", _OFFLINE_UV.format(dependencies=sysconfig.get_path("purelib")))
     program, alias = _links(newcomer)
     clone = newcomer.cwd
     first = newcomer.done("./install.sh", timeout_s=300)

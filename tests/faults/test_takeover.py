@@ -147,7 +147,7 @@ class Member(Client):
             self._at = 1 - self._at
             time.sleep(0.1)
         elif not LONG:
-            time.sleep(self._chance.uniform(0, 0.1))  # other tests want the processors too
+            time.sleep(self._chance.uniform(0, 0.4))  # other tests want the processors too
         return call
 
 

@@ -16,7 +16,7 @@ from synapse_git import hub_client, repo_paths
 from synapse_git.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
 from tests.box import Box
-from tests.faults.scale import times
+from tests.faults.scale import times, variants
 from tests.hooking import allowed, claim, refused
 
 Entry = tuple[str, int]
@@ -189,7 +189,10 @@ def test_what_is_a_file_here_and_a_directory_there(box: Box, repo: Path, directi
     allowed(box.git("commit", "-qm", "x", agent="bob"))
 
 
-@pytest.mark.parametrize("name", ["HEAD", "main", "--", "@", ":", "*", "refs/heads/main", ":(top)x", "HEAD~1", "^x"])
+AMBIGUOUS = ["HEAD", "--", "*", ":(top)x", "main", "@", ":", "refs/heads/main", "HEAD~1", "^x"]
+
+
+@pytest.mark.parametrize("name", variants(AMBIGUOUS, short=AMBIGUOUS[:4]))
 def test_names_that_could_be_taken_for_something_else(box: Box, repo: Path, name: str) -> None:
     """A file called like a revision or a pathspec is a file."""
     box.write(name)

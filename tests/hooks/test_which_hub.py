@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.box import Box, Result
+from tests.faults.scale import variants
 from tests.hooking import allowed, claim, refused
 
 
@@ -104,7 +105,7 @@ def test_a_lost_state_directory_is_not_taken_for_a_free_repository(box: Box, rep
     allowed(_commit(box, "src/a.py", {}))
 
 
-@pytest.mark.parametrize("left", [b"", b"\0\0", b"nonsense", None])
+@pytest.mark.parametrize("left", variants([b"", b"\0\0", b"nonsense", None], short=[b"nonsense", None]))
 def test_a_damaged_binding_leads_nobody_astray(box: Box, repo: Path, stray: dict[str, str], left: bytes | None) -> None:
     """Its second copy is read; with neither, all refuse, also towards a hub that knows nothing, until it is mended."""
     claim(box, "ana", "src/a.py")
