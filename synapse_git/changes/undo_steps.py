@@ -8,7 +8,6 @@ from typing import Literal, NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from synapse_git import repo_paths
 from synapse_git.changes import cross_check, hidden_content, renames, separation
 from synapse_git.changes.work import Blob, FileWork, Work, by, is_called, names_of
 from synapse_git.history import line_owners
@@ -127,7 +126,7 @@ def _others_wrote(work: Work, file: FileWork, strip: Strip) -> bool:
 
 def _since_clean(work: Work, file: FileWork) -> Iterator[Entry]:
     """The changes of the file since it was as in HEAD, newest first, without those that `undo` made."""
-    for stored in work.store.entries("path = ? AND worktree = ?", repo_paths.to_bytes(file.path), work.worktree):
+    for stored in work.store.entries_of(work.worktree, file.path):
         if not stored.entry.undone:
             yield stored.entry
         if stored.entry.before is None:
@@ -137,7 +136,7 @@ def _since_clean(work: Work, file: FileWork) -> Iterator[Entry]:
 def _overwritten_step(work: Work, file: FileWork, name: str) -> Step | None:
     """The way back to another writer's uncommitted version, if the writer ``name`` overwrote one that is still lost."""
     chosen = by(name)
-    for stored in work.store.entries("path = ? AND worktree = ?", repo_paths.to_bytes(file.path), work.worktree):
+    for stored in work.store.entries_of(work.worktree, file.path):
         entry = stored.entry
         if not chosen(entry.writer) or entry.before is None or entry.clean or entry.rebased or entry.undone:
             return None
@@ -192,7 +191,7 @@ def _plan_whole(plan: Plan, work: Work, file: FileWork, name: str, strip: Strip)
         plan.left.append(Left(file.path, "shared", names_of(rest)))
         return
     earlier: Copy | None = None
-    for stored in work.store.entries("path = ? AND worktree = ?", repo_paths.to_bytes(file.path), work.worktree):
+    for stored in work.store.entries_of(work.worktree, file.path):
         if not by(name)(stored.entry.writer):
             break
         earlier = stored.entry.before
