@@ -44,9 +44,15 @@ def objection(tree: WorkingTree, division: Division) -> str:
     base, other, whole, result = map(comparable, (base, other, whole, line_matching.split(division.result)))
     if Counter(result) + Counter(other) != Counter(base) + Counter(whole):
         return "its two parts together have other lines than the file"
-    # Git takes a line that both sides have added in one place only once. That says nothing about the order.
-    joined = _merged(tree, base, result, other)
-    if joined not in (None, whole) and len(joined or ()) == len(whole):
+    # Where two new functions end alike, Git may take the end of one for the other's, and so swap them.
+    repeated = {
+        text for version in (base, other, whole, result) for text, count in Counter(version).items() if count > 1
+    }
+
+    def unique(texts: list[bytes]) -> list[bytes]:
+        return [text for text in texts if text not in repeated]
+
+    if _merged(tree, unique(base), unique(result), unique(other)) not in (None, unique(whole)):
         return "its two parts together do not give the file"
     if _merged(tree, other, whole, base) not in (None, result):
         return "Git's three-way merge divides it differently"

@@ -67,6 +67,20 @@ def test_a_line_in_the_middle_of_a_rewrite_has_no_place_without_it(box):
     assert repo.git("show", "HEAD:a") == "answer = send(a)\nfinish(answer)\n"
 
 
+def test_neighbouring_functions_that_end_alike_are_divided(box):
+    def functions(*names):
+        return "".join(f"function {name}() {{\n  run({name});\n  return true;\n}}\n\n" for name in names)
+
+    repo = Recorded(box, {"a": functions("first", "last")})
+    repo.write("bob", "a", functions("first", "b3", "last"))
+    repo.write("ana", "a", functions("first", "a1", "b3", "last"))
+    repo.write("bob", "a", functions("first", "b1", "a1", "b2", "b3", "last"))
+    repo.edit("ana", "a", "run(first)", "run(first, 2)")
+    repo.synapse("commit", "-m", "x", "--of", "bob")
+    assert repo.git("show", "HEAD:a") == functions("first", "b1", "b2", "b3", "last")
+    assert repo.undo("ana").left == [] and repo.status() == []
+
+
 def test_text_that_another_has_taken_out_of_the_file_is_not_committed(box):
     repo = Recorded(box, {"deleted": numbered(), "rewritten": numbered()})
     for path in ("deleted", "rewritten"):
