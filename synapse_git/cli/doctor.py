@@ -7,7 +7,7 @@ import shutil
 import stat
 import sys
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import Any
@@ -23,6 +23,7 @@ from synapse_git import (
     hub_client,
     hub_process,
     repo_paths,
+    shared_mounts,
     texts,
 )
 from synapse_git.checkout import Checkout
@@ -109,6 +110,7 @@ def _findings(context: Context, *, with_trial: bool = False) -> Iterator[Finding
         yield from _policy(here)
         yield from _agents(context, here)
         yield from _watchers(known, seen)
+        yield from _shared_mounts(seen)
     yield from history_findings.find(context.env, here)
     guarded = [root for root, names in layers.items() if worktree_setup.GUARD in names]
     others = [root for root in guarded if root not in seen and os.path.lexists(f"{root}/.git")]
@@ -342,6 +344,12 @@ def _watchers(known: Sequence[Mapping[str, Any]], seen: Mapping[str, object]) ->
         elif root in seen and item["agents"]:
             how = "may see changes late" if watch["state"] == "degraded" else "does not run"
             yield Finding(None, f"the watcher in {root} {how}: {watch['reason']}")
+
+
+def _shared_mounts(roots: Iterable[str]) -> Iterator[Finding]:
+    for root in roots:
+        if kind := shared_mounts.kind_at(root):
+            yield Finding(None, f"{root}: {shared_mounts.warning(kind)}")
 
 
 def _try(context: Context) -> Finding:

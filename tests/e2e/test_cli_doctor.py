@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from synapse_git import shared_mounts
 from tests.box import PROGRAMS, Box
 from tests.hooking import allowed
 
@@ -226,3 +227,9 @@ def test_hooks_that_are_gone_beside_husky_are_noticed(alone: Box, gone: str) -> 
     alone.done("synapse-git", "doctor", "--fix")
     alone.done("git", "commit", "-qm", "own hook", "--allow-empty")
     assert (alone.cwd / "ran").exists()
+
+
+def test_a_file_system_without_events_is_named(repo: Path, box: Box, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Also while nobody is at work there, so that no watcher could say it."""
+    monkeypatch.setattr(shared_mounts, "kind_at", lambda _: "9p")
+    assert f"note  {repo}: its file system (9p) sends no events" in box.done("synapse-git", "doctor")
