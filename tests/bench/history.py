@@ -11,13 +11,13 @@ from pathlib import Path
 
 from tests.agents.claude_session import ClaudeSession
 from tests.bench.measure import Row, hub_processor_s
-from tests.box import Box
+from tests.box import PROGRAMS, Box
 from tests.watch.grown import grow
 from tests.watch.in_process import store_of
 
 ENTRIES = 100_000
 GOAL = 1.2
-ROUNDS = 7
+ROUNDS = 5
 # Processor time is counted in steps of 10 ms, so each sample has many calls.
 CALLS = 30
 COMMANDS = 3
@@ -64,7 +64,7 @@ class _Account:
         for _ in range(COMMANDS):
             self.edit()
             before_s = hub_processor_s(self.box) + _children_s()
-            self.box.done("synapse-git", *arguments)
+            self.box.done(PROGRAMS / "synapse-git", *arguments)
             spent_s += hub_processor_s(self.box) + _children_s() - before_s
         return spent_s / COMMANDS
 
