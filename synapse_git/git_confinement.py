@@ -79,6 +79,11 @@ def confined(words: Sequence[str], env: Mapping[str, str], run: Run) -> tuple[li
     return [*call.options, call.verb, *arguments], {**env, **_VARIABLES, **_as_variables(settings)}
 
 
+def runs_filters(root: str) -> bool:
+    """Does a confined Git run the filters of the checkout at ``root``?"""
+    return _has_trusted_configuration(split(["-C", root]), {})
+
+
 def _has_trusted_configuration(call: Call, env: Mapping[str, str]) -> bool:
     """False for a repository that lies in a guarded one, and wherever it is not certain which one Git will open."""
     directory = ""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from synapse_git import git
+from synapse_git import git, git_confinement
 from synapse_git.changes import index
 
 
@@ -19,3 +19,11 @@ def with_clean_filter(root: str, paths: Collection[str]) -> set[str]:
     keys = git.output(root, "config", "--name-only", "--get-regexp", r"^filter\..*\.(clean|process)$", ok=(0, 1))
     configured = {key.removeprefix("filter.").rpartition(".")[0] for key in keys.splitlines()}
     return {path for path, driver in drivers.items() if driver in configured}
+
+
+def unconverted(root: str, paths: Collection[str]) -> set[str]:
+    """Those of ``paths`` that have a filter which the hub does not run.
+
+    Their recorded lines cannot be compared with HEAD's. Raises: CheckoutError.
+    """
+    return set() if git_confinement.runs_filters(root) else with_clean_filter(root, paths)

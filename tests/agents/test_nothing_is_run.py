@@ -125,3 +125,21 @@ def test_programs_in_a_home_directory_that_is_a_checkout_are_trusted(tmp_path, m
     for root in (tmp_path, tmp_path / "project"):
         subprocess.run(["git", "init", "-q", root], check=True)
     assert trusted_programs.search_path({"PATH": f"{tmp_path}/project/bin:{tmp_path}/bin"}) == f"{tmp_path}/bin"
+
+
+FILTERED_SUBMODULE = """
+git init -q ~/lib; cd ~/lib; echo 'f filter=up' >.gitattributes; echo text >f; git add .; git commit -qm base; cd -
+git -c protocol.file.allow=always submodule -q add ~/lib lib; git commit -qm lib; cd lib
+git config filter.up.smudge 'tr a-z A-Z'; git config filter.up.clean 'tr A-Z a-z'
+rm f; git checkout f; touch -t 202001010000 f; git update-index --refresh
+"""
+
+
+def test_a_filtered_file_of_a_submodule_is_committed_through_its_filter(box):
+    root = box.cwd = box.init("outer")
+    box.done("synapse-git", "install")
+    box.done("synapse-git", "agents", "install", "claude", "--user")
+    sh(box, root, FILTERED_SUBMODULE)
+    assert not Agent(box, root).edit("lib/f", "NEW\n")
+    box.done("synapse-git", "commit", "--of", "claude-1", "--of", "you", "-m", "new", cwd=root / "lib")
+    assert box.done("git", "show", "HEAD:f", cwd=root / "lib") == "new\n"
