@@ -8,7 +8,16 @@ from itertools import groupby
 
 from synapse_git import refs
 from synapse_git.changes import cross_check, separation, worktree_files
-from synapse_git.changes.undo_steps import Left, Plan, Step, Strip, load, sparing_hidden_content, unverified
+from synapse_git.changes.undo_steps import (
+    Left,
+    Plan,
+    Step,
+    Strip,
+    leave_unconverted,
+    load,
+    sparing_hidden_content,
+    unverified,
+)
 from synapse_git.changes.work import Blob, Work, by, matches, names_of
 from synapse_git.errors import CheckoutError
 from synapse_git.history import line_matching, line_owners, turns
@@ -28,11 +37,13 @@ def plan_last_turn(work: Work, name: str, pathspecs: Collection[str], strip: Str
         for path, entries in _entries_since_turn(work, name).items()
         if matches(path, pathspecs) and not work.is_hidden(path)
     }
+    plan = Plan([], [])
+    for path in leave_unconverted(plan, work, found):
+        del found[path]
     head = refs.head(work.tree.git_dir)
     bases = {path: entry for path in found if (entry := worktree_files.file_at(work.tree, head, path))}
     at_head = worktree_files.checked_out(work.tree, bases)
     moves = refs.head_log(work.tree.git_dir, _MAX_HEAD_MOVES)
-    plan = Plan([], [])
     for path, entries in sorted(found.items()):
         committed = _has_moved(work, path, bases.get(path), moves, entries[0].at)
         file = _File(work, path, at_head.get(path, _MISSING), committed=committed)

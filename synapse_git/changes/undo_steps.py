@@ -8,7 +8,7 @@ from typing import Literal, NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from synapse_git.changes import cross_check, hidden_content, renames, separation
+from synapse_git.changes import cross_check, filters, hidden_content, renames, separation
 from synapse_git.changes.work import Blob, FileWork, Work, by, is_called, names_of
 from synapse_git.history import line_owners
 from synapse_git.history.file_owners import Owned
@@ -77,6 +77,8 @@ def plan_all(work: Work, files: Sequence[FileWork], name: str, strip: Strip, *, 
     plan = Plan([], [])
     chosen = by(name)
     own = [file for file in files if any(map(chosen, file.owned.owners))]
+    unconverted = leave_unconverted(plan, work, [file.path for file in own])
+    own = [file for file in own if file.path not in unconverted]
     renamed = {file.origin.file.path: file for file in own if file.origin}
     from_head = []
     for file in (file for file in own if file.path not in renamed):
@@ -102,6 +104,14 @@ def plan_all(work: Work, files: Sequence[FileWork], name: str, strip: Strip, *, 
         else:
             _plan_whole(plan, work, file, name, strip)
     return plan if force else sparing_hidden_content(work, plan, from_head)
+
+
+def leave_unconverted(plan: Plan, work: Work, paths: Collection[str]) -> set[str]:
+    """Those of ``paths`` whose filter the hub does not run, so that it cannot write them. Raises: CheckoutError."""
+    unconverted = filters.unconverted(work.tree.root, paths)
+    detail = "it has a filter, and the hub runs none in a submodule. To discard all changes in it, use git restore"
+    plan.left.extend(Left(path, "filtered", detail=detail) for path in unconverted)
+    return unconverted
 
 
 def sparing_hidden_content(work: Work, plan: Plan, paths: Collection[str]) -> Plan:

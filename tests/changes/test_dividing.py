@@ -151,3 +151,19 @@ def test_undo_spares_what_a_clean_filter_hides(box, last):
     assert repo.status() == [" M run.nb"] and "output" in repo.read("run.nb")
     repo.undo("ana", last=last, force=True)
     assert repo.status() == []
+
+
+def test_undo_leaves_a_file_whose_filter_the_hub_does_not_run(box):
+    outer = box.init("outer")
+    inner = box.init("lib")
+    attributes = "echo 'f filter=up' >.gitattributes; echo text >f; git add .; git commit -qm f"
+    box.done("sh", "-c", attributes, cwd=inner)
+    box.done("git", "-c", "protocol.file.allow=always", "submodule", "add", "-q", inner, "lib", cwd=outer)
+    box.done("synapse-git", "install", cwd=outer)
+    box.cwd = outer / "lib"
+    box.done("git", "config", "filter.up.clean", "tr A-Z a-z")
+    box.write("f", "CHANGED\n")
+    box.done("synapse-git", "claim", "f", "-t", "start-the-hub")
+    ended = box.synapse("undo", "you", "--force")
+    assert ended.code == 1 and "use git restore" in ended.out
+    assert (box.cwd / "f").read_text() == "CHANGED\n"
