@@ -34,7 +34,7 @@ def run(root: str, arguments: Sequence[str], env: Mapping[str, str], stdin: byte
     with tempfile.TemporaryFile() as given:
         given.write(stdin)
         given.seek(0)
-        words = ["-C", root, "-c", f"core.hooksPath={os.devnull}", *arguments]
+        words = ["-C", root, "-c", f"core.hooksPath={os.devnull}", "-c", "maintenance.auto=false", *arguments]
         return git.Question(words, {**git.scrubbed(os.environ), **env}, stdin=given).result()
 
 

@@ -9,6 +9,7 @@ from itertools import groupby
 from synapse_git import refs
 from synapse_git.changes import cross_check, separation, worktree_files
 from synapse_git.changes.undo_steps import (
+    ONE_PIECE,
     Left,
     Plan,
     Step,
@@ -44,9 +45,10 @@ def plan_last_turn(work: Work, name: str, pathspecs: Collection[str], strip: Str
     bases = {path: entry for path in found if (entry := worktree_files.file_at(work.tree, head, path))}
     at_head = worktree_files.checked_out(work.tree, bases)
     moves = refs.head_log(work.tree.git_dir, _MAX_HEAD_MOVES)
+    filtered = {file.path for file in work.files(pathspecs) if file.path in found and file.is_filtered}
     for path, entries in sorted(found.items()):
         committed = _has_moved(work, path, bases.get(path), moves, entries[0].at)
-        file = _File(work, path, at_head.get(path, _MISSING), committed=committed)
+        file = _File(work, path, at_head.get(path, _MISSING), committed=committed, is_filtered=path in filtered)
         file.plan(plan, entries, name, strip, force=force)
     # Git's version stands in for each one that was clean, since the history has no copy of those.
     once_clean = {path for path, entries in found.items() if any(one.before is None or one.clean for one in entries)}
@@ -90,11 +92,12 @@ def _has_moved(work: Work, path: str, base: TreeEntry | None, moves: Sequence[re
 class _File:
     """``committed``: HEAD's version has changed since the turn began, so some of the turn may be committed."""
 
-    def __init__(self, work: Work, path: str, at_head: Blob, *, committed: bool) -> None:
+    def __init__(self, work: Work, path: str, at_head: Blob, *, committed: bool, is_filtered: bool) -> None:
         self._work = work
         self._path = path
         self._at_head = at_head
         self._committed = committed
+        self._is_filtered = is_filtered
         self._state = work.store.file(work.worktree, path)
 
     def plan(self, plan: Plan, entries: Sequence[Entry], name: str, strip: Strip, *, force: bool) -> None:
@@ -113,9 +116,12 @@ class _File:
             return
         heir = Writer((name,))
         others = strip(frozenset(one.writer for one in entries if not one.undone))
-        lines = _replayed(first, entries, afters) if afters[-1] == now else None
+        lines = _replayed(first, entries, afters) if afters[-1] == now and not self._is_filtered else None
         if not others and (not self._committed or lines is None):
             plan.steps.append(Step(path, state, first, raw=True, lines=lines, heir=heir))
+            return
+        if self._is_filtered:
+            plan.left.append(Left(path, "filtered", names_of(others), detail=ONE_PIECE))
             return
         lines = self._uncommitted(lines) if lines is not None and self._committed else lines
         is_renamed = not first.mode and (file := self._work.file(path)) is not None and file.origin is not None

@@ -21,6 +21,7 @@ from synapse_git.history.writers import NOBODY, Writer, Writers
 Strip = Callable[[Writers], Writers]
 Why = Literal["built_on", "shared", "inherited", "no_copy", "submodule", "conflict", "failed", "filtered", "unverified"]
 
+ONE_PIECE = "Git converts it with a filter, so it cannot be divided. Undo the writers who changed it later first"
 _HIDES = "it has content that its clean filter keeps out of Git. To discard that too, add --force"
 
 
@@ -93,16 +94,15 @@ def plan_all(work: Work, files: Sequence[FileWork], name: str, strip: Strip, *, 
             plan.left.append(Left(file.path, "built_on", names_of(rest)))
         elif file.origin:
             _plan_renamed(plan, work, file, file.origin.file, strip, force=force)
+        elif file.is_filtered and (earlier := _earlier_version(work, file, strip)) and not any(map(chosen, rest)):
+            _plan_filtered(plan, work, file, earlier, strip)
         elif not rest:
             back_to_head = Step(file.path, file.state, None, lines=file.owned.lines)
             plan.steps.append(_overwritten_step(work, file, name) or back_to_head)
             if plan.steps[-1] is back_to_head and (file.base or _others_wrote(work, file, strip)):
                 from_head.append(file.path)
-        elif file.owned.lines is not None:
-            if step := _lines_step(plan, work, file, strip, force=force):
-                plan.steps.append(step)
         else:
-            _plan_whole(plan, work, file, name, strip)
+            _plan_shared(plan, work, file, name, strip, force=force)
     return plan if force else sparing_hidden_content(work, plan, from_head)
 
 
@@ -112,6 +112,17 @@ def leave_unconverted(plan: Plan, work: Work, paths: Collection[str]) -> set[str
     detail = "it has a filter, and the hub runs none in a submodule. To discard all changes in it, use git restore"
     plan.left.extend(Left(path, "filtered", detail=detail) for path in unconverted)
     return unconverted
+
+
+def _plan_shared(plan: Plan, work: Work, file: FileWork, name: str, strip: Strip, *, force: bool) -> None:
+    """A file in which other writers' changes stay."""
+    owners = file.owned.owners
+    if file.is_filtered and not all(strip(frozenset({owner})) for owner in owners):
+        plan.left.append(Left(file.path, "filtered", names_of(strip(owners)), detail=ONE_PIECE))
+    elif file.divisible_lines is None:
+        _plan_whole(plan, work, file, name, strip)
+    elif step := _lines_step(plan, work, file, strip, force=force):
+        plan.steps.append(step)
 
 
 def sparing_hidden_content(work: Work, plan: Plan, paths: Collection[str]) -> Plan:
@@ -132,6 +143,31 @@ def unverified(path: str, objection: str) -> Left:
 def _others_wrote(work: Work, file: FileWork, strip: Strip) -> bool:
     """Has anybody else saved the new file, if only with content that has no owners since a filter hides it?"""
     return any(strip(frozenset({entry.writer})) for entry in _since_clean(work, file))
+
+
+def _earlier_version(work: Work, file: FileWork, strip: Strip) -> Entry | None:
+    """The other writer's change from whose result the undone writer alone has made the present content."""
+    blob = file.state.copy.blob
+    for entry in _since_clean(work, file):
+        if entry.after.blob != blob:
+            continue
+        if strip(frozenset({entry.writer})):
+            return None if blob == file.state.copy.blob else entry
+        if entry.before is None or entry.rebased:
+            return None
+        blob = entry.before.blob
+    return None
+
+
+def _plan_filtered(plan: Plan, work: Work, file: FileWork, earlier: Entry, strip: Strip) -> None:
+    """The file goes back to what ``earlier`` left, with what the filter hides, and with any older changes."""
+    if (target := load(work, earlier.after)) is None:
+        plan.left.append(Left(file.path, "no_copy"))
+        return
+    owned = Owned(None, earlier.owners | {earlier.writer})
+    plan.steps.append(Step(file.path, file.state, target, raw=True, owned=owned, heir=earlier.writer))
+    if (others := strip(owned.whole)) != owned.whole:
+        plan.left.append(Left(file.path, "filtered", names_of(others), detail=ONE_PIECE))
 
 
 def _since_clean(work: Work, file: FileWork) -> Iterator[Entry]:

@@ -140,6 +140,27 @@ def test_a_converted_file_is_shown_and_committed_as_one_piece(converted):
     assert converted.status() == []
 
 
+def test_a_converted_file_is_undone_one_writer_after_the_other(converted):
+    whole = ("id", "latin", "notebook")
+    assert left(converted.undo("ana", *whole)) == [(path, "filtered") for path in whole]
+    assert converted.undo("you").left == []
+    assert all((converted.root / path).read_bytes().endswith(b"line 12\nan\344\n") for path in whole)
+    assert converted.undo("ana").left == [] and converted.status() == []
+
+
+@pytest.mark.parametrize("last", [False, True])
+def test_a_filtered_file_goes_back_to_the_others_version_with_what_it_hides(box, last):
+    repo = Recorded(box, {".gitattributes": "*.nb filter=strip\n", "a.nb": numbered()})
+    repo.git("config", "filter.strip.clean", "sed /^output/d")
+    repo.run("you", "echo you >>a.nb; echo output >>a.nb")
+    files, yours = repo.picture(), repo.synapse("diff")
+    repo.begin_turn("ana")
+    repo.edit("ana", "a.nb", "line 2\n", "by ana\n")
+    repo.edit("ana", "a.nb", "line 9\n", "")
+    assert repo.undo("ana", last=last).left == []
+    assert (repo.picture(), repo.synapse("diff")) == (files, yours)
+
+
 @pytest.mark.parametrize("last", [False, True])
 def test_undo_spares_what_a_clean_filter_hides(box, last):
     repo = Recorded(box, {".gitattributes": "*.nb filter=strip\n", "run.nb": numbered(), "fresh.nb": numbered()})

@@ -20,6 +20,7 @@ KINDS = {
     "no-final-newline": ("\n", False, ""),
     "crlf": ("\r\n", False, "-text"),
     "converted-crlf": ("\r\n", True, "text=auto"),
+    "filter": ("\n", True, "filter=reverse"),
 }
 
 

@@ -106,8 +106,9 @@ def test_line_endings_filters_and_permissions_stay(box):
     for direction in ("clean", "smudge"):
         repo.git("config", f"filter.rot.{direction}", "tr a-z n-za-m")
     repo.run("you", "echo base >a.rot; cp a.rot b.rot; git add .; git commit -qm rot; chmod 600 crlf")
-    repo.run("ana", r"printf '1\r\n3\r\n' >crlf; echo ana >>a.rot; rm b.rot; printf '\nana\n' >>end")
+    repo.run("ana", r"printf '1\r\n3\r\n' >crlf; rm b.rot; printf '\nana\n' >>end")
     repo.run("you", r"printf 'you\r\n' >>crlf; echo you >>a.rot; echo you >>end")
+    repo.run("ana", "echo ana >>a.rot")
     repo.undo("ana")
     contents = [repo.read(path) for path in ("crlf", "a.rot", "b.rot", "end")]
     assert contents == ["1\r\n2\r\n3\r\nyou\r\n", "base\nyou\n", "base\n", "1\n2\nyou\n"]
