@@ -44,12 +44,13 @@ _INDEXES = {
     "provisional_entries": "entries (provisional) WHERE provisional",
     "open_entries_by_status": "entries (status, at) WHERE status != ''",
     "open_entries_by_time": "entries (worktree, at) WHERE status != '' AND stash = ''",
-    "open_entries_by_path": "entries (path) WHERE status != ''",
+    "open_entries_in_order": "entries (path, worktree) WHERE status != ''",
     "open_entries_by_file": "entries (path, worktree, at) WHERE status != ''",
     "entries_in_stash": "entries (worktree, stash) WHERE status != '' AND stash != ''",
+    "entries_in_stash_by_path": "entries (path) WHERE status != '' AND stash != ''",
     "facts_by_author": f"facts ({AUTHOR}) WHERE {IS_AUTHORSHIP}",
 }
-_RETIRED_INDEXES = ("entries_by_path", "open_entries", "stashed_entries")
+_RETIRED_INDEXES = ("entries_by_path", "open_entries", "stashed_entries", "open_entries_by_path")
 _LOCK_TIMEOUT_S = 3.0
 
 

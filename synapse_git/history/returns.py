@@ -8,7 +8,6 @@ from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
 
-from synapse_git import repo_paths
 from synapse_git.history import file_owners
 from synapse_git.history.drafts import Draft
 from synapse_git.history.line_matching import is_significant
@@ -124,8 +123,7 @@ class Returns:
             draft.returned += [replace(hunk, owners=hunk.owners | also) for hunk in back]
 
     def _earlier(self, path: str) -> Iterator[Stored]:
-        where = "path = ? AND status != '' AND (worktree = ? OR stash != '')"
-        yield from self._store.entries(where, repo_paths.to_bytes(path), self._worktree, limit=_MAX_RETURNING)
+        yield from self._store.returnable(self._worktree, path, _MAX_RETURNING)
         if self._recent is None:
             where = "status != '' AND worktree = ? AND stash = '' AND at > ?"
             found = self._store.entries(where, self._worktree, time.time() - _PASTED_WITHIN_S, limit=_MAX_RETURNING)

@@ -234,6 +234,14 @@ class Store:
         """The changes of one file, newest first, read as they are needed."""
         return self._paged("path = ? AND worktree = ?", repo_paths.to_bytes(path), worktree)
 
+    def returnable(self, worktree: int, path: str, limit: int) -> list[Stored]:
+        """The newest removals from ``path`` that may come back in this worktree: its own, and those in the stash."""
+        name = repo_paths.to_bytes(path)
+        own = self.entries("status != '' AND path = ? AND worktree = ?", name, worktree, limit=limit)
+        stashed = self.entries("status != '' AND stash != '' AND path = ?", name, limit=limit)
+        by_id = {stored.id: stored for stored in (*own, *stashed)}
+        return [by_id[number] for number in sorted(by_id, reverse=True)[:limit]]
+
     def _paged(self, where: str, *values: object) -> Iterator[Stored]:
         page = self.entries(where, *values, limit=_FIRST_PAGE)
         while page:

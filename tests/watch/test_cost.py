@@ -85,6 +85,7 @@ def actions(box, store, worktree):
         "a turn": lambda: turns.record(store, "ana", now),
         "the last turn": lambda: store.entries("worktree = ? AND at >= ?", worktree, now),
         "a file's last change": lambda: next(store.entries_of(worktree, "src/a.py")),
+        "a new worktree's edit": lambda: store.returnable(worktree + 9, "src/a.py", 10),
         "work that is aside": lambda: store.entries(
             "path = ? AND worktree = ? AND status != '' AND at > ?", b"src/a.py", worktree, now
         ),
