@@ -12,6 +12,7 @@ from synapse_git import hub_client
 from tests.agents.commanding import FREE, Agent, box, repo
 from tests.agents.harness import named
 from tests.box import Box
+from tests.faults.scale import variants
 from tests.hooking import PAST, claim
 
 __all__ = ["box", "repo"]
@@ -38,7 +39,7 @@ LOSING = [
 ]  # fmt: skip
 
 
-@pytest.mark.parametrize("command", LOSING)
+@pytest.mark.parametrize("command", variants(LOSING, short=LOSING[::3]))
 def test_unfinished_work_of_others_is_not_taken_away(box: Box, repo: Path, command: str) -> None:
     """Named with whose it is. The same is nobody's business where the agent is alone."""
     agent = Agent(box, repo)
@@ -148,7 +149,7 @@ MOVING = [
 ]
 
 
-@pytest.mark.parametrize("command", MOVING)
+@pytest.mark.parametrize("command", variants(MOVING, short=MOVING[::2]))
 def test_head_is_not_moved_under_others(box: Box, repo: Path, command: str) -> None:
     """Not while somebody else works in the checkout; with the way to go. Alone, or once they are done, it may."""
     one, two = Agent(box, repo), Agent(box, repo)

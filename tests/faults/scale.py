@@ -12,9 +12,6 @@ LONG = os.environ.get("SYNAPSE_FAULTS", "") == "long"
 long_only = pytest.mark.skipif(not LONG, reason="only in the long form: nox -s faults")
 """For tests that wait for real, those which show of other tests that they can fail, and slow variants."""
 
-timed = pytest.mark.flaky(reruns=2)
-"""For tests that hold the product to a time by the clock. Other work only adds, so the best of three counts."""
-
 
 def times(short: int, long: int) -> int:
     """How often to cause a fault, or to repeat anything slow."""
