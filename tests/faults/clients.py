@@ -45,7 +45,8 @@ class Crowd:
 
     def run(self) -> list[Call]:
         """Returns when all have finished."""
-        threads = [threading.Thread(target=self._client, args=(number,)) for number in range(self._clients)]
+        # Daemon threads, so that an interrupted test exits although its clients still wait for the hub.
+        threads = [threading.Thread(target=self._client, args=(at,), daemon=True) for at in range(self._clients)]
         for thread in threads:
             thread.start()
         for kill in range(1, self._kills + 1):
@@ -122,7 +123,7 @@ class Client:
             return "release", body
         if kind < 0.85:
             return "task_update", body | {"status": "busy", "expected_version": chance.choice([0, 1, None])}
-        if kind < 0.88:
+        if kind < 0.88 and task.startswith("shared"):  # nobody would release another's own task
             return "handoff", body | {"to": f"a{chance.randrange(CLIENTS)}"}
         return "look", {"agent": self._agent, "task_id": task}
 
@@ -148,7 +149,7 @@ class Client:
             while True:
                 try:
                     return self._hub.line(600.0)
-                except (OSError, HubUnreachable):
-                    if time.monotonic() > deadline:
-                        raise
+                except (OSError, HubUnreachable) as error:
+                    if time.monotonic() > deadline:  # not an OSError, which `request` would retry for ever
+                        raise RuntimeError(f"no hub for {_PATIENCE_S:.0f} s") from error
                     time.sleep(0.02)
