@@ -89,7 +89,8 @@ def _for_agent(request: bytes, env: Mapping[str, str], *, late: bool) -> str:
 
 
 def _unchecked(request: bytes, why: str) -> str:
-    from synapse_hub.guard import hook_call, unchecked
+    from synapse_hub.guard.calls import unchecked
+    from synapse_hub.guard.transport import hook_call
 
     call = hook_call.parse_loosely(request)
     return unchecked.answer(call.arguments, call.given, call.directory, why)

@@ -34,8 +34,8 @@ from synapse_hub.api.server import Server, SocketUnavailable, announce, bind, lo
 from synapse_hub.api.web_page import WebPage
 from synapse_hub.clock import LeaseClock, open_clock
 from synapse_hub.core.state import State
-from synapse_hub.guard import hook_pipes
 from synapse_hub.guard.hooks import Hooks
+from synapse_hub.guard.transport import hook_pipes
 from synapse_hub.hub_config import HubFile
 from synapse_hub.journal import export_and_repair
 from synapse_hub.journal.journal import Journal, JournalBroken

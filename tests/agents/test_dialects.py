@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from synapse_hub.guard import unchecked
-from synapse_hub.guard.agents.dialects import dialect_of
+from synapse_hub.guard.calls import unchecked
+from synapse_hub.guard.dialects import dialect_of
 
 RECORDED = [*map(json.loads, Path(__file__).with_name("payloads").joinpath("recorded.jsonl").read_text().splitlines())]
 

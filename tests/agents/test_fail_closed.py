@@ -7,7 +7,7 @@ import time
 import pytest
 
 from synapse_git import constants
-from synapse_hub.guard import unchecked
+from synapse_hub.guard.calls import unchecked
 from tests.agents.harness import Session
 
 RESET = "git reset -q --hard"

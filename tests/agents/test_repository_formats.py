@@ -11,7 +11,7 @@ from synapse_git import checkout, refs, trial_merge
 from synapse_git.errors import CheckoutError
 from synapse_hub.checkouts import merge_conflicts
 from synapse_hub.checkouts.head_moves import HeadMoves
-from synapse_hub.guard.git import git_operation
+from synapse_hub.guard.work import git_operation
 from tests.agents.agents import agent
 from tests.box import Box
 from tests.hooking import GIT, picture, since

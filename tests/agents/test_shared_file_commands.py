@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from synapse_hub.guard.agents import sed_preview
+from synapse_hub.guard.calls import sed_preview
 from synapse_hub.guard.shell.parser import read
 from tests.history.scripted_agent import ScriptedAgent
 

@@ -8,7 +8,7 @@ from contextlib import closing
 from synapse_git import agent_tasks
 from synapse_git.history import location, turns
 from synapse_git.history.store import Store
-from synapse_hub.guard.agents.dialects import DIALECTS
+from synapse_hub.guard.dialects import DIALECTS
 from tests.agents.agents import agent
 from tests.team.hosts import until
 

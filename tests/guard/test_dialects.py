@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from synapse_hub.guard.agents.dialects import DIALECTS, dialect_of
+from synapse_hub.guard.dialects import DIALECTS, dialect_of
 
 PAYLOADS = sorted((Path(__file__).parent / "payloads").glob("*.json"))
 MOMENTS = {

@@ -5,11 +5,11 @@ from __future__ import annotations
 import pytest
 
 from synapse_git.history.writers import Writer
-from synapse_hub.guard import effects as e
 from synapse_hub.guard.rules import facts as f
 from synapse_hub.guard.rules import table
 from synapse_hub.guard.rules.decision import Allow, Ask, Deny, decide
 from synapse_hub.guard.rules.facts import OWN, PERSON, AtWork, Finding, Owner
+from synapse_hub.guard.shell import effects as e
 from synapse_hub.guard.shell.parser import read
 
 ANA = Owner("agent", "ana")

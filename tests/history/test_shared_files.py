@@ -10,7 +10,7 @@ import pytest
 from synapse_git import checkout, guard_settings, sharing
 from synapse_git.history import line_matching, line_owners
 from synapse_git.history.writers import Writer
-from synapse_hub.guard.agents import edit_preview
+from synapse_hub.guard.calls import edit_preview
 from tests.history.scripted_agent import ScriptedAgent
 
 ANA, BEN = Writer(("ana",)), Writer(("ben",))

@@ -14,7 +14,7 @@ import pytest
 from synapse_git import agent_names, files, hook_protocol, hub_client, hub_process
 from synapse_git.constants import MAX_HOOK_PAYLOAD_BYTES
 from synapse_hooks.agents import configuration
-from synapse_hub.guard.hook_pipes import HookPipes
+from synapse_hub.guard.transport.hook_pipes import HookPipes
 from tests.faults.scale import times
 from tests.hooking import allowed, claim, log, script
 from tests.watch.watching import until

@@ -16,7 +16,7 @@ from synapse_hub.core.commands import BindName, EndSessions, ExtendLeases
 from synapse_hub.core.refusals import Refusal
 from synapse_hub.core.verdict import Question, Verdict
 from synapse_hub.guard.git import refusal_text
-from synapse_hub.guard.git.git_operation import Operation
+from synapse_hub.guard.work.git_operation import Operation
 from tests.hub.services import FakeClock, Rig, running, take
 
 SECRET = hashlib.sha256(b"mine").hexdigest()

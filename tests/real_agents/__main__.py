@@ -17,7 +17,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from synapse_hub.guard.agents.dialects import dialect_of
+from synapse_hub.guard.dialects import dialect_of
 from tests.box import PROGRAMS as OURS
 from tests.box import Box
 from tests.real_agents.model import Call, Model

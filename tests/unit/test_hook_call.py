@@ -10,8 +10,8 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from synapse_hub.guard import hook_call
-from synapse_hub.guard.hook_call import Malformed
+from synapse_hub.guard.transport import hook_call
+from synapse_hub.guard.transport.hook_call import Malformed
 
 SHELLS = [
     [found, *shell[1:]]

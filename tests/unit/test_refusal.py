@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from synapse_hub.guard.git import refusal_text
-from synapse_hub.guard.git.git_operation import Operation
 from synapse_hub.guard.git.refusal_text import Refused
+from synapse_hub.guard.work.git_operation import Operation
 from tests.box import Box
 
 FREE = ["free", "many/free"]

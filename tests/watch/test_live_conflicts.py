@@ -17,7 +17,7 @@ from tests.watch.watching import until
 # The hub, but a conflict is told as soon as it is found.
 HASTY = """
 from synapse_hub import __main__
-from synapse_hub.guard.agents import briefing
+from synapse_hub.guard.calls import briefing
 briefing.CONFLICT_LASTS_S = 0.0
 __main__.main(["run", "--detach"])
 """

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 
 from synapse_git import agent_names, checkout, files, hook_protocol, processes, repo_paths, texts
 from synapse_git.constants import COMMAND
-from synapse_hub.guard import hook_call
+from synapse_hub.guard.transport import hook_call
 
 _POSTS = frozenset(
     f"/v2/{name}"

@@ -10,26 +10,27 @@ from collections.abc import Callable
 
 from synapse_git import git, hook_protocol, hub_process
 from synapse_git.constants import CLIENT_DEADLINE_SECONDS, MAX_HOOK_PAYLOAD_BYTES
-from synapse_hub.guard import hook_call, unchecked
-from synapse_hub.guard.agents.agent_commands import AgentCommands
-from synapse_hub.guard.agents.agent_hooks import AgentHooks
-from synapse_hub.guard.agents.call_recording import CallRecording
-from synapse_hub.guard.agents.command_calls import CommandCalls
-from synapse_hub.guard.agents.edit_calls import EditCalls
-from synapse_hub.guard.agents.sessions import Sessions
-from synapse_hub.guard.agents.shared_files import SharedFiles
-from synapse_hub.guard.authorship import Authorship
-from synapse_hub.guard.first_answers import FirstAnswers
-from synapse_hub.guard.git.after_commit import AfterCommit
+from synapse_hub.guard.calls import unchecked
+from synapse_hub.guard.calls.agent_hooks import AgentHooks
+from synapse_hub.guard.calls.command_calls import CommandCalls
+from synapse_hub.guard.calls.command_checks import AgentCommands
+from synapse_hub.guard.calls.edit_calls import EditCalls
+from synapse_hub.guard.calls.shared_files import SharedFiles
+from synapse_hub.guard.claims.after_commit import AfterCommit
+from synapse_hub.guard.claims.judge import Judge
+from synapse_hub.guard.claims.loss_reports import LossReports
+from synapse_hub.guard.claims.publishing import Publisher
+from synapse_hub.guard.claims.undoing import Undoing
 from synapse_hub.guard.git.git_hooks import GitHooks
-from synapse_hub.guard.hook_call import HookCall, Malformed
-from synapse_hub.guard.hook_pipes import HookPipes
-from synapse_hub.guard.judge import Judge
-from synapse_hub.guard.loss_reports import LossReports
-from synapse_hub.guard.publishing import Publisher
 from synapse_hub.guard.rules.scene import Scenes
-from synapse_hub.guard.undoing import Undoing
-from synapse_hub.guard.work_owners import WorkOwners
+from synapse_hub.guard.sessions.registry import Sessions
+from synapse_hub.guard.transport import hook_call
+from synapse_hub.guard.transport.first_answers import FirstAnswers
+from synapse_hub.guard.transport.hook_call import HookCall, Malformed
+from synapse_hub.guard.transport.hook_pipes import HookPipes
+from synapse_hub.guard.work.authorship import Authorship
+from synapse_hub.guard.work.call_recording import CallRecording
+from synapse_hub.guard.work.work_owners import WorkOwners
 from synapse_hub.service.services import Services
 from synapse_hub.watch.histories import Histories
 

@@ -11,20 +11,21 @@ from synapse_git.checkout import Checkout
 from synapse_git.errors import AnotherHub, SynapseError
 from synapse_hub.checkouts import changed_paths, stale_index
 from synapse_hub.checkouts.changed_paths import Changed, in_tree
-from synapse_hub.guard.agents.call_recording import CallRecording
-from synapse_hub.guard.effects import ForcePushes, MovesBranch, Step
-from synapse_hub.guard.git import git_operation, refusal_text
-from synapse_hub.guard.git.after_commit import AfterCommit
+from synapse_hub.guard.claims.after_commit import AfterCommit
+from synapse_hub.guard.claims.judge import Author, Change, overriding
+from synapse_hub.guard.git import refusal_text
 from synapse_hub.guard.git.refusal_text import Refused
-from synapse_hub.guard.hook_call import HookCall
-from synapse_hub.guard.judge import Author, Change, overriding
 from synapse_hub.guard.rules import commit_lookups, ref_lookups
 from synapse_hub.guard.rules.decision import Allow, Ask, Deny, Verdict, decide, kept_out
 from synapse_hub.guard.rules.facts import PERSON, Commit, DroppedCommits, Fact, Finding, Place, StaleIndex
 from synapse_hub.guard.rules.scene import Scenes
 from synapse_hub.guard.shell.command import Command, Word
+from synapse_hub.guard.shell.effects import ForcePushes, MovesBranch, Step
 from synapse_hub.guard.shell.git_command import git_step
+from synapse_hub.guard.transport.hook_call import HookCall
 from synapse_hub.guard.verdicts import Objection
+from synapse_hub.guard.work import git_operation
+from synapse_hub.guard.work.call_recording import CallRecording
 
 # Maximum Git processes for which the overridden paths are remembered, so that each override is logged once.
 _MOST_OVERRIDDEN = 256

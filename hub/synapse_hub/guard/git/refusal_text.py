@@ -10,8 +10,8 @@ from synapse_git import repo_paths, texts
 from synapse_git.checkout import Checkout
 from synapse_git.spelling import Spelling
 from synapse_hub.checkouts.changed_paths import Paths
-from synapse_hub.guard.git.git_operation import Operation
 from synapse_hub.guard.rules.advice import COMMIT_OWN_LINES
+from synapse_hub.guard.work.git_operation import Operation
 
 OVERRIDE = "SYNAPSE_OVERRIDE"
 _PATTERNS = frozenset("*?[\\")

@@ -6,7 +6,6 @@ import os
 from collections.abc import Collection, Sequence
 
 from synapse_git import repo_paths, texts
-from synapse_hub.guard.effects import Cleans, Discards, GivesUp, Removes
 from synapse_hub.guard.rules.facts import (
     CheckedOutBranch,
     Damage,
@@ -17,6 +16,7 @@ from synapse_hub.guard.rules.facts import (
     StaleIndex,
     Stash,
 )
+from synapse_hub.guard.shell.effects import Cleans, Discards, GivesUp, Removes
 
 WORKTREE = "Work in a worktree of your own:  git worktree add ../NAME -b BRANCH"
 COMMIT_OWN_LINES = "Commit only your own lines:  synapse-git commit -m MESSAGE"

@@ -11,12 +11,12 @@ from synapse_git.checkout import Checkout
 from synapse_git.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.writers import Writer, Writers
 from synapse_hub.checkouts import changed_paths
-from synapse_hub.guard.authorship import rebase_step_key
-from synapse_hub.guard.effects import Stages, Unstages
-from synapse_hub.guard.git import git_operation
 from synapse_hub.guard.rules import pathspecs
 from synapse_hub.guard.rules.facts import PERSON, Commit, Fact, PartialStaging, StagedFile
 from synapse_hub.guard.rules.scene import Scene, listed_paths
+from synapse_hub.guard.shell.effects import Stages, Unstages
+from synapse_hub.guard.work import git_operation
+from synapse_hub.guard.work.authorship import rebase_step_key
 
 
 def restaged(scene: Scene, here: Checkout, directory: str, effect: Stages | Unstages) -> Iterator[Fact]:

@@ -10,7 +10,6 @@ from dataclasses import dataclass
 from typing import TypeAlias, assert_never
 
 from synapse_git import repo_paths, texts
-from synapse_hub.guard.effects import Discards, Removes, Writes
 from synapse_hub.guard.rules import advice
 from synapse_hub.guard.rules.facts import (
     PERSON,
@@ -38,6 +37,7 @@ from synapse_hub.guard.rules.facts import (
     Stash,
     UsedWorktree,
 )
+from synapse_hub.guard.shell.effects import Discards, Removes, Writes
 
 _MAX_NAMED_FILES = 5
 # Settings that decide whether Git finds the repository and its files.

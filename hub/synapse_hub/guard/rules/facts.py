@@ -8,7 +8,7 @@ from typing import Any, Literal, NamedTuple, TypeAlias
 
 from synapse_git import agent_names
 from synapse_git.history.writers import Writer
-from synapse_hub.guard.effects import (
+from synapse_hub.guard.shell.effects import (
     Administers,
     Cleans,
     Configures,

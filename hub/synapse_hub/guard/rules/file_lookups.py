@@ -15,8 +15,11 @@ from synapse_git.history.git_objects import GITLINK
 from synapse_git.history.records import FileState
 from synapse_git.repo_paths import from_wire
 from synapse_hub.checkouts import changed_paths
-from synapse_hub.guard.agents.call_recording import files_in
-from synapse_hub.guard.effects import (
+from synapse_hub.guard.claims.guarded_checkouts import guarded, worktrees
+from synapse_hub.guard.rules import git_dir_lookups, pathspecs, unbranched_commits
+from synapse_hub.guard.rules.facts import PERSON, Fact, File, ForeignWorktree, Loss, UsedWorktree
+from synapse_hub.guard.rules.scene import Scene, hidden_files, listed_paths
+from synapse_hub.guard.shell.effects import (
     EVERYTHING,
     UNKNOWN_PATHSPEC,
     Cleans,
@@ -27,10 +30,7 @@ from synapse_hub.guard.effects import (
     Stages,
     Writes,
 )
-from synapse_hub.guard.guarded_checkouts import guarded, worktrees
-from synapse_hub.guard.rules import git_dir_lookups, pathspecs, unbranched_commits
-from synapse_hub.guard.rules.facts import PERSON, Fact, File, ForeignWorktree, Loss, UsedWorktree
-from synapse_hub.guard.rules.scene import Scene, hidden_files, listed_paths
+from synapse_hub.guard.work.call_recording import files_in
 
 # None for a file that differs from HEAD only in the index.
 States = Mapping[str, FileState | None]

@@ -7,7 +7,9 @@ from collections.abc import Sequence
 
 from synapse_git import refs, repo_paths
 from synapse_git.checkout import Checkout
-from synapse_hub.guard.effects import (
+from synapse_hub.guard.rules import pathspecs
+from synapse_hub.guard.rules.scene import Scene, listed_paths
+from synapse_hub.guard.shell.effects import (
     Commits,
     Configures,
     Discards,
@@ -21,9 +23,7 @@ from synapse_hub.guard.effects import (
     Unstages,
     Writes,
 )
-from synapse_hub.guard.git.git_operation import in_steps
-from synapse_hub.guard.rules import pathspecs
-from synapse_hub.guard.rules.scene import Scene, listed_paths
+from synapse_hub.guard.work.git_operation import in_steps
 
 _STOPPED = ("MERGE_HEAD", "CHERRY_PICK_HEAD", "REVERT_HEAD")
 # These leave the files, the index and operations in progress as they are.

@@ -7,7 +7,18 @@ from collections.abc import Iterator
 
 from synapse_git import guard_settings
 from synapse_git.checkout import Checkout
-from synapse_hub.guard.effects import (
+from synapse_hub.guard.rules import (
+    commit_lookups,
+    file_lookups,
+    git_dir_lookups,
+    git_refusals,
+    ref_lookups,
+    resolve,
+    unbranched_commits,
+)
+from synapse_hub.guard.rules.facts import Fact, Finding, Privileged, Setting
+from synapse_hub.guard.rules.scene import Scene
+from synapse_hub.guard.shell.effects import (
     Administers,
     Cleans,
     Commits,
@@ -29,18 +40,7 @@ from synapse_hub.guard.effects import (
     Unstages,
     Writes,
 )
-from synapse_hub.guard.git.git_operation import rebase_key
-from synapse_hub.guard.rules import (
-    commit_lookups,
-    file_lookups,
-    git_dir_lookups,
-    git_refusals,
-    ref_lookups,
-    resolve,
-    unbranched_commits,
-)
-from synapse_hub.guard.rules.facts import Fact, Finding, Privileged, Setting
-from synapse_hub.guard.rules.scene import Scene
+from synapse_hub.guard.work.git_operation import rebase_key
 
 
 def findings(scene: Scene, step: Step) -> list[Finding]:

@@ -7,8 +7,8 @@ from collections.abc import Collection, Sequence
 
 from synapse_git import git, refs, repo_paths
 from synapse_git.checkout import Checkout
-from synapse_hub.guard.effects import UNKNOWN_PATHSPEC
 from synapse_hub.guard.shell.command import joined
+from synapse_hub.guard.shell.effects import UNKNOWN_PATHSPEC
 
 _LITERAL = ":(literal)"
 

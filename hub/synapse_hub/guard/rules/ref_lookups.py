@@ -10,23 +10,7 @@ from typing import NamedTuple
 from synapse_git import git, refs
 from synapse_git.checkout import Checkout
 from synapse_hub.checkouts import merge_conflicts, merged_branches
-from synapse_hub.guard.effects import (
-    UNKNOWN_PATHSPEC,
-    UNKNOWN_REVISION,
-    Commits,
-    Discards,
-    ForcePushes,
-    GivesUp,
-    Merges,
-    MovesBranch,
-    MovesHead,
-    Rewinds,
-    Stages,
-    Step,
-    TakesStash,
-    Writes,
-)
-from synapse_hub.guard.guarded_checkouts import worktrees
+from synapse_hub.guard.claims.guarded_checkouts import worktrees
 from synapse_hub.guard.rules import file_lookups, git_dir_lookups, unbranched_commits
 from synapse_hub.guard.rules.facts import (
     INHERITED,
@@ -43,6 +27,22 @@ from synapse_hub.guard.rules.facts import (
 )
 from synapse_hub.guard.rules.resolve import setting
 from synapse_hub.guard.rules.scene import Scene, listed_paths
+from synapse_hub.guard.shell.effects import (
+    UNKNOWN_PATHSPEC,
+    UNKNOWN_REVISION,
+    Commits,
+    Discards,
+    ForcePushes,
+    GivesUp,
+    Merges,
+    MovesBranch,
+    MovesHead,
+    Rewinds,
+    Stages,
+    Step,
+    TakesStash,
+    Writes,
+)
 
 _MAX_COMMITS = 1000
 # How far back a reset to an unknown commit is taken to go.

@@ -12,7 +12,9 @@ from itertools import count
 import pygit2
 
 from synapse_git import checkout, git, layout
-from synapse_hub.guard.effects import (
+from synapse_hub.guard.rules.table import step_of
+from synapse_hub.guard.shell.command import Command, joined
+from synapse_hub.guard.shell.effects import (
     UNKNOWN_REVISION,
     Configures,
     Effect,
@@ -24,8 +26,6 @@ from synapse_hub.guard.effects import (
     Step,
     Unknown,
 )
-from synapse_hub.guard.rules.table import step_of
-from synapse_hub.guard.shell.command import Command, joined
 from synapse_hub.guard.shell.limits import Limit
 from synapse_hub.guard.shell.parser import read
 

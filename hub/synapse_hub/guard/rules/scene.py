@@ -14,13 +14,13 @@ from synapse_git.history.git_objects import GITLINK
 from synapse_git.history.records import FileState
 from synapse_git.history.writers import Writer
 from synapse_hub.checkouts import changed_paths
-from synapse_hub.guard.agents.sessions import Sessions, top
-from synapse_hub.guard.authorship import Authorship, Kind
-from synapse_hub.guard.effects import Effect, Keeps, MovesBranch, Step
-from synapse_hub.guard.guarded_checkouts import guarded
-from synapse_hub.guard.judge import Author, Judge
+from synapse_hub.guard.claims.guarded_checkouts import guarded
+from synapse_hub.guard.claims.judge import Author, Judge
 from synapse_hub.guard.rules.facts import INHERITED, OWN, PERSON, AtWork, Owner, Place, owner_of
-from synapse_hub.guard.work_owners import WorkOwners, changed_lately
+from synapse_hub.guard.sessions.registry import Sessions, top
+from synapse_hub.guard.shell.effects import Effect, Keeps, MovesBranch, Step
+from synapse_hub.guard.work.authorship import Authorship, Kind
+from synapse_hub.guard.work.work_owners import WorkOwners, changed_lately
 
 
 @dataclass(frozen=True)

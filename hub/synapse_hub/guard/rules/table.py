@@ -6,7 +6,8 @@ import os
 from collections import defaultdict
 from collections.abc import Iterator
 
-from synapse_hub.guard.effects import (
+from synapse_hub.guard.shell.command import Command, Word, joined
+from synapse_hub.guard.shell.effects import (
     Administers,
     Cleans,
     Discards,
@@ -23,7 +24,6 @@ from synapse_hub.guard.effects import (
     Unknown,
     Writes,
 )
-from synapse_hub.guard.shell.command import Command, Word, joined
 from synapse_hub.guard.shell.git_command import git_step
 from synapse_hub.guard.shell.git_words import invocation
 from synapse_hub.guard.shell.options import arguments

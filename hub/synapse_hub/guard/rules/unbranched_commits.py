@@ -9,10 +9,10 @@ from synapse_git import git, refs
 from synapse_git.checkout import Checkout
 from synapse_hub.checkouts import merged_branches
 from synapse_hub.checkouts.head_moves import Action
-from synapse_hub.guard.authorship import rebase_step_key
-from synapse_hub.guard.git.git_operation import rebase_key
 from synapse_hub.guard.rules.facts import OWN, DroppedCommits, Fact
 from synapse_hub.guard.rules.scene import Scene
+from synapse_hub.guard.work.authorship import rebase_step_key
+from synapse_hub.guard.work.git_operation import rebase_key
 
 _MAX_LOG_ENTRIES = 1000
 

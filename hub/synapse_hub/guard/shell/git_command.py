@@ -6,7 +6,8 @@ import os
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 
-from synapse_hub.guard.effects import (
+from synapse_hub.guard.shell.command import Command, joined
+from synapse_hub.guard.shell.effects import (
     EVERYTHING,
     UNKNOWN_REVISION,
     Cleans,
@@ -34,7 +35,6 @@ from synapse_hub.guard.effects import (
     Unstages,
     Writes,
 )
-from synapse_hub.guard.shell.command import Command, joined
 from synapse_hub.guard.shell.git_words import GitWords, Invocation, invocation
 
 Effects = Iterator[Effect]

@@ -7,8 +7,8 @@ from collections import deque
 from collections.abc import Collection, Sequence
 from typing import Literal, NamedTuple
 
-from synapse_hub.guard.effects import UNKNOWN_PATHSPEC, UNKNOWN_REVISION
 from synapse_hub.guard.shell.command import Command, joined
+from synapse_hub.guard.shell.effects import UNKNOWN_PATHSPEC, UNKNOWN_REVISION
 from synapse_hub.guard.shell.limits import MAX_PATH_CHARACTERS
 
 _VALUED_GIT_OPTIONS = ("-C", "-c", "--git-dir", "--work-tree", "--namespace", "--config-env", "--super-prefix")

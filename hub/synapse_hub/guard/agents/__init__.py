@@ -1,1 +1,0 @@
-"""The hooks of coding agents: sessions, calls, and each agent's dialect."""

@@ -1,0 +1,1 @@
+"""A tool call of a coding agent, from its begin to its end."""

@@ -1,0 +1,95 @@
+"""What an agent is told without asking: who else works here, coming conflicts, and gaps in the protection."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Sequence
+
+from synapse_git import agent_names, checkout, guard_settings, repo_paths, texts
+from synapse_git.checkout import Checkout
+from synapse_git.history import upkeep
+from synapse_git.repo_paths import from_wire
+from synapse_git.spelling import Spelling
+from synapse_hub.core.claim import Claim
+from synapse_hub.guard.claims.guarded_checkouts import guarded
+from synapse_hub.guard.claims.judge import Author, Judge
+from synapse_hub.guard.sessions.registry import Sessions
+from synapse_hub.guard.work.call_recording import CallRecording
+from synapse_hub.guard.work.work_owners import WorkOwners
+
+# How long a conflict has to last before agents are told of it: many are over soon.
+CONFLICT_LASTS_S = 60.0
+# What a session hears of at its start.
+_MOST_OTHERS, _MOST_PATHS = 3, 3
+
+
+class Briefing:
+    """Except for `others_at_work`, methods add to the agent's notices. They may raise `CheckoutError`."""
+
+    def __init__(self, judge: Judge, sessions: Sessions, work: WorkOwners, recording: CallRecording) -> None:
+        self._judge = judge
+        self._services = judge.services
+        self._sessions = sessions
+        self._notices = sessions.notices
+        self._work = work
+        self._recording = recording
+
+    def problems(self, author: Author, here: Checkout) -> None:
+        """Say once what makes the guard protect less than it should."""
+        problems = [f"a setting is wrong, so its default holds. {one}" for one in guard_settings.read(here).problems]
+        if problem := self._work.checkout(here).recorder.problem:
+            problems.append(f"work that is lost now cannot be recovered: {problem}")
+        for problem in problems:
+            if self._notices.first(author.name, problem):
+                self._notices.add(author.name, f"synapse-git: {problem}")
+
+    def uncopied(self, author: Author, home: Checkout | None, paths: Sequence[str]) -> None:
+        for here, _ in guarded(self._judge, paths, home):
+            one = self._work.checkout(here)
+            for path in self._recording.files(here, paths):
+                state = one.recorder.store.file(one.recorder.id, path)
+                if state and upkeep.is_too_large(path, state) and self._notices.first(author.name, f"large {path}"):
+                    text = f"{repo_paths.show(path)} has {texts.size(state.copy.size)}, so no copy of it is kept."
+                    self._notices.add(author.name, f"synapse-git: {text} If it is lost, it cannot be recovered.")
+
+    def others_at_work(self, author: Author, home: Checkout) -> list[str]:
+        """A session begins: what others work on there."""
+        others = defaultdict[str, list[Claim]](list)
+        for claim in self._services.hub.claims_in(home.tree()):
+            if not agent_names.related(claim.owner, author.name):
+                others[claim.owner].append(claim)
+        if not others:
+            return []
+        now = self._services.hub.now()
+        told = [f"You are {author.name} here. Others work in this checkout; what they have claimed is refused:"]
+        spelling = Spelling(home)
+        told += [f"  {_holding(claims, now, spelling)}" for claims in list(others.values())[:_MOST_OTHERS]]
+        more = len(others) - _MOST_OTHERS
+        return told + [f"  and {more} more: synapse-git status"] * (more > 0)
+
+    def conflicts(self, author: Author, here: Checkout) -> None:
+        """Say once of each file that the work in ``here`` conflicts with another worktree, or with the main branch."""
+        state, now, tree = self._services.hub.state, self._services.hub.now(), here.outer.tree()
+        for other, files in self._services.checkouts.conflicts(tree):
+            pair = " ".join(sorted((tree, other)))
+            lasting = [path for path, since in files.items() if since <= now - CONFLICT_LASTS_S]
+            new = [repo_paths.show(path) for path in lasting if self._notices.first(author.name, f"{pair} {path}")]
+            if not new:
+                continue
+            text = f"{texts.few(new)} will conflict when your work is merged: "
+            if entry := state.worktrees.get(other):
+                root = from_wire(entry.root)
+                there = [one for one in self._sessions.in_checkout(root) if not agent_names.related(one, author.name)]
+                text += f"the same is changed on {checkout.branch(checkout.at(root)) or 'no branch'} in "
+                text += f"{repo_paths.show(root)}. "
+                text += "Whoever merges second has to resolve it. Agree now"
+                text += f": synapse-git send --to {texts.shell(there[0])} TEXT" if there else "."
+            else:
+                text += "the main branch has changed the same. Commit, and merge it now."
+            self._notices.add(author.name, text)
+
+
+def _holding(claims: Sequence[Claim], now: float, spelling: Spelling) -> str:
+    paths = [repo_paths.show(path) for claim in claims for path in spelling.all(claim.paths or ("",))]
+    left = texts.span(max(claim.lease_expires_at for claim in claims) - now)
+    return f"{texts.said(claims[0].owner)}: {texts.few(paths, _MOST_PATHS)} (for {left} more at most)"

@@ -1,0 +1,151 @@
+"""What an edit tool is about to make of a file, from its arguments, and whose lines that changes. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+from synapse_git.history import line_matching, line_owners
+from synapse_git.history.line_matching import fingerprint, is_significant, unwrapped
+from synapse_git.history.line_owners import FRESH, Line
+from synapse_git.history.writers import Writer, Writers
+from synapse_hub.guard.dialects.agent_event import PATCH, Malformed, decode
+
+_OLD = ("old_string", "oldString", "old_str", "oldText")
+_NEW = ("new_string", "newString", "new_str", "newText")
+_WHOLE = ("content", "contents", "file_text")
+_PATCHES = ("command", "patchText", "patch", "input")
+_PATCH_SECTION = re.compile(r"(?m)^\*\*\* (Add|Update|Delete) File: (.*)\n")
+
+
+class Replace(NamedTuple):
+    """Each occurrence of ``old`` becomes ``new``. Tools fail if there are several and they were to replace one."""
+
+    old: str
+    new: str
+
+
+class Overwrite(NamedTuple):
+    content: str
+
+
+Step = Replace | Overwrite
+
+
+class Touched(NamedTuple):
+    """An uncommitted line that the edit changes or removes; or, if ``removed``, a removed line that it brings back."""
+
+    owners: Writers
+    text: bytes
+    removed: bool = False
+
+
+def steps(arguments: object, is_this_file: Callable[[str], bool]) -> list[Step] | None:
+    """What a tool with these arguments does to one file; None if they do not tell."""
+    if isinstance(arguments, str) and arguments.startswith("{"):
+        with suppress(Malformed):
+            arguments = decode(arguments.encode("utf-8", "replace"))
+    if isinstance(arguments, str):
+        arguments = {"patch": arguments}
+    if not isinstance(arguments, Mapping):
+        return None
+    if (patch := _text(arguments, _PATCHES)) and PATCH in patch:
+        return _patch_steps(patch, is_this_file)
+    parts = arguments.get("edits") or arguments.get("replacements") or [arguments]
+    if not isinstance(parts, list) or not all(isinstance(part, Mapping) for part in parts):
+        return None
+    own = [part for part in parts if (path := _text(part, ["filePath"])) is None or is_this_file(path)]
+    found = [step for step in map(_step, own) if step is not None]
+    return found if len(found) == len(own) else None
+
+
+def touched(lines: Sequence[Line], writer: Writer, edit: Sequence[Step]) -> list[Touched]:
+    """The uncommitted lines that ``edit`` undoes or changes, without those that it only moves or formats."""
+    content = b"".join(line_owners.current(lines))
+    for step in edit:
+        content = _applied(step, content)
+    return touched_by_content(lines, writer, content)
+
+
+def touched_by_content(lines: Sequence[Line], writer: Writer, content: bytes) -> list[Touched]:
+    """The same, if the file becomes ``content``."""
+    written = line_owners.write(lines, writer, line_matching.split(content))
+    texts = {fingerprint(line.text): line.text for line in lines}
+    found = [Touched(line.added_by, line.text) for line in written.lines if line.added_by and line.removed_by == FRESH]
+    for hunk in written.undone:
+        found += [Touched(hunk.owners, texts[text]) for text in hunk.added]
+        found += [Touched(hunk.owners, texts[text], removed=True) for text in hunk.removed]
+    return [one for one in found if is_significant(one.text)]
+
+
+def reworded(lines: Sequence[Line], before: bytes) -> list[Touched]:
+    """The uncommitted lines that have got other words since the file was ``before``.
+
+    After a write that was surely somebody's, such a line is marked as removed. After a guess it has its new text.
+    """
+    old, new = unwrapped(before), unwrapped(b"".join(line_owners.current(lines)))
+    old_lines = {*map(fingerprint, line_matching.split(before))}
+
+    def has_changed(line: Line) -> bool:
+        if line.removed_by:
+            return fingerprint(line.text) in old_lines and old != new
+        return fingerprint(line.text) not in old_lines and unwrapped(line.text) not in old
+
+    uncommitted = (line for line in lines if line.added_by and is_significant(line.text))
+    return [Touched(line.added_by, line.text) for line in uncommitted if has_changed(line)]
+
+
+def _applied(step: Step, content: bytes) -> bytes:
+    def encoded(text: str) -> bytes:
+        """Tools take either line ending, and keep that of the file."""
+        raw = text.encode("utf-8", "replace").replace(b"\r\n", b"\n")
+        return raw.replace(b"\n", b"\r\n") if b"\r\n" in content else raw
+
+    if isinstance(step, Overwrite):
+        return encoded(step.content)
+    old, new = encoded(step.old), encoded(step.new)
+    if old in content:
+        return content.replace(old, new)
+    # Some tools match loosely. Assume that the quoted lines go wherever they are.
+    gone = {*map(fingerprint, line_matching.split(old))} - {*map(fingerprint, line_matching.split(new))}
+    return b"".join(line for line in line_matching.split(content) if fingerprint(line) not in gone)
+
+
+def _step(given: Mapping[str, Any]) -> Step | None:
+    old, new, whole = _text(given, _OLD), _text(given, _NEW), _text(given, _WHOLE)
+    if old:
+        return Replace(old, new or "")
+    if "insert_line" in given:
+        return Replace("", "")
+    content = new if old == "" else whole
+    return None if content is None else Overwrite(content)
+
+
+def _patch_steps(patch: str, is_this_file: Callable[[str], bool]) -> list[Step] | None:
+    """None also if the patch deletes or moves the file, or moves another one onto it."""
+    _, *parts = _PATCH_SECTION.split(patch.replace("\r\n", "\n"))
+    found: list[Step] | None = None
+    for verb, path, body in zip(parts[::3], parts[1::3], parts[2::3], strict=True):
+        if not is_this_file(path.strip()):
+            continue
+        if verb == "Delete" or body.startswith("*** Move to: "):
+            return None
+        hunks = [*_patch_hunks(body)]
+        found = [*(found or ()), *([Overwrite("".join(hunk.new for hunk in hunks))] if verb == "Add" else hunks)]
+    return found and [step for step in found if isinstance(step, Overwrite) or step.old]
+
+
+def _patch_hunks(body: str) -> Iterator[Replace]:
+    for hunk in re.split(r"(?m)^@@.*\n", re.split(r"(?m)^\*\*\* ", body)[0]):
+        lines = [line or " " for line in hunk.removesuffix("\n").split("\n")] if hunk else []
+        old = "".join(f"{line[1:]}\n" for line in lines if line[0] != "+")
+        new = "".join(f"{line[1:]}\n" for line in lines if line[0] != "-")
+        yield Replace(old, new)
+
+
+def _text(given: Mapping[str, Any], names: Sequence[str]) -> str | None:
+    values = (given.get(name) for name in names)
+    last_words = (value[-1] if isinstance(value, list) and value else value for value in values)
+    return next((value for value in last_words if isinstance(value, str)), None)

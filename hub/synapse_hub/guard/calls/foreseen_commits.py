@@ -1,0 +1,111 @@
+"""Judge a commit before its command line runs, with a copy of the index as that line will have made it.
+
+Git's hook has the last word. But it cannot prompt the person, and by then ``git add -A`` has changed the index.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+import tempfile
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+
+from synapse_git import git, refs
+from synapse_git.checkout import Checkout
+from synapse_hub.guard.git.git_hooks import GitHooks
+from synapse_hub.guard.rules.scene import Scene
+from synapse_hub.guard.shell.effects import (
+    Cleans,
+    Commits,
+    Discards,
+    Effect,
+    GivesUp,
+    Removes,
+    Stages,
+    Step,
+    Unstages,
+    Writes,
+)
+
+
+class ForeseenCommits:
+    def __init__(self, git_hooks: GitHooks) -> None:
+        self._git_hooks = git_hooks
+
+    def check(self, scene: Scene, steps: Sequence[tuple[Checkout, Step]], *, hookless: bool) -> None:
+        """``steps``: those of Git, each with its checkout. Raises: Objection."""
+        since_commit: dict[str, list[Step]] = {}
+        committed = set[str]()
+        for here, step in steps:
+            leading = since_commit.setdefault(here.root, [])
+            leading.append(step)
+            commit = next((effect for effect in step.effects if isinstance(effect, Commits)), None)
+            if not commit:
+                continue
+            if hookless or (here.root not in committed and _is_worth_it(scene, here, leading)):
+                from_head = commit.only or here.root in committed
+                self._check(scene, here, [step] if commit.only else leading, from_head=from_head, hookless=hookless)
+            committed.add(here.root)
+            del since_commit[here.root]
+
+    def _check(self, scene: Scene, here: Checkout, steps: Sequence[Step], *, from_head: bool, hookless: bool) -> None:
+        effects = [(step.directory, effect) for step in steps for effect in step.effects]
+        stages = any(isinstance(effect, Stages) for _, effect in effects)
+        # Named as Git names the index of such a commit, since the advice in a refusal depends on that.
+        name = "next-index-0.lock" if from_head else "index.lock" if stages else "index"
+        with tempfile.TemporaryDirectory(prefix="synapse-git-") as folder:
+            index = f"{folder}/{name}"
+            env = git.scrubbed(os.environ) | {"GIT_INDEX_FILE": index}
+            if from_head:
+                git.run(["-C", here.root, "read-tree", refs.head(here.git_dir) or "--empty"], env)
+            else:
+                with suppress(FileNotFoundError):
+                    shutil.copy2(f"{here.git_dir}/index", index)
+            for directory, effect in effects:
+                _apply(directory, effect, env, new_files=from_head)
+            prefix = steps[-1].directory.removeprefix(here.root)
+            self._git_hooks.foresee(scene.author, here, index, prefix, hookless=hookless)
+
+
+def _is_worth_it(scene: Scene, here: Checkout, steps: Sequence[Step]) -> bool:
+    """Can the result be foreseen, and might it need a yes or sweep up others' work?"""
+    before = scene.earlier[: scene.earlier.index(steps[-1]) + 1]
+    if any(_is_unforeseeable(scene, here, effect) for step in before for effect in step.effects):
+        return False
+    if scene.files_of(here, "person") or any(
+        one.how == "git" for state in scene.unfinished(here).values() for one in state.ownership.owners
+    ):
+        return True
+    added = (effect for step in steps[:-1] for effect in step.effects)
+    sweeps = any(isinstance(effect, Stages) and not effect.named for effect in added)
+    return sweeps and (bool(scene.files_of(here, "agent")) or scene.judge.anybody_else(scene.author, here))
+
+
+def _is_unforeseeable(scene: Scene, here: Checkout, effect: Effect) -> bool:
+    """Does it keep files out of the commit in a way that the copy of the index does not follow?"""
+    match effect:
+        case Stages(pathspecs=(), named=()) | Discards() | Cleans() | GivesUp():
+            return True
+        case Writes(path):
+            return path.endswith(("/.gitignore", "/info/exclude"))
+        case Removes(paths):
+            return any(os.path.relpath(path, here.root) in scene.files_of(here, "person") for path in paths[:20])
+        case _:
+            return False
+
+
+def _apply(directory: str, effect: Effect, env: Mapping[str, str], *, new_files: bool) -> None:
+    """Git may fail here, for a file that the command line has yet to make. Then each pathspec is tried alone."""
+    match effect:
+        case Stages(pathspecs=pathspecs) if pathspecs:
+            command = ["add", "--all" if effect.new_files or (new_files and effect.named) else "--update"]
+        case Unstages(pathspecs) if pathspecs:
+            command = ["reset", "--quiet"]
+        case _:
+            return
+    words = ["-C", directory, "-c", f"core.hooksPath={os.devnull}", *command, "--"]
+    status, _, _ = git.ask([*words, *pathspecs], env)
+    if status and not any(one.startswith(":") for one in pathspecs):
+        for one in pathspecs if len(pathspecs) > 1 else ():
+            git.ask([*words, one], env)

@@ -1,0 +1,74 @@
+"""The answer to an agent's call that could not be checked: the guard fails closed.
+
+A call that may discard work is denied. Any other call passes, because an agent without tools cannot even help with the
+repair. This needs neither a hub nor Git, since either may be what failed.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Sequence
+from typing import Any
+
+from synapse_git import texts, unchecked_calls
+from synapse_git.constants import MAX_HOOK_PAYLOAD_BYTES
+from synapse_git.layout import guarded_root
+from synapse_hub.guard.dialects import DIALECTS, dialect_of
+from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect, decode, encode
+from synapse_hub.guard.rules import table
+from synapse_hub.guard.shell.parser import TooComplex, read
+
+# For a payload that cannot be decoded, only its words are left to go by.
+_DISCARDING_WORDS = re.compile(rb"(?:\b|\\[nt])(?:git|rm|mv|cp) ")
+
+
+def answer(arguments: Sequence[str], payload: bytes, directory: str, why: str) -> str:
+    """The JSON for the hook that was started with ``arguments`` (the agent and its event) in ``directory``."""
+    harness, event, *_ = (*arguments, "", "")
+    if harness not in DIALECTS:
+        return "{}"
+    dialect = DIALECTS[harness]
+    if len(payload) > MAX_HOOK_PAYLOAD_BYTES:
+        payload = b"{"  # treated as cut off: searching all of it would take seconds
+    try:
+        document = decode(payload)
+        dialect = dialect_of(harness, document)
+        found = dialect.read(document, event)
+        found = found._replace(directory=os.path.realpath(found.directory or directory))
+        discards = found.moment == "before" and _may_discard(found)
+    except Exception:  # noqa: BLE001 - this is the last resort, and must answer whatever happened
+        found = AgentEvent(harness, dialect.moments.get(event, "other"), "", directory)
+        suspect = _DISCARDING_WORDS.search(payload) or _is_cut_off(payload)
+        discards = found.moment == "before" and bool(suspect) and bool(guarded_root(directory))
+    return encode(_answer(dialect, found, event, texts.said(why, most=None), discards=discards))
+
+
+def _answer(dialect: Dialect, found: AgentEvent, event: str, why: str, *, discards: bool) -> dict[str, Any]:
+    if discards:
+        return dialect.deny(
+            f"synapse-git: this call may discard work, and it could not be checked: {why}\n"
+            "Nothing was changed. If that persists, tell the person you work for. To find the cause: synapse-git doctor"
+        )
+    root = guarded_root(found.directory)
+    if root and found.moment == "before":
+        unchecked_calls.record(os.environ, root, why)
+    if root and found.moment == ("before" if dialect.tells_before else "after"):
+        return dialect.tell(f"synapse-git: this call was not checked against the work of others: {why}", event)
+    return dialect.allow() if found.moment == "before" else {}
+
+
+def _is_cut_off(payload: bytes) -> bool:
+    """Is this only the start of a payload? The rest may hold anything."""
+    return payload.lstrip(b"\xef\xbb\xbf \n").startswith(b"{") and not payload.rstrip().endswith(b"}")
+
+
+def _may_discard(found: AgentEvent) -> bool:
+    if not found.command:
+        return False
+    try:
+        commands = read(found.command, found.directory)
+    except TooComplex:
+        return bool(guarded_root(found.directory))
+    places = (place for command in commands for place in table.endangered(table.step_of(command)))
+    return any(guarded_root(place or found.directory) for place in places)

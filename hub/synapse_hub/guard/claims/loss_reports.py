@@ -1,0 +1,166 @@
+"""Report each loss once: to the agent that caused it, to those whose work it was, and in the log."""
+
+from __future__ import annotations
+
+import logging
+import os
+import threading
+import time
+from collections.abc import Sequence
+
+from synapse_git import agent_names, checkout, git, guard_settings, repo_paths, texts
+from synapse_git.constants import MAX_NAMED_CONFLICTS
+from synapse_git.errors import CheckoutError, SynapseError
+from synapse_git.history import losses, versions
+from synapse_git.history.attribution import EDIT
+from synapse_git.history.losses import Loss
+from synapse_git.history.store import OPEN, REPORTED, UNREPORTED, Stored
+from synapse_git.history.write_back import write_back
+from synapse_hub.core.commands import RecordEvent
+from synapse_hub.core.events import WorkLost
+from synapse_hub.guard.claims.judge import Judge
+from synapse_hub.guard.sessions.registry import Sessions
+from synapse_hub.watch import other_processes
+from synapse_hub.watch.repository_history import RepositoryHistory
+from synapse_hub.watch.watched_checkout import WatchedCheckout
+
+# An editor may empty a file before it writes it.
+_SAVE_S = 0.5
+# A loss waits this long for the end of the call that caused it, and the longer time for a commit's hooks.
+_CALL_END_S = 5.0
+LONGEST_HOOKS_S = 600.0
+
+_SAVED_OVER = "If they have saved changes of their own there, repeat your edit instead: recover would take those out. "
+
+log = logging.getLogger("synapse_hub")
+
+
+class LossReports:
+    def __init__(self, judge: Judge, sessions: Sessions) -> None:
+        self._judge = judge
+        self._sessions = sessions
+        self._lock = threading.Lock()
+
+    def report(self, history: RepositoryHistory, *, at_once: bool = False) -> bool:
+        """False if some loss has to wait. ``at_once``: an agent is about to go on. Raises: CheckoutError."""
+        store = history.store
+        with self._lock:
+            found = store.entries("status != '' AND status = ?", UNREPORTED)
+            checkouts = {one.root: one for one in history.checkouts()} if found else {}
+            waiting = False
+            for loss in losses.grouped(store, found) if found else ():
+                if self._has_to_wait(history, loss, at_once=at_once):
+                    waiting = True
+                elif entries := self._still_lost(history, loss):
+                    self._report(history, checkouts.get(loss.root), loss._replace(entries=entries))
+            return not waiting
+
+    def _has_to_wait(self, history: RepositoryHistory, loss: Loss, *, at_once: bool) -> bool:
+        age_s = time.time() - loss.at
+        # One report covers all that a call took, and the call may yet put it back.
+        open_calls = {call.id for call in history.calls.open(lambda call: call.agent in loss.writer.agents)}
+        in_call = any(one.entry.writer.seen or (not at_once and one.entry.call in open_calls) for one in loss.entries)
+        if in_call and age_s < _CALL_END_S:
+            return True
+        if not at_once and not loss.writer.agents and age_s < _SAVE_S:
+            return True
+        return age_s < LONGEST_HOOKS_S and other_processes.hooks_are_running(loss.root, checkout.at(loss.root))
+
+    def _still_lost(self, history: RepositoryHistory, loss: Loss) -> list[Stored]:
+        """What a commit's hooks have put back may have been committed before the history saw it."""
+        back = {
+            one.id
+            for one in loss.entries
+            if (was := versions.before(history.store, loss.root, one)).stands_at(was.full)
+        }
+        history.store.set_status([*back], OPEN)
+        gone = (one for one in loss.entries if one.id not in back)
+        return [one for one in gone if not losses.drop_if_carried_over(history.store, one)]
+
+    def _report(self, history: RepositoryHistory, one: WatchedCheckout | None, loss: Loss) -> None:
+        listeners = [name for name in loss.victims if name and self._sessions.is_live(name)]
+        is_loss = bool(loss.entries[0].entry.victims)
+        # The person may throw away what an ended session has left.
+        is_news = is_loss and bool(listeners or loss.writer.agents)
+        history.store.set_status([stored.id for stored in loss.entries], REPORTED if is_news else OPEN)
+        by = " or ".join(loss.writer.agents) or "Somebody"
+        if not is_loss:
+            text = f"{by} has put your uncommitted work in {loss.files()} into the stash. Wait until it is back."
+            self._tell(listeners, loss, text)
+        if not is_news:
+            return
+        restored = one is not None and bool(listeners) and self._restore(history, one, loss)
+        way = "It was put back at once" if restored else loss.way_back()
+        how = f" ({loss.reason})" if loss.reason else ""
+        caution = _SAVED_OVER if _was_saved_over(loss) else ""
+        self._tell(listeners, loss, f"{by} has taken away your uncommitted work in {loss.files()}{how}. {caution}{way}")
+        if listeners or not self._sessions.approvals.had_yes(loss.writer.agents, loss.at):
+            self._tell_causer(loss, listeners, way, restored=restored)
+        self._log(loss, restored=restored)
+
+    def _tell_causer(self, loss: Loss, listeners: Sequence[str], way: str, *, restored: bool) -> None:
+        owners = (name if name in listeners else "the person you work for" for name in loss.victims)
+        whose = " and ".join(dict.fromkeys(owners))
+        remedy = "undo that" if loss.kept else "tell the person you work for"
+        advice = "" if restored else f"Unless you were asked to discard it, {remedy}. "
+        self._tell(
+            loss.writer.agents, loss, f"This call took away uncommitted work of {whose}: {loss.files()}. {advice}{way}"
+        )
+
+    def _tell(self, agents: Sequence[str], loss: Loss, text: str) -> None:
+        for agent in agents:
+            listener = agent if self._sessions.has_hooks(agent) else agent.partition(agent_names.SUBAGENT)[0]
+            self._sessions.notices.add(listener, f"synapse-git: {text}", lost=loss.paths)
+
+    def _restore(self, history: RepositoryHistory, one: WatchedCheckout, loss: Loss) -> bool:
+        """Put it all back, if the policy says so and an agent's command took it, and nothing has happened since."""
+        entries = [stored.entry for stored in loss.entries]
+        if not loss.writer.agents or any(
+            entry.reason == EDIT or entry.writer.seen or entry.rebased for entry in entries
+        ):
+            return False
+        # Entries are newest first. A file may have lost work in several steps.
+        earliest = {stored.path: versions.before(history.store, loss.root, stored) for stored in loss.entries}
+        latest = {stored.path: stored.entry.after for stored in reversed(loss.entries)}
+
+        def write() -> None:
+            if not all(was.is_kept and versions.matches(latest[path], was.full) for path, was in earliest.items()):
+                raise CheckoutError("a file has changed since, or no copy of it was kept")
+            for version in earliest.values():
+                write_back(history.store, loss.root, version)
+
+        try:
+            here = self._judge.opened(checkout.around_hook(loss.root, git.scrubbed(os.environ)))
+            if guard_settings.read(here).policy.on_conflict != "restore":
+                return False
+            history.restore(one, [*earliest], write)
+        except (SynapseError, OSError) as error:
+            log.warning("lost work in %s was not put back: %s", loss.root, error)
+            return False
+        return True
+
+    def _log(self, loss: Loss, *, restored: bool) -> None:
+        state = self._judge.services.hub.state
+        known = (
+            one for one in state.worktrees.values() if os.path.realpath(repo_paths.from_wire(one.root)) == loss.root
+        )
+        place = next(known, None)
+        event = WorkLost(
+            at=0.0,
+            agent=" or ".join(loss.writer.agents),
+            namespace=place.namespace if place else "",
+            worktree=place.worktree if place else "",
+            paths=tuple(repo_paths.paths_to_wire(loss.paths[:MAX_NAMED_CONFLICTS])),
+            holders=(),
+            paths_total=len(loss.paths),
+            owners=loss.victims,
+            reason_text=texts.said(loss.reason),
+            fix="" if restored else texts.said(loss.way_back(), most=None),
+            entry=loss.entries[0].id,
+        )
+        self._judge.services.hub.transact(RecordEvent(event))
+
+
+def _was_saved_over(loss: Loss) -> bool:
+    """Did the person write other content in its place, as an editor with a stale buffer does?"""
+    return not loss.writer.agents and any(one.entry.after.size and not one.entry.clean for one in loss.entries)

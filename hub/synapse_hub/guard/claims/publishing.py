@@ -1,0 +1,70 @@
+"""Pass on what a checkout's history has recorded between calls: losses, edits of claimed files, and its own state."""
+
+from __future__ import annotations
+
+import os
+import time
+from weakref import WeakKeyDictionary
+
+from synapse_git import checkout, git
+from synapse_git.history import losses
+from synapse_git.history.git_objects import GITLINK
+from synapse_git.history.recorder import Change
+from synapse_hub.core.foreign_edits import Seen
+from synapse_hub.guard.claims.judge import Judge
+from synapse_hub.guard.claims.loss_reports import LONGEST_HOOKS_S, LossReports
+from synapse_hub.service import claimed_files
+from synapse_hub.watch import other_processes
+from synapse_hub.watch.repository_history import RepositoryHistory
+from synapse_hub.watch.watched_checkout import WatchedCheckout
+
+# Losses stop being news with age.
+_RECOUNT_LOSSES_S = 300.0
+
+
+class Publisher:
+    def __init__(self, judge: Judge, reports: LossReports) -> None:
+        self._judge = judge
+        self._reports = reports
+        self._counted: WeakKeyDictionary[WatchedCheckout, tuple[int, float]] = WeakKeyDictionary()
+
+    def publish(self, history: RepositoryHistory, one: WatchedCheckout) -> bool:
+        """False if something has to wait. Raises: SynapseError."""
+        reported = self._reports.report(history)
+        self._count_losses(history, one)
+        return self._judge_edits(one) and reported
+
+    def _count_losses(self, history: RepositoryHistory, watched: WatchedCheckout) -> None:
+        """That decodes a day's losses, so it is not repeated while they stay the same."""
+        stamp = history.store.revisions, time.monotonic() // _RECOUNT_LOSSES_S
+        if self._counted.get(watched) != stamp:
+            recent = losses.recent(history.store)
+            watched.lost_files = sum(len(loss.paths) for loss in recent if loss.root == watched.root)
+            self._counted[watched] = stamp
+
+    def _judge_edits(self, one: WatchedCheckout) -> bool:
+        taken_at = max((change.entry.at for change in [*one.edits.values()] if change.entry.is_open), default=0.0)
+        recent = taken_at > time.time() - LONGEST_HOOKS_S
+        if recent and other_processes.hooks_are_running(one.root, one.recorder.tree.git_dir):
+            return False
+        with one.lock:
+            changes, one.edits = [*one.edits.values()], {}
+        changes = [change for change in changes if _is_an_edit(change)]
+        if changes and one.recorder.tree.exists():
+            here = self._judge.opened(checkout.around_hook(one.root, git.scrubbed(os.environ)))
+            seen = [_seen(here.spell(change.path), change) for change in changes]
+            self._judge.wait(claimed_files.judge(self._judge.services, here.namespace(), here.tree(), seen))
+        return True
+
+
+def _is_an_edit(change: Change) -> bool:
+    """Not what Git did, such as a checkout in a submodule, nor a file that has an earlier content again."""
+    entry = change.entry
+    if entry.ignored or entry.writer.how == "git" or entry.after.mode == GITLINK:
+        return False
+    return (entry.is_open and not entry.was_by_git) if entry.clean else not change.known
+
+
+def _seen(path: str, change: Change) -> Seen:
+    entry = change.entry
+    return Seen(path, change.at, entry.writer.agents, restored=entry.clean and bool(entry.after.mode))

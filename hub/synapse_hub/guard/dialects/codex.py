@@ -1,0 +1,34 @@
+"""Codex: in the shape of Claude Code's; its edits are patches."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, ClassVar
+
+from synapse_hub.guard.dialects.agent_event import PATCH, AgentEvent, Moment, patched
+from synapse_hub.guard.dialects.claude import Claude
+
+
+class Codex(Claude):
+    """An answer with a member that it does not know makes the tool run, so there is none but what its schema has."""
+
+    name = "codex"
+    moments: ClassVar[Mapping[str, Moment]] = {
+        "PreToolUse": "before",
+        "PostToolUse": "after",
+        "SessionStart": "start",
+        "Stop": "turn end",
+        "SubagentStop": "subagent end",
+        "SessionEnd": "end",
+    }
+    edits: ClassVar[Mapping[str, str]] = {"Edit": "file_path", "Write": "file_path"}
+    shells: tuple[str, ...] = ("Bash",)
+    tells_before = False
+
+    def with_tool(self, found: AgentEvent, tool: str, given: Mapping[str, Any]) -> AgentEvent:
+        command = given.get("command")
+        if isinstance(command, list) and all(isinstance(word, str) for word in command):
+            command = command[-1] if command else ""  # the words of a command: a shell's script is the last of them
+        if isinstance(command, str) and PATCH in command and "apply_patch" in (tool, *command.split()):
+            return found._replace(edits=patched(command), exact=True)
+        return super().with_tool(found, tool, {**given, "command": command})

@@ -1,0 +1,86 @@
+"""GitHub Copilot: its command line, and VS Code's own agent.
+
+GPT models edit by patches. In the command line a subagent has a session of its own, and names the one it works for.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, ClassVar
+
+from synapse_hub.guard.dialects.agent_event import PATCH, AgentEvent, Dialect, Moment, patched, table, text
+from synapse_hub.guard.dialects.claude import Claude
+
+# Tools that edit several files, and the argument that lists them.
+_SEVERAL = {"multi_replace_string_in_file": "replacements", "editfiles": "files"}
+
+
+class Copilot(Dialect):
+    name = "copilot"
+    moments: ClassVar[Mapping[str, Moment]] = {
+        "preToolUse": "before",
+        "postToolUse": "after",
+        "postToolUseFailure": "after",
+        "sessionStart": "start",
+        "userPromptSubmitted": "prompt",
+        "agentStop": "turn end",
+        "sessionEnd": "end",
+        "subagentStop": "subagent end",
+    }
+    edits: ClassVar[Mapping[str, str]] = dict.fromkeys(
+        (
+            *("edit", "create", "write", "str_replace_editor"),
+            *("replace_string_in_file", "create_file", "insert_edit_into_file", "edit_notebook_file"),
+            *("createfile", "deletefile"),
+        ),
+        "path file_path filePath",
+    )
+    shells = ("bash", "run_in_terminal", "runterminalcommand")
+    told = "additionalContext"
+
+    def read(self, payload: Mapping[str, Any], event: str) -> AgentEvent:
+        session, agent = text(payload, "sessionId", "session_id"), text(payload, "agentId", "agent_id")
+        top = text(payload, "parentAgentId", "parent_agent_id") or session
+        subagent = agent if agent != top else ""
+        found = AgentEvent(self.name, self.moments.get(event, "other"), top, text(payload, "cwd"), subagent)
+        # Only the command line sends this spelling. VS Code has not been seen to ask.
+        prompts = event == "preToolUse" and "toolName" in payload
+        found = self.with_session(found, payload, event)._replace(prompts=prompts)
+        tool = text(payload, "toolName", "tool_name").lower()
+        given = payload.get("toolArgs") or payload.get("tool_input")
+        if isinstance(given, str) and PATCH in given:
+            return found._replace(edits=patched(given), exact=True)
+        known = tool in ("apply_patch", *_SEVERAL, *self.edits, *self.shells)
+        return self.with_tool(found, tool, table(payload, "toolArgs", "tool_input")) if known else found
+
+    def with_tool(self, found: AgentEvent, tool: str, given: Mapping[str, Any]) -> AgentEvent:
+        if tool == "apply_patch":
+            return found._replace(edits=patched(text(given, "input", "patch")), exact=True)
+        if tool in _SEVERAL:
+            parts = given.get(_SEVERAL[tool]) or ()
+            paths = (
+                part if isinstance(part, str) else text(table({"part": part}, "part"), "filePath") for part in parts
+            )
+            return found._replace(edits=tuple(dict.fromkeys(paths)), exact=True)
+        return super().with_tool(found, tool, given)
+
+    def deny(self, reason: str) -> dict[str, Any]:
+        return {"permissionDecision": "deny", "permissionDecisionReason": reason}
+
+    def ask(self, reason: str) -> dict[str, Any]:
+        """Under ``-p`` and on autopilot this is a denial, and the hook cannot tell."""
+        hint = "If nobody can be asked, the person can type `synapse-git allow` before the call is repeated."
+        return {"permissionDecision": "ask", "permissionDecisionReason": f"{reason}\n{hint}"}
+
+
+class CopilotLikeClaude(Copilot):
+    """Both run the hooks of Claude Code as well, call their events as that does, and take its answers."""
+
+    moments = Claude.moments
+    told = ""
+
+    def read(self, payload: Mapping[str, Any], event: str) -> AgentEvent:
+        return super().read(payload, text(payload, "hook_event_name", "hookEventName") or event)
+
+    def deny(self, reason: str) -> dict[str, Any]:
+        return Claude().deny(reason)

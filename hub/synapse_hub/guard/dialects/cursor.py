@@ -1,0 +1,53 @@
+"""Cursor: a conversation is a session, and may have several roots."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, ClassVar
+
+from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect, Malformed, Moment, text
+from synapse_hub.guard.dialects.claude import Claude
+
+_PATH = "file_path path target_file target_notebook"
+
+
+class Cursor(Dialect):
+    name = "cursor"
+    moments: ClassVar[Mapping[str, Moment]] = {
+        "preToolUse": "before",
+        "postToolUse": "after",
+        "postToolUseFailure": "after",
+        "sessionStart": "start",
+        "beforeSubmitPrompt": "prompt",
+        "stop": "turn end",
+        "sessionEnd": "end",
+    }
+    edits: ClassVar[Mapping[str, str]] = dict.fromkeys(
+        ("Write", "Edit", "MultiEdit", "StrReplace", "Delete", "EditNotebook", "NotebookEdit", "search_replace"), _PATH
+    )
+    shells: tuple[str, ...] = ("Shell",)
+    told = "additional_context"
+
+    def read(self, payload: Mapping[str, Any], event: str) -> AgentEvent:
+        roots = payload.get("workspace_roots") or [""]
+        if not isinstance(roots, list) or not isinstance(roots[0], str):
+            raise Malformed("workspace_roots is no list of texts")
+        session, directory = text(payload, "conversation_id", "session_id"), text(payload, "cwd") or roots[0]
+        return super().read({**payload, "session_id": session, "cwd": directory}, event)
+
+    def deny(self, reason: str) -> dict[str, Any]:
+        return {"permission": "deny", "user_message": reason.partition("\n")[0], "agent_message": reason}
+
+    def proceed(self, moment: Moment) -> dict[str, Any]:
+        return {"continue": True} if moment == "prompt" else {}
+
+    def allow(self) -> dict[str, Any]:
+        """Cursor blocks the tool when the answer does not match its schema, which has ``permission``."""
+        return {"permission": "allow"}
+
+
+class CursorLikeClaude(Cursor):
+    """Cursor runs the hooks of Claude Code as well. It takes its own answers there too."""
+
+    moments = Claude.moments
+    shells = ("Shell", "Bash")

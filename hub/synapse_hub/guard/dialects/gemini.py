@@ -1,0 +1,31 @@
+"""Gemini CLI."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from typing import Any, ClassVar
+
+from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect, Moment
+
+# What hooks have answered at the session's start, ours included, stands before the first prompt.
+_HOOK_CONTEXT = re.compile(r"\A\s*<hook_context>.*?</hook_context>\s*", re.DOTALL)
+
+
+class Gemini(Dialect):
+    name = "gemini"
+    moments: ClassVar[Mapping[str, Moment]] = {
+        "BeforeTool": "before",
+        "AfterTool": "after",
+        "SessionStart": "start",
+        "BeforeAgent": "prompt",
+        "AfterAgent": "turn end",
+        "SessionEnd": "end",
+    }
+    edits: ClassVar[Mapping[str, str]] = {"write_file": "file_path", "replace": "file_path"}
+    shells = ("run_shell_command",)
+    hookless = True  # its shell sets core.hooksPath to nothing
+
+    def read(self, payload: Mapping[str, Any], event: str) -> AgentEvent:
+        found = super().read(payload, event)
+        return found._replace(prompt=_HOOK_CONTEXT.sub("", found.prompt))

@@ -1,0 +1,36 @@
+"""OpenCode, versions 1 and 2: our plugin asks as the hooks of others do, and throws where the answer is a reason."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, ClassVar
+
+from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect, Moment, patched, text
+
+
+class OpenCode(Dialect):
+    name = "opencode"
+    moments: ClassVar[Mapping[str, Moment]] = {
+        "tool.execute.before": "before",
+        "tool.execute.after": "after",
+        "session.created": "start",
+        "session.deleted": "end",
+        "chat.message": "prompt",
+        "session.idle": "turn end",
+    }
+    edits: ClassVar[Mapping[str, str]] = dict.fromkeys(("edit", "multiedit", "write"), "filePath path")
+    shells = ("bash", "shell")
+    told = "context"
+
+    def read(self, payload: Mapping[str, Any], event: str) -> AgentEvent:
+        found = super().read(payload, event)
+        # A subagent has one turn only.
+        return found._replace(moment="subagent end") if found.moment == "turn end" and found.subagent else found
+
+    def with_tool(self, found: AgentEvent, tool: str, given: Mapping[str, Any]) -> AgentEvent:
+        if tool in ("patch", "apply_patch"):
+            return found._replace(edits=patched(text(given, "patchText", "patch")), exact=True)
+        return super().with_tool(found, tool, given)
+
+    def deny(self, reason: str) -> dict[str, Any]:
+        return {"reason": reason}

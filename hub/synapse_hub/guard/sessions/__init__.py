@@ -1,0 +1,1 @@
+"""Which agents are there, what they are told, and what the person has allowed them."""

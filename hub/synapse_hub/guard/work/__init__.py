@@ -1,0 +1,1 @@
+"""Whose uncommitted lines, commits and stash entries are where."""

@@ -1,0 +1,68 @@
+"""Follow each session's turns: its task, whether it is working, and when each turn began."""
+
+from __future__ import annotations
+
+import json
+import time
+from collections.abc import Mapping
+from contextlib import suppress
+
+from synapse_git import agent_tasks, files, guard_settings
+from synapse_git.agent_tasks import AgentTask
+from synapse_git.checkout import Checkout
+from synapse_git.errors import CheckoutError
+from synapse_git.history import turns
+from synapse_hub.guard.dialects.agent_event import AgentEvent
+from synapse_hub.watch.histories import Histories
+
+_MAX_TRANSCRIPT_BYTES = 1 << 20
+
+
+class AgentTurns:
+    """``env``: leads to the hub's state directory. ``agent`` is never a subagent."""
+
+    def __init__(self, env: Mapping[str, str], histories: Histories) -> None:
+        self._env = env
+        self._histories = histories
+
+    def prompted(self, agent: str, event: AgentEvent, home: Checkout | None) -> None:
+        """A turn begins, unless the prompt is the agent program's own, such as the result of a background task."""
+        self._work(agent, event.prompt, home, is_turn=bool(event.prompt))
+
+    def calls_tool(self, agent: str, event: AgentEvent, home: Checkout | None) -> None:
+        """Where no hook reports prompts, the first tool call after a stop begins the turn."""
+        known = agent_tasks.of(self._env, agent)
+        if not known or not known.working:
+            # Codex has its user trust each hook anew, so we add none for prompts.
+            unknown = event.harness == "codex" and not (known and known.task)
+            self._work(agent, _first_prompt(event.transcript) if unknown else "", home, is_turn=True)
+
+    def stopped(self, agent: str) -> None:
+        known = agent_tasks.of(self._env, agent)
+        if known and known.working:
+            agent_tasks.put(self._env, agent, known._replace(working=False, since=time.time()))
+
+    def _work(self, agent: str, prompt: str, home: Checkout | None, *, is_turn: bool) -> None:
+        known, now = agent_tasks.of(self._env, agent) or AgentTask(), time.time()
+        # Outside of a guarded repository the setting is unknown, so no prompt is kept.
+        shown = home is not None and guard_settings.read(home).policy.show_task
+        task = (known.task or agent_tasks.summary(prompt)) if shown else ""
+        agent_tasks.put(self._env, agent, AgentTask(task if home else known.task, working=True, since=now))
+        if home and is_turn:
+            with suppress(CheckoutError):  # a broken history must not keep the call from being checked
+                turns.record(self._histories.of(home).store, agent, now)
+
+
+def _first_prompt(transcript: str) -> str:
+    """The person's first message in a transcript of Codex; '' if there is none that can be read."""
+    lines: list[bytes] = []
+    with suppress(OSError):
+        lines = files.read(transcript, _MAX_TRANSCRIPT_BYTES).splitlines() if transcript else []
+    for line in lines:
+        with suppress(ValueError, LookupError, TypeError, RecursionError):
+            match json.loads(line)["payload"]:
+                case {"type": "user_message", "message": str(text)}:
+                    return text
+                case {"item": {"type": "UserMessage", "content": [{"text": str(text)}, *_]}}:
+                    return text
+    return ""

@@ -1,0 +1,51 @@
+"""Who made a commit or a stash entry. It is stored in the edit history, so it outlasts the hub."""
+
+from __future__ import annotations
+
+import json
+import time
+from collections.abc import Iterable
+from typing import Literal, NamedTuple
+
+from synapse_git import agent_names
+from synapse_git.checkout import Checkout
+from synapse_hub.guard.sessions.registry import Sessions, top
+from synapse_hub.guard.work.git_operation import rebase_key
+from synapse_hub.watch.histories import Histories
+
+Kind = Literal["commit", "stash", "rebase"]
+
+
+class Made(NamedTuple):
+    """``agent``: who has it now, '' for the person. ``by_session``: a session made it, before the Unix time ``at``."""
+
+    agent: str = ""
+    by_session: bool = False
+    at: float = 0.0
+
+
+class Authorship:
+    """An empty name is the person's. Methods may raise `CheckoutError`."""
+
+    def __init__(self, histories: Histories, sessions: Sessions) -> None:
+        self._histories = histories
+        self._sessions = sessions
+
+    def record(self, here: Checkout, kind: Kind, keys: Iterable[str], agent: str) -> None:
+        value = json.dumps({"agent": agent, "session": self._sessions.id_of(agent), "at": time.time()}).encode()
+        for key in keys:
+            self._histories.of(here).store.put_fact(kind, key, value)
+
+    def author(self, here: Checkout, kind: Kind, key: str) -> Made:
+        """What a session made is the person's once its name has gone to another."""
+        raw = self._histories.of(here).store.fact(kind, key)
+        if raw is None:
+            return Made()
+        found = json.loads(raw)
+        owner = self._sessions.owner_of(found["agent"], found["session"])
+        return Made(owner, agent_names.is_session(top(found["agent"])), found.get("at", 0.0))
+
+
+def rebase_step_key(git_dir: str, parent: str) -> str:
+    """The key of the commit that is made in the current rebase while HEAD is ``parent``. Hooks do not learn its id."""
+    return f"{rebase_key(git_dir)} {parent}"

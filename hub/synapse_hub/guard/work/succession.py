@@ -1,0 +1,233 @@
+"""Work outlives a session: who has it after ``/clear``, a fork, the end of a subagent, or the next morning."""
+
+from __future__ import annotations
+
+import logging
+import os
+import time
+from collections.abc import Collection
+
+from msgspec.structs import replace
+
+from synapse_git import agent_names, agent_tasks, pending_calls, processes
+from synapse_git.agent_names import OVER, AgentSession
+from synapse_git.checkout import Checkout
+from synapse_git.errors import CheckoutError
+from synapse_git.history import handover
+from synapse_git.history.relabel import Relabel
+from synapse_git.history.store import Store
+from synapse_git.history.writers import Writer
+from synapse_hub.guard.dialects.agent_event import AgentEvent
+from synapse_hub.guard.sessions.registry import Sessions, top
+from synapse_hub.guard.work.git_operation import rebase_key
+from synapse_hub.watch.histories import Histories
+from synapse_hub.watch.watched_checkout import WatchedCheckout
+
+# These programs report no end of a chat at ``/new``. In a terminal they show one chat at a time, unless they serve.
+_SILENT_AT_NEW_CHAT = ("codex", "copilot", "opencode")
+_SERVING = frozenset({"serve", "web", "acp", "app-server", "mcp-server", "--acp", "--server", "--headless"})
+
+log = logging.getLogger("synapse_hub")
+
+
+class Succession:
+    """Callers hold `Sessions.turn`, except for `finish_subagents`. Methods may raise `CheckoutError`."""
+
+    def __init__(self, sessions: Sessions, histories: Histories) -> None:
+        self._sessions = sessions
+        self._histories = histories
+        # By process: the session that has reported its end because that process goes on with another.
+        self._replaced: dict[int, str] = {}
+
+    # ---- the same agent under a new id ----
+
+    def expect_successor(self, agent: str) -> None:
+        pending_calls.end_session(self._sessions.env, agent)
+        if pid := self._sessions.pid_of(agent):
+            self._replaced[pid] = agent
+
+    def carry_on(self, event: AgentEvent, pid: int, home: Checkout | None) -> None:
+        """After ``/clear`` or a fork, the new session id takes over the name, and with it the work and the claims."""
+        process, start = agent_names.process_of(pid)
+        replaced = self._sessions.get(self._replaced.pop(process, ""))
+        is_known = self._sessions.with_id(event.harness, event.session)
+        if not is_known and (cleared := self._cleared_from(event, replaced)):
+            if replaced and replaced.name != cleared.name:
+                self._sessions.end(replaced.name)
+            self._sessions.put(cleared._replace(id=event.session, pid=process, start=start))
+            return
+        if event.source not in ("clear", "fork") or is_known:
+            if replaced and replaced.id != event.session:
+                self._sessions.end(replaced.name)
+            return
+        earlier = replaced or self._sessions.latest_in(process)
+        if not earlier and event.source == "fork" and home:
+            earlier = self._forked_from(event, process, home)
+        if earlier and earlier.id and event.session and earlier.name.startswith(f"{event.harness}-"):
+            first_id = earlier.first_id or earlier.id
+            self._sessions.put(earlier._replace(id=event.session, first_id=first_id, pid=process, start=start))
+            if event.source == "clear":
+                agent_tasks.forget(self._sessions.env, earlier.name)
+
+    def _cleared_from(self, event: AgentEvent, replaced: AgentSession | None) -> AgentSession | None:
+        """The session that had this id before a ``/clear``. None if it still runs elsewhere."""
+        same = (one for one in self._sessions.known() if one.first_id == event.session)
+        found = next((one for one in same if one.name.startswith(f"{event.harness}-")), None)
+        return found if found and (found == replaced or agent_names.is_over(found)) else None
+
+    def leave_other_chats(self, event: AgentEvent, pid: int) -> None:
+        """The person has switched to another chat in the same terminal, so the idle ones there count as ended.
+
+        Otherwise the new chat would be locked out of the files. One that goes on later gets its work back.
+        """
+        if event.harness not in _SILENT_AT_NEW_CHAT:
+            return
+        process, _ = agent_names.process_of(pid)
+        others = [one for one in self._sessions.known() if process and one.pid == process and one.id]
+        idle = [one for one in others if one.id != event.session and self._is_idle(one.name)]
+        if idle and processes.has_terminal(process) and _SERVING.isdisjoint(processes.command_line(process)):
+            for one in idle:
+                self._sessions.end(one.name)
+
+    def _is_idle(self, session: str) -> bool:
+        task = agent_tasks.of(self._sessions.env, session)
+        return task is not None and not task.working and not self._sessions.subagents_of(session)
+
+    def _forked_from(self, event: AgentEvent, process: int, home: Checkout) -> AgentSession | None:
+        """The session on the command line, else the latest here. None if that still runs: it keeps its work."""
+        words = [word.rpartition("=")[2] for word in processes.command_line(process)]
+        own = [one for one in agent_names.sessions(self._sessions.env) if one.name.startswith(f"{event.harness}-")]
+        named = [one for one in own if one.id in words]
+        found = next(iter(named or [one for one in own if home.root in one.places]), None)
+        return found if found and agent_names.is_over(found) else None
+
+    # ---- heirs ----
+
+    def take_name(self, event: AgentEvent, home: Checkout) -> None:
+        """A new session gets the name of the one it inherits from.
+
+        It does so only if all of that name's work is in this checkout, since it inherits nothing else.
+        """
+        store, here = self._histories.of(home).store, self._checkouts(home)
+        ids = {one.recorder.id for one in here}
+        roots = {one.root for one in store.worktrees()}
+        if self._has_rival(store, here, ""):
+            return
+        left = self._left_behind(store, here)
+        others = [other.id for other in store.worktrees() if other.id not in ids]
+        busy = {top(name) for other in others for name in handover.owners(store, other, "NOT ignored")}
+        busy |= {top(name) for other in others for name in _stash_owners(store, other)}
+        for one in agent_names.sessions(self._sessions.env):
+            if one.name not in left or not one.name.startswith(f"{event.harness}-"):
+                continue
+            if one.name not in busy and roots.issuperset(map(os.path.realpath, one.places)):
+                # Relabel first: if the hub dies in between, the lines must not look like the heir's own.
+                self._inherit(store, here, one.name, left, "")
+                self._sessions.put(AgentSession(one.name, event.session, OVER, made=one.made, began=time.time()))
+                agent_tasks.forget(self._sessions.env, one.name)
+                self._sessions.notices.forget(one.name)
+                pending_calls.end_session(self._sessions.env, one.name)
+                return
+
+    def begin(self, agent: str, event: AgentEvent, home: Checkout) -> None:
+        """A session starts or is resumed: it gets back what it wrote, and inherits what ended sessions have left."""
+        store, here = self._histories.of(home).store, self._checkouts(home)
+
+        def back(owner: Writer) -> Writer:
+            is_own = bool(owner.inherited) and owner.inherited == event.session
+            return replace(owner, agents=(agent,), inherited="") if is_own else owner
+
+        _relabel(store, here, back)
+        self.finish_subagents(agent, _subagents_with_work(store, agent), home)
+        if self._has_rival(store, here, agent):
+            return
+        self._inherit(store, here, agent, self._left_behind(store, here) - {agent}, event.session)
+        self._inherit_stashes(store, here, agent)
+
+    def _checkouts(self, home: Checkout) -> list[WatchedCheckout]:
+        history = self._histories.of(home)
+        return list(history.with_submodules(history.checkout(home.outer)))
+
+    def _has_rival(self, store: Store, here: Collection[WatchedCheckout], agent: str) -> bool:
+        """Has another session, which still runs, unfinished work here?"""
+        owners = {top(name) for one in here for name in handover.owners(store, one.recorder.id, "NOT ignored")}
+        return any(agent_names.is_session(name) and self._sessions.is_live(name) for name in owners - {agent})
+
+    def _left_behind(self, store: Store, here: Collection[WatchedCheckout]) -> set[str]:
+        """The ended sessions that have lines here or in the stash. A chosen name keeps its work: it comes back."""
+        owners = {top(name) for one in here for name in handover.owners(store, one.recorder.id)}
+        owners |= {top(name) for one in here for name in _stash_owners(store, one.recorder.id)}
+        return {name for name in owners if agent_names.is_session(name) and not self._sessions.is_live(name)}
+
+    def _inherit(
+        self, store: Store, here: Collection[WatchedCheckout], heir: str, ended: set[str], own_id: str
+    ) -> None:
+        ids = {name: known.id if (known := self._sessions.get(name)) else name for name in ended}
+        if ids:
+            change = _to_heir(heir, {name: "" if found == own_id else found for name, found in ids.items()})
+            _relabel(store, here, change)
+
+    def _inherit_stashes(self, store: Store, here: Collection[WatchedCheckout], heir: str) -> None:
+        """Also what ended sessions have put aside here, and a rebase that one of them has left unfinished."""
+        session = self._sessions.id_of(heir)
+        for one in here:
+            entries = handover.stashed(store, one.recorder.id)
+            things = {("stash", stored.entry.stash) for stored in entries}
+            for kind, key in {*things, ("rebase", rebase_key(one.recorder.tree.git_dir))}:
+                agent, made_in = handover.author(store, kind, key)
+                owner = self._sessions.owner_of(agent, made_in)
+                if not agent_names.is_session(agent) or (owner and self._sessions.is_live(owner) and owner != heir):
+                    continue
+                handover.set_author(store, kind, key, heir, session)
+                change = _to_heir(heir, {top(agent): "" if owner == heir else made_in})
+                with one.lock:
+                    current = handover.stashed(store, one.recorder.id)
+                    handover.stashed_lines(store, [stored for stored in current if stored.entry.stash == key], change)
+
+    # ---- subagents ----
+
+    def finish_subagents(self, session: str, finished: Collection[str], home: Checkout | None) -> None:
+        """The lines, commits, stash entries and claims of these subagents are their session's from now on."""
+        for name in finished:
+            self._sessions.end(name, heir=session)
+
+        def change(owner: Writer) -> Writer:
+            if not any(name in finished for name in owner.agents):
+                return owner
+            return replace(owner, agents=tuple(sorted({session if one in finished else one for one in owner.agents})))
+
+        histories = {*self._histories.running(), *([self._histories.of(home)] if home else [])} if finished else ()
+        for history in histories:
+            try:
+                _relabel(history.store, history.discover(), change)
+                handover.rename_author(history.store, ("commit", "stash", "rebase"), finished, session)
+            except CheckoutError as error:  # one broken repository must not keep the work in the others
+                log.warning("subagents' work in %s was not handed over: %s", history.common_dir, error)
+
+
+def _subagents_with_work(store: Store, session: str) -> set[str]:
+    owners = (name for one in store.worktrees() for name in handover.owners(store, one.id))
+    return {name for name in owners if agent_names.acts_for(session, name)}
+
+
+def _stash_owners(store: Store, worktree: int) -> set[str]:
+    hunks = (hunk for one in handover.stashed(store, worktree) for hunk in one.entry.stashed)
+    return {name for hunk in hunks for owner in hunk.owners for name in owner.agents}
+
+
+def _relabel(store: Store, checkouts: Collection[WatchedCheckout], change: Relabel) -> None:
+    for one in checkouts:
+        with one.lock:
+            handover.files(store, one.recorder.id, change)
+            handover.stashed_lines(store, handover.stashed(store, one.recorder.id), change)
+
+
+def _to_heir(heir: str, ended: dict[str, str]) -> Relabel:
+    """``ended``: the id of each session by its name; '' if the heir is that very session."""
+
+    def change(owner: Writer) -> Writer:
+        if not owner.agents or not all(top(name) in ended for name in owner.agents):
+            return owner
+        return replace(owner, agents=(heir,), seen=0.0, inherited=owner.inherited or ended[top(owner.agents[0])])
+
+    return change

@@ -1,0 +1,169 @@
+"""Whose the uncommitted work in a checkout is. The edit history knows; this asks it on the guard's behalf."""
+
+from __future__ import annotations
+
+import math
+import os
+import time
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import suppress
+
+from synapse_git import git, refs, repo_paths
+from synapse_git.checkout import Checkout
+from synapse_git.files import written_at
+from synapse_git.history.recorder import Recorder
+from synapse_git.history.records import FileState
+from synapse_git.history.writers import NOBODY, PERSON, Writer, Writers, names
+from synapse_hub.guard.sessions.registry import Sessions
+from synapse_hub.guard.work.agent_staging import AgentStaging
+from synapse_hub.watch.histories import Histories
+from synapse_hub.watch.watched_checkout import WatchedCheckout
+
+_MAX_BRANCHES = 30
+_MAX_ENTRIES = 500
+# Older edits lie around, and nobody is at work on them.
+_AT_WORK_S = 86_400.0
+
+
+class WorkOwners:
+    """Paths are as Git calls them in ``here``. Every method may raise `CheckoutError`."""
+
+    def __init__(self, histories: Histories, sessions: Sessions) -> None:
+        self.histories = histories
+        self.staging = AgentStaging(histories)
+        self._sessions = sessions
+
+    def checkout(self, here: Checkout) -> WatchedCheckout:
+        return self.histories.of(here).checkout(here)
+
+    def owners(self, here: Checkout, paths: Collection[str]) -> dict[str, Writers]:
+        """Who has uncommitted changes in each of ``paths``, which all differ from HEAD in the index or on the disk."""
+        one = self.checkout(here)
+        if paths:
+            one.sync_files(also=paths)
+        return {path: self._owners(here, one, path) for path in paths}
+
+    def synced(self, here: Checkout, since: float) -> WatchedCheckout:
+        """The checkout, recorded up to the Unix time ``since`` at least."""
+        one = self.checkout(here)
+        if not since or one.synced_at < since:
+            one.sync()
+        return one
+
+    def states(self, here: Checkout, paths: Collection[str], *, beneath: bool = False) -> dict[str, FileState]:
+        """Those of ``paths`` that differ from HEAD or are ignored. ``beneath``: also such files in them."""
+        one = self.checkout(here)
+        store, worktree = one.recorder.store, one.recorder.id
+        if paths:
+            one.sync_files(also=paths)
+        inner = [found for path in paths for found in store.paths_beneath(worktree, path)] if beneath else []
+        return {path: state for path in (*paths, *inner) if (state := store.file(worktree, path))}
+
+    def surviving(self, here: Checkout, paths: Sequence[str], doomed: Collection[str]) -> set[str]:
+        """Those of ``paths`` whose very content is on a branch, or in a copy that is not among the ``doomed`` files."""
+        recorder = self.checkout(here).recorder
+        states = {path: state for path in paths if (state := recorder.store.file(recorder.id, path))}
+        blobs = {path: one for path, one in states.items() if one.copy.blob and one.copy.size and not one.pending}
+        found = {path for path, state in blobs.items() if _has_a_copy(recorder, path, state, doomed)}
+        if left := {path: state.stored or state.copy.blob for path, state in blobs.items() if path not in found}:
+            asked = ["for-each-ref", f"--count={_MAX_BRANCHES}", "--sort=-committerdate", "--format=%(objectname)"]
+            for tip in set(git.output(here.root, *asked, "refs/heads", "refs/remotes").split()):
+                entries = ((path, recorder.tree.objects.entry(tip, path)) for path in left)
+                found.update(path for path, entry in entries if entry and entry.id == left[path])
+        return found
+
+    def was_begun_by_an_agent(self, here: Checkout, path: str) -> bool:
+        """Had the person no uncommitted change in the file when an agent first wrote there?"""
+        recorder = self.checkout(here).recorder
+        where, name = "path = ? AND worktree = ?", repo_paths.to_bytes(path)
+        for stored in recorder.store.entries(where, name, recorder.id, limit=_MAX_ENTRIES):
+            typed = [owner for owner in stored.entry.owners if owner.how != "git"]
+            if stored.entry.writer.agents and not any(owner.agents for owner in typed):
+                return not typed
+        return False
+
+    def was_created_by(self, agent: str, here: Checkout, path: str) -> bool:
+        """Is it a new file that ``agent`` has created, even if none of its lines are left?"""
+        recorder = self.checkout(here).recorder
+        state = recorder.store.file(recorder.id, path)
+        if not state or state.base:
+            return False
+        where, name = "path = ? AND worktree = ?", repo_paths.to_bytes(path)
+        entries = (stored.entry for stored in recorder.store.entries(where, name, recorder.id, limit=_MAX_ENTRIES))
+        creation = next((entry for entry in entries if not entry.before or not entry.before.mode), None)
+        return creation is not None and creation.writer.how == "sure" and creation.writer.may_be(agent)
+
+    def unfinished(self, here: Checkout) -> set[str]:
+        """Every file that differs from HEAD on the disk and is not ignored, those in submodules too."""
+        found = set[str]()
+        for prefix, one in self._with_submodules(here, self.checkout(here)):
+            one.sync()
+            found.update(prefix + path for path in one.recorder.store.paths(one.recorder.id, "NOT ignored"))
+        return found
+
+    def runs(self, agent: str) -> bool:
+        """Is a command of ``agent`` under way?"""
+        calls = (call for history in self.histories.running() for call in history.calls.open())
+        return any(call.agent == agent and call.writes != "nothing" for call in calls)
+
+    def names(self, agent: str, here: Checkout, paths: Sequence[str]) -> None:
+        """``agent`` wants these files committed, and has called each by its name."""
+        self.checkout(here).named.update(dict.fromkeys(paths, agent))
+
+    def named(self, agent: str, here: Checkout, paths: Sequence[str]) -> list[str]:
+        """Those of ``paths`` that it has named, and that nobody else has written since."""
+        known = self.checkout(here).named
+        return [path for path in paths if known.get(path) == agent]
+
+    def elsewhere(self, here: Checkout, path: str) -> Iterator[tuple[str, str]]:
+        """Who has uncommitted work in the same file in other worktrees of the repository, and on which branch."""
+        own = self.checkout(here)
+        for one in self.histories.of(here).discover():
+            tree = one.recorder.tree
+            sibling = one is not own and tree.objects is own.recorder.tree.objects
+            if sibling and changed_lately(tree.full(path)):
+                one.sync_files(also=[path])
+                state = one.recorder.store.file(one.recorder.id, path)
+                if state and not state.ignored:
+                    yield self._live_name(state.ownership.owners), refs.branch(tree.git_dir)
+
+    def _owners(self, here: Checkout, one: WatchedCheckout, path: str) -> Writers:
+        store, worktree = one.recorder.store, one.recorder.id
+        state = store.file(worktree, path)
+        owners = state.ownership.owners if state else NOBODY
+        if os.path.lexists(f"{one.recorder.tree.full(path)}/.git"):
+            for prefix, inner in self._with_submodules(here, one):
+                if prefix.startswith(path + "/"):
+                    inner.sync()
+                    states = store.files(inner.recorder.id, "NOT ignored").values()
+                    owners = owners.union(*(state.ownership.owners for state in states))
+        if not owners:  # only the index differs: it has what the file had last
+            last = store.entries("path = ? AND worktree = ?", repo_paths.to_bytes(path), worktree, limit=1)
+            owners = last[0].entry.owners if last else NOBODY
+        return owners or frozenset({PERSON})
+
+    def _with_submodules(self, here: Checkout, one: WatchedCheckout) -> Iterator[tuple[str, WatchedCheckout]]:
+        """``one`` and its submodules, each with the prefix that its paths have in ``one``."""
+        for inner in self.histories.of(here).with_submodules(one):
+            yield repo_paths.from_bytes(os.fsencode(f"{inner.root}/".removeprefix(f"{one.root}/"))), inner
+
+    def _live_name(self, owners: Collection[Writer]) -> str:
+        return next((name for name in names(owners) if name and self._sessions.is_live(name)), "")
+
+
+def _has_a_copy(recorder: Recorder, path: str, state: FileState, doomed: Collection[str]) -> bool:
+    """A copy has the file's name in its own, so that its owner would find it."""
+    roots = {one.id: one.root for one in recorder.store.worktrees()}
+    for number, name in recorder.store.execute("SELECT worktree, path FROM files WHERE blob = ?", state.copy.blob):
+        other = repo_paths.from_bytes(name)
+        twin = recorder.store.file(number, other)
+        if (number == recorder.id and other in doomed) or os.path.basename(path) not in os.path.basename(other):
+            continue
+        with suppress(OSError):
+            if twin and not twin.pending and os.lstat(f"{roots[number]}/{other}").st_ctime_ns == twin.stamp.changed_ns:
+                return True
+    return False
+
+
+def changed_lately(path: str, *, missing: bool = False) -> bool:
+    return written_at(path, math.inf if missing else 0.0) > time.time() - _AT_WORK_S
