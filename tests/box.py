@@ -20,8 +20,9 @@ from pathlib import Path
 from typing import Any, NamedTuple, Self
 from unittest import mock
 
-from synapse_git import checkout_ids, hub_client
 from synapse_git.cli import app
+from synapse_git.client import hub_client
+from synapse_git.repo import checkout_ids
 
 PROGRAMS = Path(sys.executable).parent
 """Where this environment's executables lie, `synapse-git` among them."""

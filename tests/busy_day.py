@@ -6,8 +6,8 @@ import time
 from pathlib import Path
 from typing import Any
 
-from synapse_git import checkout_ids
-from synapse_git.constants import AUTOMATIC
+from synapse_git.base.constants import AUTOMATIC
+from synapse_git.repo import checkout_ids
 from synapse_hub.core.commands import (
     ClaimEdit,
     Command,

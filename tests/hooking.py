@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from synapse_git.errors import SynapseError
+from synapse_git.base.errors import SynapseError
 from synapse_hooks.git import install
 from tests.box import Box, Result, called
 

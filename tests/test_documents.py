@@ -14,7 +14,7 @@ from typing import get_args
 
 import pytest
 
-from synapse_git import constants, errors
+from synapse_git.base import constants, errors
 from synapse_hub.api.app import HOST_ROUTES, ROUTES, SESSION
 from synapse_hub.api.check_changes import GuardBody
 from synapse_hub.api.session_socket import AnyFrame

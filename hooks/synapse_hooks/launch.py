@@ -65,7 +65,7 @@ def _ask(name: str, pid: str, arguments: list[str], lines: bytes) -> bytes:
 
 
 def _request(name: str, pid: str, arguments: list[str], given: bytes) -> bytes:
-    from synapse_git import hook_protocol
+    from synapse_git.client import hook_protocol
 
     return hook_protocol.request(name, pid, os.getcwd(), arguments, os.environ, given)
 

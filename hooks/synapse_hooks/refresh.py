@@ -14,10 +14,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Any
 
-from synapse_git import checkout, git, hub_process
+from synapse_git.base import hub_process
+from synapse_git.base.errors import SynapseError
 from synapse_git.cli import worktree_setup
 from synapse_git.cli.install import way_to_keep
-from synapse_git.errors import SynapseError
+from synapse_git.repo import checkout, git
 from synapse_hooks.agents import configuration, json_hooks
 from synapse_hooks.agents import install as agents_install
 from synapse_hooks.agents.coding_agents import CODING_AGENTS

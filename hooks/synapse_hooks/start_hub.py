@@ -15,28 +15,19 @@ import time
 from collections.abc import Mapping
 from contextlib import suppress
 
-from synapse_git import (
-    agent_names,
-    checkout,
-    checkout_ids,
-    files,
-    git,
-    guard_settings,
-    hook_protocol,
-    hub_client,
-    hub_process,
-    processes,
-    repo_paths,
-)
-from synapse_git.checkout import Checkout
-from synapse_git.constants import (
+from synapse_git.agents import agent_names
+from synapse_git.base import files, hub_process, processes, repo_paths
+from synapse_git.base.constants import (
     AGENT_HOOK_DEADLINE_SECONDS,
     CLIENT_DEADLINE_SECONDS,
     HOOK_DEADLINE_SECONDS,
     HOOK_START_DEADLINE_SECONDS,
     MAX_NOTE_BYTES,
 )
-from synapse_git.errors import AnotherHub, HubUnreachable, Refused, SynapseError
+from synapse_git.base.errors import AnotherHub, HubUnreachable, Refused, SynapseError
+from synapse_git.client import hook_protocol, hub_client
+from synapse_git.repo import checkout, checkout_ids, git, guard_settings
+from synapse_git.repo.checkout import Checkout
 
 _SCRIPT_WAIT_S = 1.0
 _CHUNK_BYTES = 1 << 20

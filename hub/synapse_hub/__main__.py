@@ -21,9 +21,10 @@ from typing import TYPE_CHECKING, Any
 
 import uvloop
 
-from synapse_git import __version__, files, hub_process, repo_paths, texts
-from synapse_git.errors import EXIT_BUG, EXIT_UNREACHABLE, EXIT_USAGE, SynapseError
-from synapse_git.hub_process import log_file
+from synapse_git import __version__
+from synapse_git.base import files, hub_process, repo_paths, texts
+from synapse_git.base.errors import EXIT_BUG, EXIT_UNREACHABLE, EXIT_USAGE, SynapseError
+from synapse_git.base.hub_process import log_file
 from synapse_hub import hub_config, upgrade
 from synapse_hub.api.app import add_host_routes, make_app
 from synapse_hub.api.connection_limits import configured

@@ -13,7 +13,7 @@ from typing import Protocol
 
 import msgspec
 
-from synapse_git import files
+from synapse_git.base import files
 
 # A recorded past further ahead of the wall clock than this is an error of that past, not of the wall clock.
 ABSURDLY_AHEAD_S = 365 * 86_400.0

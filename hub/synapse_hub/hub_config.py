@@ -15,8 +15,9 @@ from typing import Any, Literal
 
 import msgspec
 
-from synapse_git import __version__, files
-from synapse_git.constants import MAX_NAME_BYTES
+from synapse_git import __version__
+from synapse_git.base import files
+from synapse_git.base.constants import MAX_NAME_BYTES
 
 NAME = "hub.toml"
 # A file without a `format` line has format 1. That line is not written, since earlier releases would reject it.

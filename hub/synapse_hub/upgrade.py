@@ -13,8 +13,9 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 
 import synapse_git
-from synapse_git import files, hub_client, hub_process
-from synapse_git.errors import SynapseError
+from synapse_git.base import files, hub_process
+from synapse_git.base.errors import SynapseError
+from synapse_git.client import hub_client
 
 # Hubs of this version do not notice that their program was replaced.
 _WITHOUT_RESTART = "0.1.0"

@@ -11,7 +11,7 @@ from typing import Generic, TypeVar
 
 import msgspec
 
-from synapse_git.constants import COMMAND, MAX_WAITERS
+from synapse_git.base.constants import COMMAND, MAX_WAITERS
 from synapse_hub.core import refusals
 from synapse_hub.core.claim import TaskKey
 from synapse_hub.core.events import ClaimGranted, ClaimRevoked, Event, TaskHandedOff

@@ -6,10 +6,10 @@ import sys
 import time
 from contextlib import closing
 
-from synapse_git import checkout
 from synapse_git.changes import index, index_lock
 from synapse_git.history.git_objects import GitObjects
 from synapse_git.history.working_tree import WorkingTree
+from synapse_git.repo import checkout
 
 _COMMIT_POLL_S = 0.1
 # A dying process may release its lock just after its watchdog has started.

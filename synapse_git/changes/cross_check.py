@@ -7,7 +7,6 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from synapse_git import git
 from synapse_git.changes import json_commas
 from synapse_git.changes.scratch import scratch_directory
 from synapse_git.history import line_matching
@@ -15,6 +14,7 @@ from synapse_git.history.git_objects import TreeEntry
 from synapse_git.history.line_owners import Line
 from synapse_git.history.reading import has_content
 from synapse_git.history.working_tree import WorkingTree
+from synapse_git.repo import git
 
 
 class Division(NamedTuple):

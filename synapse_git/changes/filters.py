@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from synapse_git import git, git_confinement
 from synapse_git.changes import index
+from synapse_git.repo import git, git_confinement
 
 
 def with_clean_filter(root: str, paths: Collection[str]) -> set[str]:

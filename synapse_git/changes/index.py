@@ -9,14 +9,15 @@ import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 
-from synapse_git import git, refs, repo_paths, texts, uncommitted, watchdog
+from synapse_git.base import repo_paths, texts, watchdog
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES, PRIVATE_INDEX
+from synapse_git.base.errors import CheckoutError
 from synapse_git.changes import index_lock, scratch
 from synapse_git.changes.scratch import process_token, scratch_directory
-from synapse_git.constants import HISTORY_MAX_FILE_BYTES, PRIVATE_INDEX
-from synapse_git.errors import CheckoutError
 from synapse_git.history.blobs import blob_id
 from synapse_git.history.git_objects import TreeEntry
 from synapse_git.history.working_tree import WorkingTree
+from synapse_git.repo import git, refs, uncommitted
 
 # Filters may have large files to convert.
 _TIMEOUT_S = 600.0

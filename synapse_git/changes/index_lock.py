@@ -12,9 +12,10 @@ from typing import Annotated, Literal
 
 import msgspec
 
-from synapse_git import files, refs
-from synapse_git.constants import PRIVATE_INDEX
+from synapse_git.base import files
+from synapse_git.base.constants import PRIVATE_INDEX
 from synapse_git.history.reading import open_file
+from synapse_git.repo import refs
 
 _MAX_BYTES = 4096
 

@@ -6,7 +6,7 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Sequence
 from itertools import groupby
 
-from synapse_git import refs
+from synapse_git.base.errors import CheckoutError
 from synapse_git.changes import cross_check, separation, worktree_files
 from synapse_git.changes.undo_steps import (
     ONE_PIECE,
@@ -20,12 +20,12 @@ from synapse_git.changes.undo_steps import (
     unverified,
 )
 from synapse_git.changes.work import Blob, Work, by, matches, names_of
-from synapse_git.errors import CheckoutError
 from synapse_git.history import line_matching, line_owners, turns
 from synapse_git.history.git_objects import TreeEntry
 from synapse_git.history.line_owners import Line
 from synapse_git.history.records import Entry
 from synapse_git.history.writers import NOBODY, Writer
+from synapse_git.repo import refs
 
 _MAX_HEAD_MOVES = 200
 _MISSING = Blob(0, b"")

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from functools import cache
 
-from synapse_git import repo_paths
-from synapse_git.errors import CheckoutError
+from synapse_git.base import repo_paths
+from synapse_git.base.errors import CheckoutError
 from synapse_git.history.working_tree import WorkingTree
 
 _PREFIX = "synapse-git-"

@@ -11,7 +11,7 @@ from typing import Literal, NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from synapse_git import repo_paths
+from synapse_git.base import repo_paths
 from synapse_git.changes import ignored_files, index, last_turn, undo_steps, worktree_files
 from synapse_git.changes.ignored_files import Updated
 from synapse_git.changes.undo_steps import Left, Plan, Step, Strip

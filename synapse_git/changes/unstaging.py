@@ -5,16 +5,17 @@ from __future__ import annotations
 import stat
 from collections.abc import Collection, Mapping, Sequence
 
-from synapse_git import repo_paths, uncommitted
+from synapse_git.base import repo_paths
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes import index, separation, worktree_files
 from synapse_git.changes.undo_steps import Step, Strip
 from synapse_git.changes.work import Blob, FileWork, Work
-from synapse_git.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history import line_matching, safe_copies
 from synapse_git.history.git_objects import TreeEntry
 from synapse_git.history.line_owners import Line
 from synapse_git.history.reading import has_content
 from synapse_git.history.writers import Writer, Writers
+from synapse_git.repo import uncommitted
 
 
 class Unstaging:

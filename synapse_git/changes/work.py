@@ -10,10 +10,11 @@ from functools import cache, cached_property
 from itertools import compress
 from typing import TYPE_CHECKING, NamedTuple
 
-from synapse_git import agent_names, git, repo_paths
+from synapse_git.agents import agent_names
+from synapse_git.base import repo_paths
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes import filters, json_commas, renames, separation
 from synapse_git.changes.separation import Chosen
-from synapse_git.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history import line_matching, line_owners
 from synapse_git.history.file_owners import EXISTS, Owned
 from synapse_git.history.git_objects import GITLINK, TreeEntry
@@ -22,6 +23,7 @@ from synapse_git.history.records import FileState
 from synapse_git.history.store import Store
 from synapse_git.history.working_tree import WorkingTree, git_mode
 from synapse_git.history.writers import NOBODY, YOU, Writer, Writers
+from synapse_git.repo import git
 
 if TYPE_CHECKING:
     from synapse_git.history.recorder import Recorder

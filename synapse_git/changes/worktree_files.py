@@ -7,17 +7,18 @@ import stat
 from collections.abc import Collection, Mapping
 from contextlib import suppress
 
-from synapse_git import files, git, repo_paths
+from synapse_git.base import files, repo_paths
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.base.errors import CheckoutError
 from synapse_git.changes import index, line_ends
 from synapse_git.changes.index import file_at
 from synapse_git.changes.scratch import scratch_directory
 from synapse_git.changes.work import EXECUTABLE, Blob
-from synapse_git.constants import HISTORY_MAX_FILE_BYTES
-from synapse_git.errors import CheckoutError
 from synapse_git.history.git_objects import GITLINK, TreeEntry
 from synapse_git.history.records import Copy
 from synapse_git.history.replacing import NewFile, Replacer, Snapshot
 from synapse_git.history.working_tree import WorkingTree, git_mode
+from synapse_git.repo import git
 
 __all__ = ["checked_out", "delete", "file_at", "write"]
 

@@ -9,13 +9,15 @@ from typing import Any
 
 import click
 
-from synapse_git import checkout, pending_calls, repo_paths, texts
+from synapse_git.agents import pending_calls
+from synapse_git.agents.pending_calls import PendingCall
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import EXIT_REFUSED, CheckoutError
 from synapse_git.cli import confirmation, output
 from synapse_git.cli.command import command, text
 from synapse_git.cli.context import Context
 from synapse_git.cli.output import refused
-from synapse_git.errors import EXIT_REFUSED, CheckoutError
-from synapse_git.pending_calls import PendingCall
+from synapse_git.repo import checkout
 
 _HOW_LONG = "A call waits for ten minutes at most, and only while its session runs"
 

@@ -13,16 +13,19 @@ from typing import Any
 
 import click
 
-from synapse_git import agent_names, checkout_ids, guard_settings, hub_client, repo_paths, texts
-from synapse_git.checkout import Checkout
+from synapse_git.agents import agent_names
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.constants import AUTOMATIC, COMMAND, MAX_SLOTS, MAX_WAIT_SECONDS, NAMES_TREE
+from synapse_git.base.errors import EXIT_REFUSED, HubUnreachable, Refused, SynapseError, UsageError
 from synapse_git.cli import output, path_display, patterns, worktree_setup
 from synapse_git.cli.command import command, complete_files, duration, path, task_option, text
 from synapse_git.cli.context import Context
 from synapse_git.cli.output import Claim
 from synapse_git.cli.own_claims import own_claim, paths_of
-from synapse_git.constants import AUTOMATIC, COMMAND, MAX_SLOTS, MAX_WAIT_SECONDS, NAMES_TREE
-from synapse_git.errors import EXIT_REFUSED, HubUnreachable, Refused, SynapseError, UsageError
-from synapse_git.hub_client import Answer
+from synapse_git.client import hub_client
+from synapse_git.client.hub_client import Answer
+from synapse_git.repo import checkout_ids, guard_settings
+from synapse_git.repo.checkout import Checkout
 
 # Refusals that end when somebody else is done.
 _PASSING = ("SCOPE_CONFLICT", "LEASE_LIVE")

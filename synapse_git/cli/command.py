@@ -8,9 +8,10 @@ from typing import Any, NamedTuple
 
 import click
 
-from synapse_git import durations, hub_client
+from synapse_git.base import durations
+from synapse_git.base.errors import Refused, SynapseError
 from synapse_git.cli import path_display
-from synapse_git.errors import Refused, SynapseError
+from synapse_git.client import hub_client
 
 
 def text(given: str) -> str:

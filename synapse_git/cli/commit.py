@@ -7,7 +7,9 @@ from collections.abc import Callable, Sequence
 
 import click
 
-from synapse_git import refs, repo_paths, texts
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import CheckoutError, Refused, UsageError
+from synapse_git.base.interruptions import interruptible
 from synapse_git.changes import commit as committing
 from synapse_git.changes import index, separation
 from synapse_git.changes.commit import Invocation, Outcome, Overtaken, Part
@@ -16,9 +18,8 @@ from synapse_git.changes.work import FileWork, Work, by, names_of
 from synapse_git.cli import output, work_access
 from synapse_git.cli.command import command, complete_files, text
 from synapse_git.cli.context import Context
-from synapse_git.errors import CheckoutError, Refused, UsageError
 from synapse_git.history.writers import NOBODY, YOU, Writers
-from synapse_git.interruptions import interruptible
+from synapse_git.repo import refs
 
 _LOCK_PATIENCE_S = 15.0
 _ATTEMPTS = 3

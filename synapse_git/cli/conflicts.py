@@ -9,12 +9,15 @@ from typing import Any
 
 import click
 
-from synapse_git import agent_names, checkout, hub_client, repo_paths, texts
-from synapse_git import conflicts as merging
+from synapse_git.agents import agent_names
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import EXIT_CHECKOUT, EXIT_REFUSED, SynapseError
 from synapse_git.cli.command import command, text
 from synapse_git.cli.context import Context
-from synapse_git.conflicts import Conflict, File, Side
-from synapse_git.errors import EXIT_CHECKOUT, EXIT_REFUSED, SynapseError
+from synapse_git.client import hub_client
+from synapse_git.merging import conflicts as merging
+from synapse_git.merging.conflicts import Conflict, File, Side
+from synapse_git.repo import checkout
 
 _KINDS = {
     merging.CHANGED: "both change it",

@@ -7,11 +7,14 @@ from collections.abc import Mapping
 from contextlib import suppress
 from functools import cached_property
 
-from synapse_git import agent_names, checkout, checkout_ids, hub_client, texts
-from synapse_git.checkout import Checkout
+from synapse_git.agents import agent_names
+from synapse_git.base import texts
+from synapse_git.base.errors import CheckoutError, SynapseError
 from synapse_git.cli import output
-from synapse_git.errors import CheckoutError, SynapseError
-from synapse_git.hub_client import Answer
+from synapse_git.client import hub_client
+from synapse_git.client.hub_client import Answer
+from synapse_git.repo import checkout, checkout_ids
+from synapse_git.repo.checkout import Checkout
 
 
 class Context:

@@ -15,11 +15,11 @@ from typing import NamedTuple
 
 import click
 
+from synapse_git.base.errors import EXIT_REFUSED
 from synapse_git.cli import output, self_test
 from synapse_git.cli.command import Ended, command, run_program
 from synapse_git.cli.context import Context
 from synapse_git.cli.install import way_to_keep
-from synapse_git.errors import EXIT_REFUSED
 
 _KEPT = ("LANG", "LC_ALL", "LC_CTYPE", "TERM", "TMPDIR", "TZ")
 _GITCONFIG = "[user]\n\tname = Demo\n\temail = demo@example.invalid\n[init]\n\tdefaultBranch = main\n"

@@ -9,7 +9,7 @@ from typing import Any
 
 import click
 
-from synapse_git import repo_paths, texts
+from synapse_git.base import repo_paths, texts
 from synapse_git.changes import patches
 from synapse_git.changes.work import Counts, FileWork, Work, by, names_of
 from synapse_git.cli import output, pager, work_access

@@ -14,25 +14,17 @@ from typing import Any
 
 import click
 
-from synapse_git import (
-    agent_names,
-    checkout,
-    checkout_ids,
-    git,
-    guard_settings,
-    hub_client,
-    hub_process,
-    repo_paths,
-    shared_mounts,
-    texts,
-)
-from synapse_git.checkout import Checkout
+from synapse_git.agents import agent_names
+from synapse_git.base import hub_process, repo_paths, shared_mounts, texts
+from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS
+from synapse_git.base.errors import EXIT_REFUSED, AnotherHub, CheckoutError, SynapseError
 from synapse_git.cli import history_findings, output, self_test, worktree_setup
 from synapse_git.cli.command import command
 from synapse_git.cli.context import Context
 from synapse_git.cli.finding import Finding
-from synapse_git.constants import CLIENT_DEADLINE_SECONDS
-from synapse_git.errors import EXIT_REFUSED, AnotherHub, CheckoutError, SynapseError
+from synapse_git.client import hub_client
+from synapse_git.repo import checkout, checkout_ids, git, guard_settings
+from synapse_git.repo.checkout import Checkout
 from synapse_hooks.agents.coding_agents import CODING_AGENTS
 from synapse_hooks.agents.install import act, plugin_path
 from synapse_hooks.git import hook_config

@@ -8,16 +8,18 @@ from contextlib import ExitStack, closing, contextmanager, suppress
 from typing import NamedTuple
 from urllib.parse import quote
 
-from synapse_git import checkout, checkout_ids, hub_client, quarantine, repo_paths
+from synapse_git.base import repo_paths
+from synapse_git.base.errors import CheckoutError, HubUnreachable, Refused
+from synapse_git.base.read_access import ReadAccess
 from synapse_git.cli import output
 from synapse_git.cli.context import Context
 from synapse_git.cli.work_access import check_not_hidden
-from synapse_git.errors import CheckoutError, HubUnreachable, Refused
-from synapse_git.history import location, moved_repository, old_copies, recoveries
+from synapse_git.client import hub_client
+from synapse_git.history import location, moved_repository, old_copies, quarantine, recoveries
 from synapse_git.history.readable_archive import ReadableArchive
 from synapse_git.history.recover import Archive
 from synapse_git.history.store import Store
-from synapse_git.read_access import ReadAccess
+from synapse_git.repo import checkout, checkout_ids
 
 
 class Opened(NamedTuple):

@@ -6,12 +6,12 @@ import time
 from collections.abc import Iterator, Mapping
 from contextlib import closing
 
-from synapse_git import texts
-from synapse_git.checkout import Checkout
+from synapse_git.base import texts
+from synapse_git.base.constants import HISTORY_MAX_TOTAL_BYTES
 from synapse_git.cli.finding import Finding
-from synapse_git.constants import HISTORY_MAX_TOTAL_BYTES
 from synapse_git.history import damage, disk_use, location
 from synapse_git.history.store import HistoryDamaged, HistoryError, Store
+from synapse_git.repo.checkout import Checkout
 
 
 def find(env: Mapping[str, str], here: Checkout | None, max_bytes: int = HISTORY_MAX_TOTAL_BYTES) -> Iterator[Finding]:

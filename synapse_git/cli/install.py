@@ -15,23 +15,17 @@ from typing import Any
 
 import click
 
-from synapse_git import (
-    agent_names,
-    checkout,
-    checkout_ids,
-    files,
-    hub_client,
-    hub_process,
-    repo_paths,
-    texts,
-)
-from synapse_git.checkout import Checkout
+from synapse_git.agents import agent_names
+from synapse_git.base import files, hub_process, repo_paths, texts
+from synapse_git.base.errors import AnotherHub, CheckoutError, HubUnreachable, Refused, SynapseError, UsageError
 from synapse_git.cli import agent_setup, output, worktree_setup
 from synapse_git.cli.command import command
 from synapse_git.cli.context import Context
-from synapse_git.errors import AnotherHub, CheckoutError, HubUnreachable, Refused, SynapseError, UsageError
+from synapse_git.client import hub_client
 from synapse_git.history import location
 from synapse_git.landing import state as landing_state
+from synapse_git.repo import checkout, checkout_ids
+from synapse_git.repo.checkout import Checkout
 from synapse_hooks.git import install as git_hooks
 
 _IDS = ("worktree", "repository", checkout_ids.HUB)

@@ -8,18 +8,20 @@ from typing import Any
 
 import click
 
-from synapse_git import agent_names, git, guard_settings, pending_calls, refs, repo_paths, texts
+from synapse_git.agents import agent_names, pending_calls
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, UsageError
+from synapse_git.base.interruptions import interruptible
 from synapse_git.cli import claims, land_hub, output
 from synapse_git.cli.command import command, path
 from synapse_git.cli.context import Context
 from synapse_git.cli.land_branch import Lander
 from synapse_git.cli.land_checks import check_finished, check_main
-from synapse_git.errors import EXIT_REFUSED, CheckoutError, UsageError
-from synapse_git.interruptions import interruptible
 from synapse_git.landing import branches, state
 from synapse_git.landing.branches import Branch
 from synapse_git.landing.combine import Method
 from synapse_git.landing.outcome import NotLanded, Outcome
+from synapse_git.repo import git, guard_settings, refs
 
 _QUEUE = "land"
 # The guard's question about landing has these words, however the command is spelled.

@@ -9,16 +9,18 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 
-from synapse_git import checkout, guard_settings, numbered_files, refs, repo_paths, texts
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import CheckoutError, SynapseError
+from synapse_git.base.interruptions import uninterrupted
 from synapse_git.cli import land_hub, output
 from synapse_git.cli.context import Context
 from synapse_git.cli.land_checks import check_finished, check_main
-from synapse_git.errors import CheckoutError, SynapseError
-from synapse_git.interruptions import uninterrupted
 from synapse_git.landing import branches, combine, move_main, state, steps, submodules, testing, uncommitted_files
 from synapse_git.landing.branches import Branch
 from synapse_git.landing.combine import Method
 from synapse_git.landing.outcome import NotLanded, Outcome
+from synapse_git.merging import numbered_files
+from synapse_git.repo import checkout, guard_settings, refs
 
 _MAX_ROUNDS = 10
 _PROGRESS_EVERY_S = 30.0

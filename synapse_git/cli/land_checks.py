@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 
-from synapse_git import repo_paths, texts
+from synapse_git.base import repo_paths, texts
 from synapse_git.cli import land_hub
 from synapse_git.cli.context import Context
 from synapse_git.landing import state, uncommitted_files

@@ -6,14 +6,17 @@ import os
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 
-from synapse_git import agent_names, checkout, hub_client, repo_paths, texts
-from synapse_git.checkout import Checkout
+from synapse_git.agents import agent_names
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.constants import LANDING, MAX_MESSAGE_BYTES, MINIMUM_TTL_SECONDS
+from synapse_git.base.errors import Refused, SynapseError
 from synapse_git.cli import claims, path_display, worktree_setup
 from synapse_git.cli.context import Context
-from synapse_git.constants import LANDING, MAX_MESSAGE_BYTES, MINIMUM_TTL_SECONDS
-from synapse_git.errors import Refused, SynapseError
+from synapse_git.client import hub_client
 from synapse_git.landing.branches import Branch
 from synapse_git.landing.outcome import NotLanded
+from synapse_git.repo import checkout
+from synapse_git.repo.checkout import Checkout
 
 _RENEW_S = MINIMUM_TTL_SECONDS / 3
 _NAMED_FILES = 5

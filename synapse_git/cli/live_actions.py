@@ -7,12 +7,14 @@ import subprocess
 import sys
 from collections.abc import Sequence
 
-from synapse_git import agent_names, git, pending_calls, repo_paths, texts
+from synapse_git.agents import agent_names, pending_calls
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import SynapseError
 from synapse_git.cli import output
 from synapse_git.cli.confirmation import confirm
 from synapse_git.cli.context import Context
 from synapse_git.cli.live_screen import Row, Screen
-from synapse_git.errors import SynapseError
+from synapse_git.repo import git
 
 _PROGRAM = (sys.executable, "-I", "-m", "synapse_git")
 _NOTHING_DONE = "Nothing was changed"

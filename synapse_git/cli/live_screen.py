@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 from rich.text import Text
 
-from synapse_git import texts
+from synapse_git.base import texts
 
 _MARKS = {"refused": ("✕", "red"), "conflict": ("◆", "red"), "override": ("▲", "yellow")}
 _STATES = {"working": "green", "idle": "", "ended": "dim"}

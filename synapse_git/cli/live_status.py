@@ -18,12 +18,12 @@ from rich.console import Console
 from rich.control import Control
 from rich.text import Text
 
-from synapse_git import hub_client
+from synapse_git.base.errors import HubUnreachable
 from synapse_git.cli.context import Context
 from synapse_git.cli.live_actions import Actions
 from synapse_git.cli.live_screen import Row, Screen
 from synapse_git.cli.log import hub_grants
-from synapse_git.errors import HubUnreachable
+from synapse_git.client import hub_client
 
 _MOVES = {"\x1b[A": -1, "k": -1, "\x1b[B": 1, "j": 1}
 _ENDS = ("q", "\x03", "\x04", "")

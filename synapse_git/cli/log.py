@@ -11,12 +11,14 @@ from typing import Any
 
 import click
 
-from synapse_git import agent_names, hub_client, repo_paths, texts
+from synapse_git.agents import agent_names
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.constants import HUB_AGENT
+from synapse_git.base.errors import HubUnreachable, Refused
 from synapse_git.cli import output, path_display
 from synapse_git.cli.command import command
 from synapse_git.cli.context import Context
-from synapse_git.constants import HUB_AGENT
-from synapse_git.errors import HubUnreachable, Refused
+from synapse_git.client import hub_client
 
 Event = Mapping[str, Any]
 

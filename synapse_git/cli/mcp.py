@@ -8,11 +8,13 @@ import subprocess
 import sys
 from collections.abc import Collection
 
-from synapse_git import __version__, agent_names, texts
-from synapse_git.agent_names import AgentSession
+from synapse_git import __version__
+from synapse_git.agents import agent_names
+from synapse_git.agents.agent_names import AgentSession
+from synapse_git.base import texts
+from synapse_git.base.errors import EXIT_REFUSED, UsageError
 from synapse_git.cli.command import command
 from synapse_git.cli.context import Context
-from synapse_git.errors import EXIT_REFUSED, UsageError
 
 _INSTRUCTIONS = (
     "Others work in the same Git checkout. Claim files before you edit them, and release them when you are done. What "

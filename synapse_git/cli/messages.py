@@ -12,12 +12,13 @@ from typing import Any
 
 import click
 
-from synapse_git import agent_names, files, hub_process, repo_paths, texts
+from synapse_git.agents import agent_names
+from synapse_git.base import files, hub_process, repo_paths, texts
+from synapse_git.base.constants import HUB_AGENT
+from synapse_git.base.errors import UsageError
 from synapse_git.cli import legacy, log, output, path_display
 from synapse_git.cli.command import Group, command, complete_tasks, duration, text
 from synapse_git.cli.context import Context
-from synapse_git.constants import HUB_AGENT
-from synapse_git.errors import UsageError
 
 Message = Mapping[str, Any]
 

@@ -16,13 +16,14 @@ from websockets.exceptions import ConnectionClosed, WebSocketException
 from websockets.sync.client import connect
 from websockets.sync.connection import Connection
 
-from synapse_git import hub_client, repo_paths, texts
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS, IDENTITY_CLOSE_CODE, NAME_OWNED_CLOSE_CODE
+from synapse_git.base.errors import HubUnreachable, Refused, UsageError
 from synapse_git.cli import output
 from synapse_git.cli.command import Group, text
 from synapse_git.cli.context import Context
-from synapse_git.constants import CLIENT_DEADLINE_SECONDS, IDENTITY_CLOSE_CODE, NAME_OWNED_CLOSE_CODE
-from synapse_git.errors import HubUnreachable, Refused, UsageError
-from synapse_git.hub_client import Line
+from synapse_git.client import hub_client
+from synapse_git.client.hub_client import Line
 
 session = Group("session", "Keep an agent's name to one process.")
 names = Group("names", "Whose name is whose.")

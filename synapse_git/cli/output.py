@@ -10,10 +10,10 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, TextIO
 
-from synapse_git import repo_paths, texts
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.constants import COMMAND
+from synapse_git.base.errors import EXIT_USAGE, Refused, SynapseError
 from synapse_git.cli import path_display
-from synapse_git.constants import COMMAND
-from synapse_git.errors import EXIT_USAGE, Refused, SynapseError
 
 Claim = Mapping[str, Any]
 """A claim as the hub tells it."""

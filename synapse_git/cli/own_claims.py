@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from typing import Any
 
-from synapse_git import agent_names, hub_client, repo_paths, texts
+from synapse_git.agents import agent_names
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.constants import AUTOMATIC
+from synapse_git.base.errors import Refused, UsageError
 from synapse_git.cli import output
 from synapse_git.cli.context import Context
 from synapse_git.cli.output import Claim, refused
-from synapse_git.constants import AUTOMATIC
-from synapse_git.errors import Refused, UsageError
+from synapse_git.client import hub_client
 
 
 def own_claim(context: Context, task: str = "") -> Claim:

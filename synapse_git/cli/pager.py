@@ -9,8 +9,8 @@ import sys
 from collections.abc import Mapping
 from contextlib import suppress
 
-from synapse_git import git
 from synapse_git.cli import output
+from synapse_git.repo import git
 
 _OFF = ("false", "no", "off", "0")
 _ON = ("true", "yes", "on", "1")

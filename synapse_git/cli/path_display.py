@@ -9,12 +9,13 @@ from typing import Any, Protocol
 
 import click
 
-from synapse_git import checkout, repo_paths, texts
-from synapse_git.checkout import Checkout
-from synapse_git.constants import NAMES_TREE
-from synapse_git.errors import SynapseError
-from synapse_git.hub_client import Answer
-from synapse_git.spelling import Spelling
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.constants import NAMES_TREE
+from synapse_git.base.errors import SynapseError
+from synapse_git.client.hub_client import Answer
+from synapse_git.repo import checkout
+from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.spelling import Spelling
 
 _CACHE_KEY = f"{__name__}.spellings"
 

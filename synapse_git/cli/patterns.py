@@ -6,8 +6,9 @@ import glob
 import os
 import re
 
-from synapse_git import git, repo_paths, texts
-from synapse_git.errors import UsageError
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import UsageError
+from synapse_git.repo import git
 
 _WILDCARDS = re.compile(r"(\*+|\?|\[[\w!^.-]+\]|\{[\w./*-]*,[\w./*,-]*\})")
 # These are wildcards even if nothing matches. Brackets are common in real names, such as pages/[id].tsx.

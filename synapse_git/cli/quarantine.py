@@ -9,14 +9,15 @@ from typing import Any
 
 import click
 
-from synapse_git import hub_client, repo_paths, texts
-from synapse_git import quarantine as store
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import CheckoutError, HubUnreachable, Refused
+from synapse_git.base.read_access import ReadAccess
 from synapse_git.cli import output
 from synapse_git.cli.command import Group, text
 from synapse_git.cli.context import Context
-from synapse_git.errors import CheckoutError, HubUnreachable, Refused
-from synapse_git.quarantine import Entry
-from synapse_git.read_access import ReadAccess
+from synapse_git.client import hub_client
+from synapse_git.history import quarantine as store
+from synapse_git.history.quarantine import Entry
 
 quarantine = Group("quarantine", "Files that an earlier release set aside. `recover` shows them too.", hidden=True)
 

@@ -11,13 +11,13 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 
-from synapse_git import checkout, git
-from synapse_git.agent_names import PROOF
-from synapse_git.checkout import Checkout
+from synapse_git.agents.agent_names import PROOF
+from synapse_git.base.constants import MINIMUM_TTL_SECONDS
+from synapse_git.base.errors import CheckoutError
 from synapse_git.cli.command import run_program
 from synapse_git.cli.context import Context
-from synapse_git.constants import MINIMUM_TTL_SECONDS
-from synapse_git.errors import CheckoutError
+from synapse_git.repo import checkout, git
+from synapse_git.repo.checkout import Checkout
 from synapse_hooks.git import install as git_hooks
 
 _TERMINATED = 143

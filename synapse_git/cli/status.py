@@ -9,8 +9,10 @@ from typing import Any, NamedTuple
 
 import click
 
-from synapse_git import agent_names, checkout, checkout_ids, hub_client, hub_process, repo_paths, texts
-from synapse_git.checkout import Checkout
+from synapse_git.agents import agent_names
+from synapse_git.base import hub_process, repo_paths, texts
+from synapse_git.base.constants import NAMES_TREE
+from synapse_git.base.errors import CheckoutError
 from synapse_git.cli import (
     agent_setup,
     legacy,
@@ -26,8 +28,9 @@ from synapse_git.cli.command import command, complete_tasks, text
 from synapse_git.cli.context import Context
 from synapse_git.cli.output import refused
 from synapse_git.cli.own_claims import claim_on
-from synapse_git.constants import NAMES_TREE
-from synapse_git.errors import CheckoutError
+from synapse_git.client import hub_client
+from synapse_git.repo import checkout, checkout_ids
+from synapse_git.repo.checkout import Checkout
 
 TOOLS = "tools"
 WATCHER = "watcher"

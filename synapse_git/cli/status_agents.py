@@ -8,11 +8,13 @@ from contextlib import closing
 from typing import Any
 from urllib.parse import quote
 
-from synapse_git import agent_names, agent_states, hub_client, pending_calls, repo_paths, texts
+from synapse_git.agents import agent_names, agent_states, pending_calls
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.constants import AUTOMATIC
+from synapse_git.base.errors import SynapseError
 from synapse_git.cli import output
 from synapse_git.cli.context import Context
-from synapse_git.constants import AUTOMATIC
-from synapse_git.errors import SynapseError
+from synapse_git.client import hub_client
 from synapse_git.history import location
 
 Row = dict[str, Any]
@@ -98,7 +100,7 @@ def _lines(context: Context, worktrees: Sequence[Mapping[str, Any]]) -> dict[str
 
 def _lines_in(context: Context, folder: str, worktrees: Sequence[Mapping[str, Any]]) -> dict[str, dict[str, Row]]:
     # These take long to import, and a repository without a history does not need them.
-    from synapse_git import work_summary
+    from synapse_git.changes import work_summary
     from synapse_git.history import upkeep
     from synapse_git.history.recover import Archive
     from synapse_git.history.store import Store

@@ -7,19 +7,12 @@ import time
 from collections.abc import Mapping
 from contextlib import closing
 
-from synapse_git import (
-    agent_tasks,
-    checkout,
-    guard_settings,
-    pending_calls,
-    repo_paths,
-    running_calls,
-    texts,
-    unchecked_calls,
-)
-from synapse_git.checkout import Checkout
+from synapse_git.agents import agent_tasks, pending_calls, running_calls, unchecked_calls
+from synapse_git.base import repo_paths, texts
 from synapse_git.history import location
 from synapse_git.landing import state as landing_state
+from synapse_git.repo import checkout, guard_settings
+from synapse_git.repo.checkout import Checkout
 
 _MAX_LOSSES = 5
 

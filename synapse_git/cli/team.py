@@ -11,13 +11,15 @@ from typing import Any
 
 import click
 
-from synapse_git import checkout, hub_client, hub_process, repo_paths, texts
+from synapse_git.base import hub_process, repo_paths, texts
+from synapse_git.base.errors import CheckoutError, UsageError
 from synapse_git.cli import output, worktree_setup
 from synapse_git.cli.command import Group, text
 from synapse_git.cli.context import Context
 from synapse_git.cli.hub import journal as run_journal
 from synapse_git.cli.output import Claim
-from synapse_git.errors import CheckoutError, UsageError
+from synapse_git.client import hub_client
+from synapse_git.repo import checkout
 
 # Making a key, and two exchanges with a hub on another machine.
 _PATIENCE_S = 10.0

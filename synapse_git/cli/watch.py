@@ -6,11 +6,11 @@ import time
 from collections.abc import Mapping
 from typing import Any
 
-from synapse_git import repo_paths, texts
-from synapse_git.checkout import Checkout
+from synapse_git.base import repo_paths, texts
 from synapse_git.cli import log, output
 from synapse_git.cli.command import command
 from synapse_git.cli.context import Context
+from synapse_git.repo.checkout import Checkout
 
 # How long to wait for the hub to start its watcher, and how often to look.
 _START_S = 5.0

@@ -10,18 +10,21 @@ from typing import Any
 
 import click
 
-from synapse_git import agent_names, checkout_ids, hub_client, refs, repo_paths, texts
+from synapse_git.agents import agent_names
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import CheckoutError, HubUnreachable, Refused, UsageError
+from synapse_git.base.read_access import ReadAccess
 from synapse_git.changes.work import FileWork, Work, by, is_called, matches, names_of
 from synapse_git.cli import output
 from synapse_git.cli.command import Command
 from synapse_git.cli.context import Context
-from synapse_git.errors import CheckoutError, HubUnreachable, Refused, UsageError
+from synapse_git.client import hub_client
 from synapse_git.history import location, moved_repository
 from synapse_git.history.git_objects import GitObjects
 from synapse_git.history.store import HistoryError, Store
 from synapse_git.history.working_tree import WorkingTree
 from synapse_git.history.writers import YOU
-from synapse_git.read_access import ReadAccess
+from synapse_git.repo import checkout_ids, refs
 
 # The hub may have to scan a large checkout.
 _SYNC_PATIENCE_S = 60.0

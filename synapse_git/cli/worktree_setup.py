@@ -7,11 +7,12 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from typing import NamedTuple
 
-from synapse_git import checkout, checkout_ids, git, repo_paths, texts
-from synapse_git.checkout import Checkout
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import CheckoutError, SynapseError
 from synapse_git.cli import output
 from synapse_git.cli.context import Context
-from synapse_git.errors import CheckoutError, SynapseError
+from synapse_git.repo import checkout, checkout_ids, git
+from synapse_git.repo.checkout import Checkout
 
 GUARD = "guard"
 """What the hub calls a worktree's Git hooks."""

@@ -9,7 +9,7 @@ from typing import Literal, NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from synapse_git import repo_paths
+from synapse_git.base import repo_paths
 from synapse_git.history.writers import PERSON, Cause, Writer
 
 # The reason of a call of an edit tool.

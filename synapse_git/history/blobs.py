@@ -14,8 +14,8 @@ from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
 from typing import BinaryIO
 
-from synapse_git import files, texts
-from synapse_git.constants import HISTORY_MAX_BYTES
+from synapse_git.base import files, texts
+from synapse_git.base.constants import HISTORY_MAX_BYTES
 
 _CHUNK_BYTES = 1 << 20
 # Compressing more than this would hold up a hook.

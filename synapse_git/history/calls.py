@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from synapse_git import processes
+from synapse_git.base import processes
 from synapse_git.history import attribution, recoveries, relabel
 from synapse_git.history.attribution import Call, Changed, Job
 from synapse_git.history.reading import Reading

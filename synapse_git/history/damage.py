@@ -7,7 +7,7 @@ import shutil
 import sqlite3
 from contextlib import suppress
 
-from synapse_git import files, texts
+from synapse_git.base import files, texts
 from synapse_git.history import location
 
 _DATABASE_SUFFIXES = ("", "-wal", "-shm")

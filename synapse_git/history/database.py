@@ -7,8 +7,8 @@ import sqlite3
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 
-from synapse_git import files, texts
-from synapse_git.errors import CheckoutError
+from synapse_git.base import files, texts
+from synapse_git.base.errors import CheckoutError
 from synapse_git.history import location
 
 FORMAT = 1

@@ -8,8 +8,8 @@ from collections.abc import Iterable, Sequence
 from contextlib import closing, suppress
 from typing import NamedTuple
 
-from synapse_git.constants import HISTORY_MAX_TOTAL_BYTES
-from synapse_git.errors import CheckoutError
+from synapse_git.base.constants import HISTORY_MAX_TOTAL_BYTES
+from synapse_git.base.errors import CheckoutError
 from synapse_git.history import upkeep
 from synapse_git.history.store import Store
 

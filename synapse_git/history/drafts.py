@@ -6,7 +6,7 @@ import stat
 from collections import Counter
 from dataclasses import dataclass, field
 
-from synapse_git.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history import file_owners, line_owners, selection
 from synapse_git.history.blobs import Blobs, blob_id
 from synapse_git.history.file_owners import EXISTS, Content, Owned, Step, content_of

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from synapse_git import repo_paths
+from synapse_git.base import repo_paths
 from synapse_git.history import selection
 from synapse_git.history.drafts import Draft
 from synapse_git.history.git_objects import GITLINK

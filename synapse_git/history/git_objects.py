@@ -15,8 +15,9 @@ from collections.abc import Iterator
 from contextlib import suppress
 from typing import NamedTuple
 
-from synapse_git import git, repo_paths
-from synapse_git.bounded import trim
+from synapse_git.base import repo_paths
+from synapse_git.base.bounded import trim
+from synapse_git.repo import git
 
 GITLINK = 0o160000
 

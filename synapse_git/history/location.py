@@ -7,7 +7,7 @@ import os
 import re
 from collections.abc import Mapping
 
-from synapse_git import hub_process
+from synapse_git.base import hub_process
 
 DATABASE = "history.db"
 OBJECTS = "objects"

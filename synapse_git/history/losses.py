@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from synapse_git import git, repo_paths, texts
+from synapse_git.base import repo_paths, texts
 from synapse_git.history.git_objects import GITLINK
 from synapse_git.history.other_files import OtherFiles
 from synapse_git.history.recorder import Recorder
@@ -17,6 +17,7 @@ from synapse_git.history.records import Copy
 from synapse_git.history.store import REPORTED, Store, Stored
 from synapse_git.history.survival import Survival
 from synapse_git.history.writers import Cause, Writer, names
+from synapse_git.repo import git
 
 # How long `status` shows a loss. One that the person caused was probably meant.
 _SHOWN_S = 86_400.0

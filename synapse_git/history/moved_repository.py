@@ -6,8 +6,8 @@ import os
 from collections.abc import Mapping
 from contextlib import closing, suppress
 
-from synapse_git import repo_paths
-from synapse_git.errors import CheckoutError
+from synapse_git.base import repo_paths
+from synapse_git.base.errors import CheckoutError
 from synapse_git.history import location
 from synapse_git.history.store import HistoryDamaged, Store
 

@@ -15,10 +15,11 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
-from synapse_git import checkout_ids, repo_paths
-from synapse_git.constants import HISTORY_RETENTION_SECONDS
+from synapse_git.base import repo_paths
+from synapse_git.base.constants import HISTORY_RETENTION_SECONDS
 from synapse_git.history.records import Copy
 from synapse_git.history.versions import Version
+from synapse_git.repo import checkout_ids
 
 if TYPE_CHECKING:
     import pygit2

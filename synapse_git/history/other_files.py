@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from functools import cached_property
 
-from synapse_git import repo_paths
+from synapse_git.base import repo_paths
 from synapse_git.history.drafts import recorded_content
 from synapse_git.history.line_matching import fingerprint
 from synapse_git.history.line_owners import Undone

@@ -6,12 +6,12 @@ import os
 from collections.abc import Callable, Sequence
 from functools import partial
 
-from synapse_git import repo_paths, texts
-from synapse_git.errors import CheckoutError
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import CheckoutError
+from synapse_git.base.read_access import ReadAccess
 from synapse_git.history.recover import Archive, Outcome
 from synapse_git.history.store import Store
 from synapse_git.history.versions import Version
-from synapse_git.read_access import ReadAccess
 
 
 class ReadableArchive(Archive):

@@ -10,13 +10,14 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import BinaryIO, Literal
 
-from synapse_git import checkout, refs, repo_paths, uncommitted
-from synapse_git.constants import HISTORY_MAX_FILE_BYTES, HISTORY_MAX_NAMED_FILE_BYTES
+from synapse_git.base import repo_paths
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES, HISTORY_MAX_NAMED_FILE_BYTES
 from synapse_git.history import fingerprints, selection
 from synapse_git.history.blobs import blob_id
 from synapse_git.history.git_objects import GITLINK, TreeEntry
 from synapse_git.history.records import FileState, Stamp
 from synapse_git.history.working_tree import WorkingTree, git_mode
+from synapse_git.repo import checkout, refs, uncommitted
 
 # One pass reads this much of files that are new to the history. The rest is due at the next one.
 _MAX_NEW_BYTES = 16 << 20

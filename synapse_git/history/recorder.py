@@ -11,7 +11,7 @@ from collections.abc import Callable, Collection, Iterator
 
 from msgspec.structs import replace
 
-from synapse_git import git, refs, texts
+from synapse_git.base import texts
 from synapse_git.history import entries, returns, uncopied
 from synapse_git.history.copies import Copier
 from synapse_git.history.drafts import Draft, draft, recorded_content
@@ -25,6 +25,7 @@ from synapse_git.history.store import Store, Worktree
 from synapse_git.history.survival import Survival
 from synapse_git.history.working_tree import WorkingTree
 from synapse_git.history.writers import Cause
+from synapse_git.repo import git, refs
 
 __all__ = ["Cause", "CauseOf", "Change", "Recorder"]
 

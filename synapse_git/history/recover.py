@@ -9,9 +9,9 @@ from contextlib import closing, suppress
 from functools import partial
 from typing import NamedTuple
 
-from synapse_git import checkout, git, repo_paths, texts, uncommitted
-from synapse_git.constants import HISTORY_MAX_FILE_BYTES
-from synapse_git.errors import CheckoutError
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.base.errors import CheckoutError
 from synapse_git.history import old_copies, recoveries, selection, versions
 from synapse_git.history.calls import Calls
 from synapse_git.history.git_objects import GitObjects, TreeEntry
@@ -21,6 +21,7 @@ from synapse_git.history.store import HistoryError, Store
 from synapse_git.history.versions import Version
 from synapse_git.history.working_tree import WorkingTree
 from synapse_git.history.write_back import replacer_for, write_back
+from synapse_git.repo import checkout, git, uncommitted
 
 # Removals by one writer that follow each other within this time are one loss.
 _SAME_LOSS_S = 30.0

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable
 
 from msgspec.structs import replace
 
-from synapse_git import repo_paths
+from synapse_git.base import repo_paths
 from synapse_git.history.line_owners import Undone
 from synapse_git.history.records import Entry
 from synapse_git.history.store import OPEN, UNREPORTED, Store

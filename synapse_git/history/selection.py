@@ -9,8 +9,9 @@ from collections.abc import Iterable
 from functools import cache
 from typing import NamedTuple
 
-from synapse_git import git, repo_paths
-from synapse_git.guard_settings import HISTORY_EXCLUDE, HISTORY_REBUILDABLE
+from synapse_git.base import repo_paths
+from synapse_git.repo import git
+from synapse_git.repo.guard_settings import HISTORY_EXCLUDE, HISTORY_REBUILDABLE
 
 # Directories that tools fill. Where Git ignores them, they are neither watched nor recorded.
 _REBUILDABLE = (

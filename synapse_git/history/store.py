@@ -12,7 +12,7 @@ from typing import Any, NamedTuple, TypeVar
 
 import msgspec
 
-from synapse_git import repo_paths, texts
+from synapse_git.base import repo_paths, texts
 from synapse_git.history import damage, database, location
 from synapse_git.history.blobs import Blobs
 from synapse_git.history.database import HistoryError

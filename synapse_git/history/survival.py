@@ -12,13 +12,13 @@ from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
 from typing import NamedTuple
 
-from synapse_git import git, uncommitted
-from synapse_git.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history import line_matching
 from synapse_git.history.file_owners import content_of
 from synapse_git.history.git_objects import GITLINK, TreeEntry
 from synapse_git.history.line_owners import Undone
 from synapse_git.history.working_tree import WorkingTree
+from synapse_git.repo import git, uncommitted
 
 _MAX_STASHES = 20
 _MAX_COMMITS = 30

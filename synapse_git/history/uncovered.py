@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
-from synapse_git import repo_paths
+from synapse_git.base import repo_paths
 from synapse_git.history.git_objects import GITLINK
 from synapse_git.history.reading import Reading
 from synapse_git.history.recorder import Recorder

@@ -9,8 +9,8 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from synapse_git import repo_paths, texts
-from synapse_git.constants import HISTORY_MAX_BYTES, HISTORY_MAX_FILE_BYTES, HISTORY_RETENTION_SECONDS
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.constants import HISTORY_MAX_BYTES, HISTORY_MAX_FILE_BYTES, HISTORY_RETENTION_SECONDS
 from synapse_git.history import damage, handover, selection
 from synapse_git.history.file_owners import Ownership
 from synapse_git.history.records import Entry, FileState

@@ -11,10 +11,11 @@ from collections import deque
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 
-from synapse_git import checkout, files, git, hub_process, refs, repo_paths, uncommitted
+from synapse_git.base import files, hub_process, repo_paths
 from synapse_git.history.blobs import Blobs
 from synapse_git.history.git_objects import GitObjects
 from synapse_git.history.selection import Selection
+from synapse_git.repo import checkout, git, refs, uncommitted
 
 # Ignored files that one scan lists. The shallowest come first.
 MAX_LISTED_IGNORED = 10_000

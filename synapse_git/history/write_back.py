@@ -7,13 +7,14 @@ import tempfile
 import time
 from contextlib import ExitStack, suppress
 
-from synapse_git import repo_paths, texts, uncommitted
-from synapse_git.errors import CheckoutError
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import CheckoutError
 from synapse_git.history import safe_copies
 from synapse_git.history.records import Copy, Entry
 from synapse_git.history.replacing import Changed, NewFile, Replacer, Snapshot, snapshot
 from synapse_git.history.store import Store
 from synapse_git.history.versions import Version
+from synapse_git.repo import uncommitted
 
 
 def replacer_for(store: Store) -> Replacer:

@@ -7,7 +7,7 @@ from typing import Literal, NamedTuple
 
 import msgspec
 
-from synapse_git import agent_names
+from synapse_git.agents import agent_names
 
 
 class Writer(msgspec.Struct, frozen=True, order=True, omit_defaults=True):

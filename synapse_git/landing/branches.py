@@ -6,9 +6,10 @@ import os
 from contextlib import suppress
 from typing import NamedTuple
 
-from synapse_git import checkout, files, git, refs, repo_paths
-from synapse_git.checkout import Checkout
-from synapse_git.errors import CheckoutError
+from synapse_git.base import files, repo_paths
+from synapse_git.base.errors import CheckoutError
+from synapse_git.repo import checkout, git, refs
+from synapse_git.repo.checkout import Checkout
 
 _HEADS = "refs/heads/"
 _ORIGIN = "refs/remotes/origin/"

@@ -11,13 +11,14 @@ import shutil
 import tempfile
 from typing import Literal
 
-from synapse_git import checkout, git, refs, repo_paths, texts
-from synapse_git.checkout import Checkout
-from synapse_git.errors import CheckoutError
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import CheckoutError
 from synapse_git.landing import branches, state, uncommitted_files
 from synapse_git.landing.branches import Branch
 from synapse_git.landing.outcome import NotLanded
 from synapse_git.landing.steps import Steps
+from synapse_git.repo import checkout, git, refs
+from synapse_git.repo.checkout import Checkout
 
 Method = Literal["rebase", "merge", "squash"]
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import time
 
-from synapse_git.checkout import Checkout
 from synapse_git.landing.branches import Branch
 from synapse_git.landing.steps import Done, Steps
+from synapse_git.repo.checkout import Checkout
 
 _ATTEMPTS = 8
 _RETRY_S = 0.25

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from synapse_git import conflicts
-from synapse_git.checkout import Checkout
 from synapse_git.landing.branches import Branch
+from synapse_git.merging import conflicts
+from synapse_git.repo.checkout import Checkout
 
 
 def predicted_conflicts(here: Checkout, main: Branch, waiting: Sequence[Branch]) -> dict[str, set[str]]:

@@ -9,12 +9,14 @@ from contextlib import suppress
 
 import psutil
 
-from synapse_git import checkout, git, refs, repo_paths, texts, worktree_changes
-from synapse_git.checkout import Checkout
+from synapse_git.base import repo_paths, texts
 from synapse_git.history import selection
 from synapse_git.landing import branches, uncommitted_files
 from synapse_git.landing.branches import Branch
 from synapse_git.landing.steps import Steps
+from synapse_git.merging import worktree_changes
+from synapse_git.repo import checkout, git, refs
+from synapse_git.repo.checkout import Checkout
 
 _REMOVE = """
 if [ -n "$root" ]; then git worktree remove $force "$root" || exit; fi

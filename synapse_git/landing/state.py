@@ -10,9 +10,11 @@ from contextlib import contextmanager
 from dataclasses import asdict, dataclass, field
 from typing import NamedTuple
 
-from synapse_git import agent_names, files, git, repo_paths, texts
-from synapse_git.checkout import Checkout
-from synapse_git.errors import CheckoutError
+from synapse_git.agents import agent_names
+from synapse_git.base import files, repo_paths, texts
+from synapse_git.base.errors import CheckoutError
+from synapse_git.repo import git
+from synapse_git.repo.checkout import Checkout
 
 _FORMAT = 1
 _MAX_BYTES = 64 << 20

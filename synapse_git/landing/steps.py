@@ -12,8 +12,9 @@ import tempfile
 from collections.abc import Mapping
 from typing import IO, NamedTuple
 
-from synapse_git import git, texts
-from synapse_git.interruptions import uninterrupted
+from synapse_git.base import texts
+from synapse_git.base.interruptions import uninterrupted
+from synapse_git.repo import git
 
 # Set when `land` is started from a Git hook or alias. They would lead every command to the caller's worktree.
 _LOCATING = ("GIT_DIR", "GIT_WORK_TREE", "GIT_COMMON_DIR", "GIT_INDEX_FILE", "GIT_PREFIX")

@@ -9,9 +9,9 @@ import os
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from synapse_git import checkout, git, refs
-from synapse_git.checkout import Checkout
 from synapse_git.landing.steps import Steps
+from synapse_git.repo import checkout, git, refs
+from synapse_git.repo.checkout import Checkout
 
 _GITLINK = "160000"
 _CHECK_OUT = 'git checkout --quiet --detach --no-overwrite-ignore "$commit" --'

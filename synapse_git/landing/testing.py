@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
-from synapse_git import files
+from synapse_git.base import files
 from synapse_git.landing import steps
 
 _POLL_S = 0.25

@@ -6,7 +6,9 @@ import os
 from collections.abc import Collection, Mapping
 from contextlib import suppress
 
-from synapse_git import checkout, git, refs, repo_paths, worktree_changes
+from synapse_git.base import repo_paths
+from synapse_git.merging import worktree_changes
+from synapse_git.repo import checkout, git, refs
 
 _PATHS_PER_CALL = 500
 _STATUS = ("status", "--porcelain", "-z", "--no-renames", "--untracked-files=all", "--ignore-submodules=all")

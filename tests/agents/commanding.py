@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from synapse_git import hub_client
+from synapse_git.client import hub_client
 from tests.agents import answers
 from tests.agents.harness import Session
 from tests.box import Box

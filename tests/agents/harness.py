@@ -7,7 +7,7 @@ import re
 from pathlib import Path
 from typing import Any
 
-from synapse_git import agent_names
+from synapse_git.agents import agent_names
 from synapse_hooks.agents.coding_agents import CODING_AGENTS
 from tests.agents import answers
 from tests.box import Box, Result

@@ -12,9 +12,9 @@ from functools import partial
 
 import pytest
 
-from synapse_git import pending_calls
-from synapse_git.constants import ALLOW_SECONDS
-from synapse_git.pending_calls import PendingCall
+from synapse_git.agents import pending_calls
+from synapse_git.agents.pending_calls import PendingCall
+from synapse_git.base.constants import ALLOW_SECONDS
 from tests.agents.agents import agent
 from tests.box import PROGRAMS
 from tests.team.hosts import until

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from synapse_git import hub_client
+from synapse_git.client import hub_client
 from tests.agents.commanding import FREE, Agent, box, repo
 from tests.agents.harness import named
 from tests.box import Box

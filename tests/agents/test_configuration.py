@@ -12,7 +12,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from synapse_git.errors import CheckoutError
+from synapse_git.base.errors import CheckoutError
 from synapse_hooks.agents.coding_agents import CODING_AGENTS
 from synapse_hooks.agents.configuration import Configuration
 from synapse_hooks.agents.json_hooks import JsonHooks, read

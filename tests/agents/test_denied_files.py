@@ -8,8 +8,8 @@ import time
 
 import pytest
 
+from synapse_git.base.read_access import ReadAccess
 from synapse_git.history import location
-from synapse_git.read_access import ReadAccess
 from tests.hooks.test_sandbox import _sandbox, needs_namespaces
 
 SECRET = "made-up-secret"

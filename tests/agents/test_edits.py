@@ -8,14 +8,14 @@ from typing import Any
 
 import pytest
 
-from synapse_git.constants import (
+from synapse_git.base.constants import (
     AUTOMATIC_TTL_SECONDS,
     COARSEN_ABOVE,
     MAX_CLAIMS_PER_AGENT,
     MAX_DECLARED_PATHS,
     RESERVED_FOR_NAMED_CLAIMS,
 )
-from synapse_git.repo_paths import covers
+from synapse_git.base.repo_paths import covers
 from synapse_hub.core.automatic_claims import coarsen
 from synapse_hub.core.commands import ClaimEdit, HandOff
 from synapse_hub.core.refusals import Refusal

@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from synapse_git import constants
+from synapse_git.base import constants
 from synapse_hub.guard.calls import unchecked
 from tests.agents.harness import Session
 

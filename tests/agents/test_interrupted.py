@@ -14,7 +14,7 @@ from tests.faults import scale, tree
 # Acts again and again, each time killed some lines later in the code that does it; then takes all out again.
 VICTIM = """
 import json, os, shutil, signal, sys
-from synapse_git import files
+from synapse_git.base import files
 from synapse_hooks.agents import configuration
 from synapse_hooks.agents.configuration import Configuration
 scratch, act, name, before, step = sys.argv[1:]

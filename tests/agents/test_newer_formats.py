@@ -8,11 +8,12 @@ from pathlib import Path
 
 import pytest
 
-from synapse_git import agent_tasks, hub_process, pending_calls, running_calls, unchecked_calls
-from synapse_git.agent_tasks import AgentTask
-from synapse_git.pending_calls import PendingCall
-from synapse_git.running_calls import RunningCall
-from synapse_git.versioned_files import NewerFormat
+from synapse_git.agents import agent_tasks, pending_calls, running_calls, unchecked_calls
+from synapse_git.agents.agent_tasks import AgentTask
+from synapse_git.agents.pending_calls import PendingCall
+from synapse_git.agents.running_calls import RunningCall
+from synapse_git.base import hub_process
+from synapse_git.base.versioned_files import NewerFormat
 from synapse_hooks import refresh
 from synapse_hooks.agents.configuration import Configuration
 

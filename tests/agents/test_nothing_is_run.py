@@ -10,7 +10,8 @@ import subprocess
 
 import pytest
 
-from synapse_git import git, trusted_programs
+from synapse_git.base import trusted_programs
+from synapse_git.repo import git
 from tests.agents.commanding import Agent, sh
 
 LOOK_ALIKES = "git find grep egrep sed gsed awk cut tr sort uniq head tail sh false ssh gpg findmnt notify-send"

@@ -7,8 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from synapse_git import checkout, refs, trial_merge
-from synapse_git.errors import CheckoutError
+from synapse_git.base.errors import CheckoutError
+from synapse_git.merging import trial_merge
+from synapse_git.repo import checkout, refs
 from synapse_hub.checkouts import merge_conflicts
 from synapse_hub.checkouts.head_moves import HeadMoves
 from synapse_hub.guard.work import git_operation

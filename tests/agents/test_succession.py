@@ -8,8 +8,8 @@ from contextlib import ExitStack
 
 import pytest
 
-from synapse_git import running_calls
-from synapse_git.running_calls import RunningCall
+from synapse_git.agents import running_calls
+from synapse_git.agents.running_calls import RunningCall
 from tests.agents.claude_session import ClaudeSession
 from tests.team.hosts import until
 

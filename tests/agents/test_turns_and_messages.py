@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from contextlib import closing
 
-from synapse_git import agent_tasks
+from synapse_git.agents import agent_tasks
 from synapse_git.history import location, turns
 from synapse_git.history.store import Store
 from synapse_hub.guard.dialects import DIALECTS

@@ -13,8 +13,9 @@ from concurrent.futures import ThreadPoolExecutor
 from itertools import pairwise
 from pathlib import Path
 
-from synapse_git import checkout, conflicts
-from synapse_git.conflicts import Side
+from synapse_git.merging import conflicts
+from synapse_git.merging.conflicts import Side
+from synapse_git.repo import checkout
 from tests.bench.measure import Row, medians, process
 from tests.box import Box
 

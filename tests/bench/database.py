@@ -9,7 +9,7 @@ from contextlib import ExitStack
 from functools import cache
 from pathlib import Path
 
-from synapse_git.hub_client import Line
+from synapse_git.client.hub_client import Line
 from synapse_hub import hub_config
 from synapse_hub.hub_config import HubFile
 from tests import postgres

@@ -6,7 +6,7 @@ import queue
 import time
 from pathlib import Path
 
-from synapse_git import hub_client
+from synapse_git.client import hub_client
 from synapse_hub.clock import open_clock
 from synapse_hub.core.commands import TakeClaim
 from synapse_hub.core.refusals import Refusal

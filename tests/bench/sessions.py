@@ -12,7 +12,7 @@ from pathlib import Path
 
 from websockets.asyncio.client import unix_connect
 
-from synapse_git.hub_client import Line
+from synapse_git.client.hub_client import Line
 from tests.bench.measure import Row
 from tests.box import Box
 

@@ -8,8 +8,8 @@ from contextlib import closing
 
 import pytest
 
+from synapse_git.base.errors import CheckoutError
 from synapse_git.changes import index
-from synapse_git.errors import CheckoutError
 from synapse_git.history.git_objects import GitObjects
 from synapse_git.history.working_tree import WorkingTree
 from tests.changes.recorded import Recorded, numbered

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from synapse_git import file_system
+from synapse_git.base import file_system
 from synapse_git.history import replacing
 from synapse_git.history.blobs import Blobs, blob_id
 from tests.changes.recorded import Recorded, numbered

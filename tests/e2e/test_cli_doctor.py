@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from synapse_git import shared_mounts
+from synapse_git.base import shared_mounts
 from tests.box import PROGRAMS, Box
 from tests.hooking import allowed
 

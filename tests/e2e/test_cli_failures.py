@@ -171,7 +171,7 @@ def _broken(box: Box, words: list[str]) -> subprocess.CompletedProcess[str]:
     """Run the command line in a process where asking Git fails in a way that nobody foresaw."""
     program = (
         "import os, sys\n"
-        "from synapse_git import checkout\n"
+        "from synapse_git.repo import checkout\n"
         "from synapse_git.cli import app\n"
         "def find(*_): raise RuntimeError('the moon')\n"
         "checkout.find = find\n"

@@ -13,7 +13,8 @@ from typing import Any
 
 import pytest
 
-from synapse_git import hub_client, hub_process
+from synapse_git.base import hub_process
+from synapse_git.client import hub_client
 from tests.box import PROGRAMS, Box
 from tests.e2e.waiting_claims import until_queued
 from tests.watch.watching import until

@@ -13,7 +13,7 @@ from contextlib import contextmanager
 
 import pytest
 
-from synapse_git import hub_client
+from synapse_git.client import hub_client
 from tests.box import PROGRAMS, Box
 
 RENEWALS = 60

@@ -7,7 +7,8 @@ import subprocess
 
 import pytest
 
-from synapse_git import checkout, hub_client
+from synapse_git.client import hub_client
+from synapse_git.repo import checkout
 from tests.box import PROGRAMS, Box
 
 

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from synapse_git.base.errors import UsageError
 from synapse_git.cli.hub import service
-from synapse_git.errors import UsageError
 from tests.box import Box
 from tests.watch.watching import until
 

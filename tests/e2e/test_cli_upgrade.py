@@ -9,7 +9,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from synapse_git import __version__, hub_process
+from synapse_git import __version__
+from synapse_git.base import hub_process
 from tests.box import Box
 from tests.faults.scale import times
 from tests.watch.watching import until

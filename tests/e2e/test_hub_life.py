@@ -17,9 +17,9 @@ from typing import Any
 
 import pytest
 
-from synapse_git import hub_process, processes
-from synapse_git.errors import HubUnreachable, SynapseError
-from synapse_git.hub_client import Line, connect
+from synapse_git.base import hub_process, processes
+from synapse_git.base.errors import HubUnreachable, SynapseError
+from synapse_git.client.hub_client import Line, connect
 from tests.box import Box
 from tests.faults.scale import times
 from tests.watch.watching import until
@@ -27,7 +27,7 @@ from tests.watch.watching import until
 JSON = (("Content-Type", "application/json"),)
 CLIENTS = """
 import os, sys, time
-from synapse_git.hub_client import connect
+from synapse_git.client.hub_client import connect
 for _ in range(int(sys.argv[1]) - 1):
     if not os.fork():
         break

@@ -12,8 +12,8 @@ from typing import Any
 
 import pytest
 
-from synapse_git.constants import MAX_DECLARED_PATHS, MAX_HEADER_BYTES, WIRE_PROTOCOL_VERSION
-from synapse_git.hub_client import Answer, Line, connect
+from synapse_git.base.constants import MAX_DECLARED_PATHS, MAX_HEADER_BYTES, WIRE_PROTOCOL_VERSION
+from synapse_git.client.hub_client import Answer, Line, connect
 from tests.box import Box
 
 JSON = ("Content-Type", "application/json")

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
+from synapse_git.base.constants import MAX_LISTED_MESSAGES
 from synapse_git.cli.watch import with_former_keys
-from synapse_git.constants import MAX_LISTED_MESSAGES
-from synapse_git.hub_client import command
+from synapse_git.client.hub_client import command
 from tests.box import PROGRAMS
 
 

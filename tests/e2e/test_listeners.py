@@ -16,8 +16,8 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from websockets.exceptions import ConnectionClosedError, InvalidStatus
 from websockets.sync.client import connect
 
-from synapse_git import hub_client
-from synapse_git.constants import MAX_FRAME_BYTES
+from synapse_git.base.constants import MAX_FRAME_BYTES
+from synapse_git.client import hub_client
 from synapse_hub import hub_config
 from synapse_hub.hub_config import HubFile, Peer, Place
 from synapse_hub.team.identity import Identity

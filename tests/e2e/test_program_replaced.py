@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from synapse_git import __version__, hub_client
+from synapse_git import __version__
+from synapse_git.client import hub_client
 from synapse_hooks import refresh
 from synapse_hooks.agents import configuration
 from synapse_hooks.git import hook_files

@@ -18,7 +18,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from websockets.exceptions import ConnectionClosed
 from websockets.sync.client import connect
 
-from synapse_git.constants import IDENTITY_CLOSE_CODE, MIN_SECRET_CHARACTERS, NAME_OWNED_CLOSE_CODE
+from synapse_git.base.constants import IDENTITY_CLOSE_CODE, MIN_SECRET_CHARACTERS, NAME_OWNED_CLOSE_CODE
 from tests.faults.served import JSON, Served, ask
 
 _PATIENCE_S = 10.0

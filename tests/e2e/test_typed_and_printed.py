@@ -8,7 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from synapse_git import hub_client, texts
+from synapse_git.base import texts
+from synapse_git.client import hub_client
 from tests.agents.agents import NODE, agent
 from tests.box import PROGRAMS, Box
 from tests.faults.scale import variants

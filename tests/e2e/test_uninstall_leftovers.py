@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from synapse_git import checkout
 from synapse_git.landing import state
+from synapse_git.repo import checkout
 
 
 def test_scratch_files_go_once_an_interrupted_landing_is_put_right(box):

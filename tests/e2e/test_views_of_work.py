@@ -11,7 +11,8 @@ from contextlib import contextmanager
 
 import pytest
 
-from synapse_git import hub_client, pending_calls
+from synapse_git.agents import pending_calls
+from synapse_git.client import hub_client
 from tests import browser
 from tests.agents.agents import Agent
 from tests.box import PROGRAMS, Box

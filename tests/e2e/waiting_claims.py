@@ -2,7 +2,7 @@
 
 import re
 
-from synapse_git import hub_client
+from synapse_git.client import hub_client
 from tests.watch.watching import until
 
 

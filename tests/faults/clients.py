@@ -9,8 +9,8 @@ import time
 from contextlib import closing
 from typing import Any
 
-from synapse_git.errors import HubUnreachable
-from synapse_git.hub_client import Line
+from synapse_git.base.errors import HubUnreachable
+from synapse_git.client.hub_client import Line
 from tests.faults import history
 from tests.faults.history import Answer, Call
 from tests.faults.served import Served, ask

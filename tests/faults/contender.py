@@ -20,7 +20,7 @@ from contextlib import contextmanager
 from websockets.exceptions import ConnectionClosed
 from websockets.sync.client import ClientConnection, connect
 
-from synapse_git.hub_client import Line
+from synapse_git.client.hub_client import Line
 
 NAME = "one"
 TURN = "turn"

@@ -7,7 +7,13 @@ from typing import Any
 
 from hypothesis import strategies as st
 
-from synapse_git.constants import MAX_BODY_BYTES, MAX_DECLARED_PATHS, MAX_HEADER_BYTES, MAX_JSON_DEPTH, MAX_PATH_BYTES
+from synapse_git.base.constants import (
+    MAX_BODY_BYTES,
+    MAX_DECLARED_PATHS,
+    MAX_HEADER_BYTES,
+    MAX_JSON_DEPTH,
+    MAX_PATH_BYTES,
+)
 
 TASK: dict[str, Any] = {"task_id": "hostile", "agent": "eve"}
 BODIES: dict[str, dict[str, Any]] = {

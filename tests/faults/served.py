@@ -14,8 +14,8 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Self
 
-from synapse_git.errors import HubUnreachable
-from synapse_git.hub_client import Line
+from synapse_git.base.errors import HubUnreachable
+from synapse_git.client.hub_client import Line
 from tests.faults import child, tree
 
 JSON = ("Content-Type", "application/json")

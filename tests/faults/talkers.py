@@ -14,7 +14,7 @@ from contextlib import closing
 from pathlib import Path
 from typing import Any
 
-from synapse_git.hub_client import Line
+from synapse_git.client.hub_client import Line
 from tests.faults.clients import Client
 from tests.faults.history import Call, older
 from tests.faults.served import ask

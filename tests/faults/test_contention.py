@@ -25,7 +25,7 @@ from tests.faults.tree import Breakage, breakage
 TTL_S = 0.4
 BRIEF = breakage(
     "a name is kept for a moment",
-    ("synapse_git/constants.py", "DEFAULT_LEASE_OFFLINE_TTL = 3600.0", f"DEFAULT_LEASE_OFFLINE_TTL = {TTL_S}"),
+    ("synapse_git/base/constants.py", "DEFAULT_LEASE_OFFLINE_TTL = 3600.0", f"DEFAULT_LEASE_OFFLINE_TTL = {TTL_S}"),
 )
 ANYBODY = breakage(
     "whoever comes gets the name",

@@ -8,9 +8,10 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from synapse_git import __version__, hook_protocol, hub_client
-from synapse_git.errors import SynapseError
-from synapse_git.hub_client import Line
+from synapse_git import __version__
+from synapse_git.base.errors import SynapseError
+from synapse_git.client import hook_protocol, hub_client
+from synapse_git.client.hub_client import Line
 from tests.box import Box
 from tests.hooking import allowed, claim, refused
 from tests.stopwatch import Stopwatch

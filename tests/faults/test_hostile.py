@@ -14,8 +14,8 @@ from pathlib import Path
 import pytest
 from hypothesis import HealthCheck, given, settings
 
-from synapse_git.constants import MAX_BODY_BYTES
-from synapse_git.errors import HubUnreachable
+from synapse_git.base.constants import MAX_BODY_BYTES
+from synapse_git.base.errors import HubUnreachable
 from tests.faults import broken, tree
 from tests.faults.grammar import BODIES, HOSTILE, message
 from tests.faults.scale import long_only, times

@@ -15,8 +15,8 @@ from typing import Any
 
 import pytest
 
-from synapse_git import hub_client
-from synapse_git.errors import HubUnreachable
+from synapse_git.base.errors import HubUnreachable
+from synapse_git.client import hub_client
 from synapse_hub.core.commands import RegisterWorktree, TakeClaim
 from tests.box import Box
 from tests.faults import scale

@@ -21,7 +21,7 @@ from tests.faults.scale import long_only
 from tests.faults.served import JSON, Served
 from tests.faults.tree import Breakage, breakage
 
-CONSTANTS = "synapse_git/constants.py"
+CONSTANTS = "synapse_git/base/constants.py"
 SESSION = "hub/synapse_hub/api/connection_limits.py"
 BRISK = breakage(
     "signs of life are wanted every second",

@@ -15,8 +15,8 @@ from typing import Any, Self
 
 import pytest
 
-from synapse_git.errors import HubUnreachable
-from synapse_git.hub_client import Line
+from synapse_git.base.errors import HubUnreachable
+from synapse_git.client.hub_client import Line
 from synapse_hub import hub_config
 from synapse_hub.hub_config import HubFile
 from tests import postgres

@@ -8,7 +8,7 @@ import signal
 import time
 from pathlib import Path
 
-from synapse_git import processes
+from synapse_git.base import processes
 from synapse_git.history import location, losses
 from synapse_git.history.drafts import recorded_content
 from synapse_git.history.git_objects import GitObjects

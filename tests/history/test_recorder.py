@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from synapse_git.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history import line_owners
 from synapse_git.history.writers import Cause, Writer, names
 from tests.history.drivers import InProcess

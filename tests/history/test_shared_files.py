@@ -7,9 +7,9 @@ import threading
 
 import pytest
 
-from synapse_git import checkout, guard_settings, sharing
-from synapse_git.history import line_matching, line_owners
+from synapse_git.history import line_matching, line_owners, sharing
 from synapse_git.history.writers import Writer
+from synapse_git.repo import checkout, guard_settings
 from synapse_hub.guard.calls import edit_preview
 from tests.history.scripted_agent import ScriptedAgent
 

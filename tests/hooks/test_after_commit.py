@@ -8,7 +8,9 @@ from typing import Any
 
 import pytest
 
-from synapse_git import checkout_ids, constants, hub_client
+from synapse_git.base import constants
+from synapse_git.client import hub_client
+from synapse_git.repo import checkout_ids
 from tests.box import Box
 from tests.hooking import PAST, allowed, claim, log, script
 

@@ -18,7 +18,8 @@ from pathlib import Path
 import psutil
 import pytest
 
-from synapse_git import __version__, hook_protocol, hub_client
+from synapse_git import __version__
+from synapse_git.client import hook_protocol, hub_client
 from synapse_hooks import start_hub
 from synapse_hooks.git import hook_config, hook_files
 from tests.box import Box, Result
@@ -128,7 +129,7 @@ def test_a_hub_that_caught_up_just_after_the_timeout_is_asked(held, monkeypatch)
         return False
 
     monkeypatch.chdir(held.cwd)
-    monkeypatch.setattr("synapse_git.processes.is_busy", caught_up)
+    monkeypatch.setattr("synapse_git.base.processes.is_busy", caught_up)
     monkeypatch.setattr(start_hub, "_HANGING_S", 10.0)
     with _stopped(pid):
         assert start_hub.answer(_request(held), held.env, late=True) == b"ok\n"

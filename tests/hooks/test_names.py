@@ -12,8 +12,9 @@ import pytest
 from hypothesis import HealthCheck, assume, example, given, settings
 from hypothesis import strategies as st
 
-from synapse_git import hub_client, repo_paths
-from synapse_git.checkout import Checkout
+from synapse_git.base import repo_paths
+from synapse_git.client import hub_client
+from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
 from tests.box import Box
 from tests.faults.scale import times, variants

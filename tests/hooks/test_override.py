@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from synapse_git import checkout_ids
+from synapse_git.repo import checkout_ids
 from tests.box import Box
 from tests.hooking import act, allowed, claim, refused, script
 from tests.watch.watching import until

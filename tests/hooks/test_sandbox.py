@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from synapse_git import hook_protocol, hub_client
+from synapse_git.client import hook_protocol, hub_client
 from tests.box import PROGRAMS
 from tests.hooking import allowed, claim, refused
 

@@ -11,8 +11,10 @@ from pathlib import Path
 
 import pytest
 
-from synapse_git import agent_names, files, hook_protocol, hub_client, hub_process
-from synapse_git.constants import MAX_HOOK_PAYLOAD_BYTES
+from synapse_git.agents import agent_names
+from synapse_git.base import files, hub_process
+from synapse_git.base.constants import MAX_HOOK_PAYLOAD_BYTES
+from synapse_git.client import hook_protocol, hub_client
 from synapse_hooks.agents import configuration
 from synapse_hub.guard.transport.hook_pipes import HookPipes
 from tests.faults.scale import times

@@ -9,9 +9,9 @@ from typing import Any
 
 import pytest
 
+from synapse_git.base.errors import EXIT_REFUSED, Refused
 from synapse_git.cli import app
 from synapse_git.cli.context import Context
-from synapse_git.errors import EXIT_REFUSED, Refused
 from synapse_hub.core.commands import BindName, EndSessions, ExtendLeases
 from synapse_hub.core.refusals import Refusal
 from synapse_hub.core.verdict import Question, Verdict

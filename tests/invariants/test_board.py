@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from synapse_git import constants
-from synapse_git.constants import NOTE_RETENTION_SECONDS
+from synapse_git.base import constants
+from synapse_git.base.constants import NOTE_RETENTION_SECONDS
 from synapse_hub.core.commands import AddNote, OfferResource
 from synapse_hub.core.state import State
 from synapse_hub.journal.journal import Journal

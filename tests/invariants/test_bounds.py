@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from synapse_git import constants
+from synapse_git.base import constants
 from synapse_hub.core import decide, state
 from synapse_hub.core.commands import SaveCheckpoint
 from synapse_hub.journal.journal import Journal

@@ -6,7 +6,12 @@ from pathlib import Path
 
 import pytest
 
-from synapse_git.constants import DEFAULT_TTL_SECONDS, MAX_CLAIMS_PER_AGENT, MAXIMUM_TTL_SECONDS, MINIMUM_TTL_SECONDS
+from synapse_git.base.constants import (
+    DEFAULT_TTL_SECONDS,
+    MAX_CLAIMS_PER_AGENT,
+    MAXIMUM_TTL_SECONDS,
+    MINIMUM_TTL_SECONDS,
+)
 from synapse_hub.core.commands import ExpireDue, Heartbeat, RegisterWorktree
 from synapse_hub.service.fields import clamp_ttl
 from tests.hub.services import FakeClock, give, running, take

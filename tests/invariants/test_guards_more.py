@@ -15,8 +15,8 @@ from typing import Any
 import msgspec
 import pytest
 
-from synapse_git import repo_paths
-from synapse_git.constants import MAX_CLAIMS_PER_AGENT, MAX_DECLARED_PATHS
+from synapse_git.base import repo_paths
+from synapse_git.base.constants import MAX_CLAIMS_PER_AGENT, MAX_DECLARED_PATHS
 from synapse_hub import clock as clock_module
 from synapse_hub.core.commands import ExpireDue, HandOff, Heartbeat, RecordEvent, SaveCheckpoint
 from synapse_hub.core.decide import decide

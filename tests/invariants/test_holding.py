@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from synapse_git.constants import MAX_CLAIMS_PER_AGENT
+from synapse_git.base.constants import MAX_CLAIMS_PER_AGENT
 from synapse_hub.core.commands import Command, HandOff, ReleaseClaim, SaveCheckpoint, TakeClaim, UpdateTask
 from synapse_hub.core.decide import decide
 from synapse_hub.core.refusals import Decided, Outcome, Refusal

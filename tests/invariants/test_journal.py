@@ -14,7 +14,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from synapse_git.constants import IDEMPOTENCY_RETENTION_SECONDS
+from synapse_git.base.constants import IDEMPOTENCY_RETENTION_SECONDS
 from synapse_hub.core.commands import ExpireDue, ProbeJournal, RecordEvent, RecordOverride
 from synapse_hub.core.events import GuardDenied, Holder
 from synapse_hub.core.state import State

@@ -9,8 +9,8 @@ from typing import Any
 import msgspec
 import pytest
 
-from synapse_git import constants
-from synapse_git.constants import CHAT_RETENTION_SECONDS, LETTER_RETENTION_SECONDS
+from synapse_git.base import constants
+from synapse_git.base.constants import CHAT_RETENTION_SECONDS, LETTER_RETENTION_SECONDS
 from synapse_hub.core.commands import Acknowledge, BindName, OfferResource, ReleaseName, SendMessage
 from synapse_hub.core.state import State
 from synapse_hub.journal.journal import Journal

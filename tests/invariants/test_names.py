@@ -9,7 +9,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from synapse_git.constants import DEFAULT_LEASE_OFFLINE_TTL, KEY_RETENTION_SECONDS
+from synapse_git.base.constants import DEFAULT_LEASE_OFFLINE_TTL, KEY_RETENTION_SECONDS
 from synapse_hub.core import name_ownership
 from synapse_hub.core import names as name_state
 from synapse_hub.core.commands import (

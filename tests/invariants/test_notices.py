@@ -9,8 +9,8 @@ from typing import Any
 import msgspec
 import pytest
 
-from synapse_git import constants
-from synapse_git.constants import HUB_AGENT, MAX_MAILBOX_NOTICES, NOTICE_COALESCE_SECONDS, REVOCATION_SECONDS
+from synapse_git.base import constants
+from synapse_git.base.constants import HUB_AGENT, MAX_MAILBOX_NOTICES, NOTICE_COALESCE_SECONDS, REVOCATION_SECONDS
 from synapse_hub.core.commands import (
     ExpireDue,
     HandOff,

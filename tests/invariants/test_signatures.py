@@ -16,9 +16,9 @@ from http_message_signatures.signatures import HTTPMessageVerifier
 from hypothesis import given as drawn
 from hypothesis import strategies as st
 
-from synapse_git import constants
-from synapse_git.constants import DEFAULT_MESSAGE_AUTH_FUTURE_SKEW_SECONDS as AHEAD_S
-from synapse_git.constants import DEFAULT_MESSAGE_AUTH_WINDOW_SECONDS as WINDOW_S
+from synapse_git.base import constants
+from synapse_git.base.constants import DEFAULT_MESSAGE_AUTH_FUTURE_SKEW_SECONDS as AHEAD_S
+from synapse_git.base.constants import DEFAULT_MESSAGE_AUTH_WINDOW_SECONDS as WINDOW_S
 from synapse_hub.core.refusals import Refusal
 from synapse_hub.team import signatures
 from synapse_hub.team.signatures import SeenNonces, SignedRequest, Signer, verify

@@ -11,7 +11,7 @@ from typing import Any
 import httpx
 import pytest
 
-from synapse_git.constants import DEFAULT_RESOURCE_TTL_SECONDS, MAX_BODY_BYTES, MAX_JSON_DEPTH, MAX_MESSAGE_BYTES
+from synapse_git.base.constants import DEFAULT_RESOURCE_TTL_SECONDS, MAX_BODY_BYTES, MAX_JSON_DEPTH, MAX_MESSAGE_BYTES
 from synapse_hub.api.app import make_app
 from synapse_hub.api.requests import PEER
 from synapse_hub.core.commands import BindName, SendMessage

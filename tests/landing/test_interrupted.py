@@ -5,7 +5,7 @@ import shutil
 
 import pytest
 
-from synapse_git import processes
+from synapse_git.base import processes
 from tests.faults.scale import LONG, long_only
 
 # Stands in for `git`. At the step with the number $STEP it runs $FAULT.

@@ -2,7 +2,7 @@
 
 import pytest
 
-from synapse_git import numbered_files
+from synapse_git.merging import numbered_files
 
 
 def added(*paths):

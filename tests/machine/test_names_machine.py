@@ -9,7 +9,7 @@ from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import invariant, rule
 
-from synapse_git.constants import DEFAULT_LEASE_OFFLINE_TTL
+from synapse_git.base.constants import DEFAULT_LEASE_OFFLINE_TTL
 from synapse_hub.core.commands import BindName, Command, EndSessions, ReclaimName, ReleaseName, SendMessage
 from synapse_hub.core.refusals import Refusal
 from synapse_hub.core.state import State, apply_all

@@ -9,8 +9,8 @@ from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import invariant, rule
 
-from synapse_git import constants
-from synapse_git.constants import HUB_AGENT
+from synapse_git.base import constants
+from synapse_git.base.constants import HUB_AGENT
 from synapse_hub.core.commands import (
     Acknowledge,
     AddNote,

@@ -12,7 +12,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from synapse_git import hub_client
+from synapse_git.client import hub_client
 from tests.box import Box, Result
 
 NAMESPACE = "acme/api"

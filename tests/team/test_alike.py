@@ -12,7 +12,7 @@ from typing import Any
 import httpx
 import pytest
 
-from synapse_git.constants import HUB_AGENT
+from synapse_git.base.constants import HUB_AGENT
 from synapse_hub.hub_config import Namespace
 from tests.team.two_hubs import NAMESPACE, Pair, Side, pair
 

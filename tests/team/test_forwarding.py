@@ -10,7 +10,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from synapse_git.constants import IN_FLIGHT_SECONDS, LEASE_CACHE_SECONDS
+from synapse_git.base.constants import IN_FLIGHT_SECONDS, LEASE_CACHE_SECONDS
 from synapse_hub.core import refusals
 from synapse_hub.core.commands import RecordEvent, ReleaseClaim
 from synapse_hub.core.events import OwnershipContested

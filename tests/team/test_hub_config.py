@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from synapse_git import hub_process
+from synapse_git.base import hub_process
 from synapse_hub import hub_config
 from synapse_hub.hub_config import HubFile
 

@@ -8,7 +8,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from synapse_git.constants import (
+from synapse_git.base.constants import (
     CLOCK_DRIFT_SHARE,
     IN_FLIGHT_SECONDS,
     LEASE_CACHE_SECONDS,

@@ -6,7 +6,7 @@ from itertools import product
 
 import pytest
 
-from synapse_git.checkout import canonical
+from synapse_git.repo.checkout import canonical
 from synapse_hub.core.namespace_owners import Governed, Team
 from synapse_hub.core.persistent_map import Map
 from synapse_hub.hub_config import HubFile, Namespace, Peer

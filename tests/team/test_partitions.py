@@ -16,7 +16,7 @@ from functools import partial
 import msgspec
 import pytest
 
-from synapse_git.constants import HUB_AGENT, LEASE_CACHE_SECONDS, REVOCATION_SECONDS
+from synapse_git.base.constants import HUB_AGENT, LEASE_CACHE_SECONDS, REVOCATION_SECONDS
 from synapse_hub import hub_config
 from tests.faults.scale import long_only
 from tests.team.hosts import Host, heard, until

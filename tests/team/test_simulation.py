@@ -7,7 +7,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from synapse_git.constants import CLOCK_DRIFT_SHARE, LEASE_CACHE_SECONDS
+from synapse_git.base.constants import CLOCK_DRIFT_SHARE, LEASE_CACHE_SECONDS
 from synapse_hub.core.claim import Claim, TaskKey
 from synapse_hub.core.commands import ReleaseClaim, TaskCommand
 from synapse_hub.core.refusals import Decided, Outcome
@@ -226,7 +226,7 @@ def test_a_team_with_one_rule_taken_out_is_found_out(kind: type[World]) -> None:
 
 def test_the_bounds_leave_room_for_each_other() -> None:
     """What the rules assume of the numbers."""
-    from synapse_git import constants
+    from synapse_git.base import constants
 
     window = constants.DEFAULT_MESSAGE_AUTH_WINDOW_SECONDS + 2 * constants.DEFAULT_MESSAGE_AUTH_FUTURE_SKEW_SECONDS
     assert window < constants.IN_FLIGHT_SECONDS

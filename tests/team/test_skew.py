@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 import pytest
 
-from synapse_git.constants import LEASE_CACHE_SECONDS, REVOCATION_SECONDS
+from synapse_git.base.constants import LEASE_CACHE_SECONDS, REVOCATION_SECONDS
 from tests.box import Box
 from tests.faults.scale import LONG, long_only
 from tests.team.clocks import Clock, library

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from synapse_git import hub_process
+from synapse_git.base import hub_process
 from tests.team.hosts import NAMESPACE, Host, free_port, join, until
 
 

@@ -9,8 +9,8 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from synapse_git import hub_process
-from synapse_git.constants import REVOCATION_SECONDS
+from synapse_git.base import hub_process
+from synapse_git.base.constants import REVOCATION_SECONDS
 from synapse_hub import hub_config
 from synapse_hub.hub_config import Place
 from tests.hub.services import running

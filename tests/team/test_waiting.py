@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from synapse_git.constants import REVOCATION_SECONDS
+from synapse_git.base.constants import REVOCATION_SECONDS
 from synapse_hub.core.commands import ReleaseClaim
 from tests.hub.services import FakeClock, running, take
 from tests.invariants.test_holding import Asker, settle

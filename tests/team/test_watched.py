@@ -6,7 +6,7 @@ import shutil
 from pathlib import Path
 from typing import Any
 
-from synapse_git import hub_client
+from synapse_git.client import hub_client
 from tests.agents.harness import Session
 from tests.box import Box
 from tests.team.hosts import NAMESPACE, Host, found, origin, until

@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 import httpx
 import msgspec
 
-from synapse_git.constants import IN_FLIGHT_SECONDS
+from synapse_git.base.constants import IN_FLIGHT_SECONDS
 from synapse_hub import hub_config
 from synapse_hub.api.app import add_host_routes, make_app
 from synapse_hub.api.host import Host

@@ -14,13 +14,13 @@ from typing import Any, Protocol
 
 import msgspec
 
-from synapse_git.constants import (
+from synapse_git.base.constants import (
     CLOCK_DRIFT_SHARE,
     DEFAULT_MESSAGE_AUTH_FUTURE_SKEW_SECONDS,
     DEFAULT_MESSAGE_AUTH_WINDOW_SECONDS,
     OWNER_DEADLINE_SECONDS,
 )
-from synapse_git.repo_paths import from_wire, overlap
+from synapse_git.base.repo_paths import from_wire, overlap
 from synapse_hub.core.claim import Claim, TaskKey
 from synapse_hub.core.commands import (
     Command,

@@ -11,9 +11,9 @@ from pathlib import Path
 
 import pytest
 
-from synapse_git import agent_names
-from synapse_git.agent_names import OVER, AgentSession
-from synapse_git.errors import SynapseError
+from synapse_git.agents import agent_names
+from synapse_git.agents.agent_names import OVER, AgentSession
+from synapse_git.base.errors import SynapseError
 
 
 @pytest.fixture
@@ -34,7 +34,7 @@ def test_a_session_gets_the_lowest_free_number(env: dict[str, str]) -> None:
 def test_whoever_comes_first_names_it_for_all(env: dict[str, str]) -> None:
     """Processes that ask at once agree, and no two sessions share a name."""
     ask = (
-        "import sys; from synapse_git.agent_names import name_of; "
+        "import sys; from synapse_git.agents.agent_names import name_of; "
         "print(name_of('claude', sys.argv[1], {'XDG_STATE_HOME': sys.argv[2]}))"
     )
 

@@ -8,8 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from synapse_git import checkout_ids, hub_client, hub_process
-from synapse_git.errors import AnotherHub, CheckoutError
+from synapse_git.base import hub_process
+from synapse_git.base.errors import AnotherHub, CheckoutError
+from synapse_git.client import hub_client
+from synapse_git.repo import checkout_ids
 
 
 @pytest.fixture

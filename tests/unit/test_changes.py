@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from synapse_git.checkout import Checkout
+from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
 from tests.box import Box
 

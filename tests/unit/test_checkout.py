@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from synapse_git import checkout
-from synapse_git.checkout import Checkout
-from synapse_git.errors import CheckoutError
+from synapse_git.base.errors import CheckoutError
+from synapse_git.repo import checkout
+from synapse_git.repo.checkout import Checkout
 from tests.box import Box
 
 

@@ -1,6 +1,6 @@
 """What the hub remembers of checkouts: who is at work there, and how they are watched."""
 
-from synapse_git.constants import MAX_REMEMBERED_EDITS
+from synapse_git.base.constants import MAX_REMEMBERED_EDITS
 from synapse_hub.core.activity import Activity
 from synapse_hub.service.checkout_memory import CheckoutMemory, WatchState
 

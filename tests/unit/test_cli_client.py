@@ -14,8 +14,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from synapse_git import hub_client
-from synapse_git.errors import HubUnreachable, Refused
+from synapse_git.base.errors import HubUnreachable, Refused
+from synapse_git.client import hub_client
 
 Answer = bytes | None
 

@@ -8,7 +8,7 @@ import click
 import pytest
 from hypothesis import strategies as st
 
-from synapse_git import repo_paths, texts
+from synapse_git.base import repo_paths, texts
 from synapse_git.cli import command, log, output
 from synapse_hub.core import events
 

@@ -11,7 +11,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from synapse_git.errors import CheckoutError
+from synapse_git.base.errors import CheckoutError
 from synapse_hooks.git import hook_config
 
 ENV = {"HOME": "/home/ana", "XDG_DATA_HOME": '/home/ana/with "quotes" \\ and more'}

@@ -5,7 +5,7 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
-from synapse_git.repo_paths import overlap as overlaps
+from synapse_git.base.repo_paths import overlap as overlaps
 from synapse_hub.core import path_index
 
 PATHS = st.lists(st.lists(st.sampled_from("abc"), max_size=4).map("/".join), max_size=8)

@@ -6,9 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from synapse_git import constants, guard_settings
-from synapse_git.checkout import Checkout
-from synapse_git.errors import CheckoutError
+from synapse_git.base import constants
+from synapse_git.base.errors import CheckoutError
+from synapse_git.repo import guard_settings
+from synapse_git.repo.checkout import Checkout
 
 
 def _of(root: Path, tracked: str | bytes = "", **settings: str) -> guard_settings.Policy:

@@ -8,7 +8,7 @@ import time
 import psutil
 import pytest
 
-from synapse_git import processes
+from synapse_git.base import processes
 from synapse_hub.watch import other_processes
 from tests.team.hosts import until
 
@@ -38,7 +38,7 @@ def test_a_process_is_known_until_it_exits(has_proc, monkeypatch):
 def test_the_start_is_the_same_in_another_zone_and_after_a_clock_step(without_proc):
     ask = f"""
 import psutil
-from synapse_git import processes
+from synapse_git.base import processes
 from tests.team.hosts import until
 booted = psutil.boot_time()
 psutil._psplatform.boot_time = lambda: booted + 3600

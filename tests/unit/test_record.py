@@ -7,8 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from synapse_git import agent_names, checkout_ids
-from synapse_git.errors import CheckoutError
+from synapse_git.agents import agent_names
+from synapse_git.base.errors import CheckoutError
+from synapse_git.repo import checkout_ids
 
 DAMAGED = [b"", b"0\n1 2\n/", b"\0" * 9000]
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from synapse_git.checkout import Checkout
+from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
 
 OLD, NEW, ZERO = "1" * 40, "2" * 40, "0" * 40

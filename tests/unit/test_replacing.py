@@ -7,7 +7,7 @@ import sys
 
 import pytest
 
-from synapse_git import file_system
+from synapse_git.base import file_system
 from synapse_git.history import replacing
 from synapse_git.history.replacing import Changed, NewFile, Replacer, snapshot
 

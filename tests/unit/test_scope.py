@@ -6,9 +6,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from synapse_git import repo_paths
-from synapse_git.constants import MAX_DECLARED_PATHS, MAX_PATH_BYTES
-from synapse_git.errors import InvalidScope
+from synapse_git.base import repo_paths
+from synapse_git.base.constants import MAX_DECLARED_PATHS, MAX_PATH_BYTES
+from synapse_git.base.errors import InvalidScope
 from tests.machine.shadow import overlapping, parts
 
 NAMES = st.sampled_from(["a", "ab", "b", "a-b", ".a", "a b", "A"])

@@ -6,8 +6,9 @@ import os
 import time
 from contextlib import contextmanager
 
-from synapse_git import agent_names, hook_protocol
-from synapse_git.hub_client import Line
+from synapse_git.agents import agent_names
+from synapse_git.client import hook_protocol
+from synapse_git.client.hub_client import Line
 
 _numbers = itertools.count()
 

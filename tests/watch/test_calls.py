@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from synapse_git.constants import HISTORY_MAX_FILE_BYTES, HISTORY_MAX_NAMED_FILE_BYTES
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES, HISTORY_MAX_NAMED_FILE_BYTES
 from synapse_git.history import location
 from synapse_git.history.writers import names
 from tests.watch.claude import Claude

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from synapse_git.constants import HISTORY_RETENTION_SECONDS
+from synapse_git.base.constants import HISTORY_RETENTION_SECONDS
 from synapse_git.history import damage, location, upkeep
 from synapse_git.history.calls import Calls
 from synapse_git.history.store import HistoryDamaged, HistoryError, Store

@@ -9,11 +9,12 @@ from contextlib import closing
 
 import pytest
 
-from synapse_git import checkout, shared_mounts
+from synapse_git.base import shared_mounts
 from synapse_git.history import upkeep
 from synapse_git.history.attribution import Call
 from synapse_git.history.working_tree import WorkingTree
 from synapse_git.history.writers import PERSON, names
+from synapse_git.repo import checkout
 from synapse_hub.watch import file_events, marker_events, watched_checkout
 from synapse_hub.watch.histories import Histories
 from tests.hooking import claim

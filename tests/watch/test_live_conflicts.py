@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from synapse_git import hub_client
+from synapse_git.client import hub_client
 from tests.agents.agents import Agent, agent
 from tests.box import Box
 from tests.watch.watching import until

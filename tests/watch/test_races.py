@@ -7,11 +7,12 @@ from contextlib import closing
 import pytest
 from msgspec.structs import replace
 
-from synapse_git import checkout, processes
+from synapse_git.base import processes
 from synapse_git.history import line_owners, reading
 from synapse_git.history.attribution import EDIT, Call
 from synapse_git.history.recover import Archive
 from synapse_git.history.writers import names
+from synapse_git.repo import checkout
 from synapse_hub.watch.earlier_owners import EarlierOwners
 from synapse_hub.watch.repository_history import RepositoryHistory
 from synapse_hub.watch.watched_checkout import WatchedCheckout

@@ -9,7 +9,7 @@ from contextlib import closing
 
 import pytest
 
-from synapse_git.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history import moved_repository
 from synapse_git.history.blobs import Blobs
 from synapse_git.history.recover import Archive

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from synapse_git.constants import HISTORY_RETENTION_SECONDS
+from synapse_git.base.constants import HISTORY_RETENTION_SECONDS
 from synapse_git.history import location, upkeep
 from synapse_git.history.blobs import Blobs
 from synapse_hub.watch.histories import Histories

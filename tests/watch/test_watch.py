@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from synapse_git import hub_client
+from synapse_git.client import hub_client
 from tests.hooking import claim
 from tests.watch.claude import Claude
 from tests.watch.watching import foreign_edits, is_live, recorded, settled, until, worktree

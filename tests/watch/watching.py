@@ -5,7 +5,8 @@ import time
 
 import psutil
 
-from synapse_git import hub_client, repo_paths
+from synapse_git.base import repo_paths
+from synapse_git.client import hub_client
 
 PATIENCE_S = 30.0
 

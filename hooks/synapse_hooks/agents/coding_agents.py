@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
-from synapse_git import hub_process
+from synapse_git.base import hub_process
 
 # The file that every agent starts, under a path that is spelled alike on every machine: a project can track it, and an
 # agent that asks its user to trust a command asks once. Where the program is missing nothing happens.

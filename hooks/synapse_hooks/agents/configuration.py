@@ -8,9 +8,9 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import Any
 
-from synapse_git import files, hub_process
-from synapse_git.errors import CheckoutError
-from synapse_git.versioned_files import Format
+from synapse_git.base import files, hub_process
+from synapse_git.base.errors import CheckoutError
+from synapse_git.base.versioned_files import Format
 from synapse_hooks.agents.coding_agents import CODING_AGENTS, LAUNCHER
 from synapse_hooks.agents.json_hooks import JsonHooks
 from synapse_hooks.git import hook_files

@@ -8,9 +8,11 @@ import shutil
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from synapse_git import __version__, checkout, files, git, repo_paths
-from synapse_git.checkout import Checkout
-from synapse_git.errors import CheckoutError
+from synapse_git import __version__
+from synapse_git.base import files, repo_paths
+from synapse_git.base.errors import CheckoutError
+from synapse_git.repo import checkout, git
+from synapse_git.repo.checkout import Checkout
 from synapse_hooks.agents import agent_settings
 from synapse_hooks.agents.coding_agents import CODING_AGENTS
 from synapse_hooks.agents.configuration import (

@@ -10,7 +10,7 @@ import re
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from synapse_git.errors import CheckoutError
+from synapse_git.base.errors import CheckoutError
 from synapse_hooks.agents.coding_agents import BYTE_ORDER_MARK, CODING_AGENTS, COMMENTS, TRAILING_COMMAS, is_ours
 
 HOOKS = "hooks"

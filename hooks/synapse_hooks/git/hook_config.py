@@ -12,8 +12,9 @@ import re
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 
-from synapse_git import files, git, hub_process
-from synapse_git.errors import CheckoutError
+from synapse_git.base import files, hub_process
+from synapse_git.base.errors import CheckoutError
+from synapse_git.repo import git
 from synapse_hooks.git import hook_files
 
 KEY = "core.hooksPath"

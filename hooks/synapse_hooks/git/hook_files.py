@@ -14,8 +14,11 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from typing import NamedTuple
 
-from synapse_git import __version__, files, git, hook_protocol, hub_process
-from synapse_git.errors import CheckoutError
+from synapse_git import __version__
+from synapse_git.base import files, hub_process
+from synapse_git.base.errors import CheckoutError
+from synapse_git.client import hook_protocol
+from synapse_git.repo import git
 
 USUAL: tuple[str, ...] = ("prepare-commit-msg", "commit-msg", "pre-applypatch", "pre-push", "update")
 """The hooks that ask the hub. Git runs the first one for every commit, merge, pick and revert."""

@@ -12,8 +12,9 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
-from synapse_git import checkout, checkout_ids, files
-from synapse_git.errors import CheckoutError, SynapseError
+from synapse_git.base import files
+from synapse_git.base.errors import CheckoutError, SynapseError
+from synapse_git.repo import checkout, checkout_ids
 from synapse_hooks.git import hook_config, hook_files
 from synapse_hooks.git.hook_files import Hook
 

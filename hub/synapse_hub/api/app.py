@@ -14,8 +14,8 @@ from starlette.responses import Response
 from starlette.routing import BaseRoute, Route, WebSocketRoute
 from starlette.websockets import WebSocket
 
-from synapse_git.errors import InvalidScope
-from synapse_git.hub_client import MISDIRECTED
+from synapse_git.base.errors import InvalidScope
+from synapse_git.client.hub_client import MISDIRECTED
 from synapse_hub.api import (
     check_changes,
     claims,

@@ -10,9 +10,9 @@ import msgspec
 from starlette.requests import Request
 from starlette.responses import Response
 
-from synapse_git import repo_paths
-from synapse_git.constants import MAX_PATH_BYTES
-from synapse_git.repo_paths import PATHS_TYPE
+from synapse_git.base import repo_paths
+from synapse_git.base.constants import MAX_PATH_BYTES
+from synapse_git.base.repo_paths import PATHS_TYPE
 from synapse_hub.api import requests, responses
 from synapse_hub.core.commands import Action, Body, RecordOverride
 from synapse_hub.core.events import made_from

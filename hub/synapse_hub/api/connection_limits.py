@@ -19,9 +19,9 @@ from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 from uvicorn.protocols.websockets.websockets_sansio_impl import WebSocketsSansIOProtocol
 from websockets import http11
 
-from synapse_git import constants
-from synapse_git.hub_process import peer
-from synapse_git.repo_paths import PATHS_TYPE
+from synapse_git.base import constants
+from synapse_git.base.hub_process import peer
+from synapse_git.base.repo_paths import PATHS_TYPE
 from synapse_hub.api.requests import PEER
 
 # A stream of paths may be longer than other bodies, as long as it moves on, but not go on for ever.

@@ -5,7 +5,7 @@ from __future__ import annotations
 from starlette.requests import Request
 from starlette.responses import PlainTextResponse, Response
 
-from synapse_git import hook_protocol
+from synapse_git.client import hook_protocol
 from synapse_hub.api import responses
 from synapse_hub.api.host import Host
 from synapse_hub.service.services import Services

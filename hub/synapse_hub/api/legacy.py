@@ -5,7 +5,7 @@ from __future__ import annotations
 from starlette.requests import Request
 from starlette.responses import Response
 
-from synapse_git.constants import MAX_LISTED_MESSAGES
+from synapse_git.base.constants import MAX_LISTED_MESSAGES
 from synapse_hub.api import responses
 from synapse_hub.api.requests import filters, number
 from synapse_hub.core.messages import Mail, Message

@@ -17,8 +17,8 @@ from starlette.datastructures import Headers
 from starlette.requests import ClientDisconnect, Request
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-from synapse_git import files, hub_process
-from synapse_git.repo_paths import PATHS_TYPE
+from synapse_git.base import files, hub_process
+from synapse_git.base.repo_paths import PATHS_TYPE
 from synapse_hub.api.connection_limits import BoundedProtocol, configured
 from synapse_hub.api.requests import HUB, PEER, read_capped
 from synapse_hub.api.responses import problem

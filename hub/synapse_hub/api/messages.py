@@ -8,7 +8,7 @@ from urllib.parse import quote, unquote
 from starlette.requests import Request
 from starlette.responses import Response
 
-from synapse_git.constants import MAX_LISTED_MESSAGES
+from synapse_git.base.constants import MAX_LISTED_MESSAGES
 from synapse_hub.api import responses
 from synapse_hub.api.requests import RAW, admit, filters, number, peer, read_command
 from synapse_hub.api.responses import UNMET

@@ -13,7 +13,7 @@ from starlette.requests import Request
 from starlette.responses import Response
 
 from synapse_git import __version__
-from synapse_git.constants import WIRE_PROTOCOL_VERSION
+from synapse_git.base.constants import WIRE_PROTOCOL_VERSION
 from synapse_hub.api import responses
 from synapse_hub.api.legacy import unread_letters
 from synapse_hub.api.requests import number

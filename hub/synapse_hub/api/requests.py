@@ -10,7 +10,7 @@ from urllib.parse import unquote
 
 from starlette.requests import ClientDisconnect, HTTPConnection, Request
 
-from synapse_git import constants
+from synapse_git.base import constants
 from synapse_hub.core.claim import TaskKey
 from synapse_hub.core.commands import Body, Command, Keyed, RecordEvent, TaskCommand
 from synapse_hub.core.name_ownership import impostor

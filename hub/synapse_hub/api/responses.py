@@ -9,7 +9,7 @@ import msgspec
 from starlette.responses import Response, StreamingResponse
 
 from synapse_git import __version__
-from synapse_git.constants import WIRE_PROTOCOL_VERSION
+from synapse_git.base.constants import WIRE_PROTOCOL_VERSION
 from synapse_hub.core.refusals import Refusal
 from synapse_hub.service.problems import problem_document
 from synapse_hub.team.peer_client import Reply

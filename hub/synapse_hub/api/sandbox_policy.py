@@ -12,8 +12,11 @@ import re
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-from synapse_git import agent_names, checkout, files, hook_protocol, processes, repo_paths, texts
-from synapse_git.constants import COMMAND
+from synapse_git.agents import agent_names
+from synapse_git.base import files, processes, repo_paths, texts
+from synapse_git.base.constants import COMMAND
+from synapse_git.client import hook_protocol
+from synapse_git.repo import checkout
 from synapse_hub.guard.transport import hook_call
 
 _POSTS = frozenset(

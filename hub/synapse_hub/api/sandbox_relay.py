@@ -1,4 +1,4 @@
-"""The hub's side of `synapse_git.sandbox_relay`: find request files, and pass them to the hub's own socket.
+"""The hub's side of `synapse_git.client.sandbox_relay`: find request files, and pass them to the hub's own socket.
 
 The hub runs outside the sandbox, so every request goes through `sandbox_policy` first.
 """
@@ -19,10 +19,12 @@ from contextlib import contextmanager, suppress
 
 import msgspec
 
-from synapse_git import checkout_ids, hook_protocol, hub_process, sandbox_relay
-from synapse_git.constants import CLIENT_DEADLINE_SECONDS
-from synapse_git.errors import SynapseError
-from synapse_git.sandbox_relay import CLIENT_BYTE, HUB_BYTE, PREFIX
+from synapse_git.base import hub_process
+from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS
+from synapse_git.base.errors import SynapseError
+from synapse_git.client import hook_protocol, sandbox_relay
+from synapse_git.client.sandbox_relay import CLIENT_BYTE, HUB_BYTE, PREFIX
+from synapse_git.repo import checkout_ids
 from synapse_hub.api import sandbox_policy
 from synapse_hub.api.sandbox_policy import Forbidden, Request
 

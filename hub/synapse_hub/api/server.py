@@ -15,7 +15,7 @@ from typing import cast
 import uvicorn
 from starlette.types import ASGIApp
 
-from synapse_git import files, hub_process
+from synapse_git.base import files, hub_process
 from synapse_hub.api.listeners import open_listener
 from synapse_hub.core.events import Event
 from synapse_hub.service.services import Services

@@ -13,7 +13,7 @@ import msgspec
 from msgspec.structs import replace
 from starlette.websockets import WebSocket, WebSocketDisconnect, WebSocketState
 
-from synapse_git import constants
+from synapse_git.base import constants
 from synapse_hub.api.requests import peer, principal
 from synapse_hub.core.commands import Acknowledge, BindName, ReleaseName, SendMessage, UncheckedNumber
 from synapse_hub.core.events import made_from

@@ -22,8 +22,8 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, JSONResponse, PlainTextResponse, Response
 from starlette.types import Receive, Scope, Send
 
-from synapse_git import texts
-from synapse_git.errors import SynapseError
+from synapse_git.base import texts
+from synapse_git.base.errors import SynapseError
 from synapse_hub.api import responses
 from synapse_hub.api.host import Host
 from synapse_hub.api.listeners import bind, open_listener

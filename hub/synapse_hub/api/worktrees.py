@@ -9,9 +9,9 @@ from urllib.parse import parse_qs
 from starlette.requests import Request
 from starlette.responses import Response
 
-from synapse_git.constants import MAX_NAMED_CONFLICTS
-from synapse_git.errors import SynapseError
-from synapse_git.repo_paths import WirePath, from_wire, normalise, paths_to_wire
+from synapse_git.base.constants import MAX_NAMED_CONFLICTS
+from synapse_git.base.errors import SynapseError
+from synapse_git.base.repo_paths import WirePath, from_wire, normalise, paths_to_wire
 from synapse_hub.api import requests, responses
 from synapse_hub.api.host import Host
 from synapse_hub.core.commands import (

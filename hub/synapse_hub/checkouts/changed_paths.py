@@ -10,9 +10,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
-from synapse_git import checkout, git, refs, repo_paths, uncommitted
-from synapse_git.checkout import Checkout
-from synapse_git.errors import CheckoutError
+from synapse_git.base import repo_paths
+from synapse_git.base.errors import CheckoutError
+from synapse_git.repo import checkout, git, refs, uncommitted
+from synapse_git.repo.checkout import Checkout
 
 _NAMES = ("-z", "--name-only", "--no-renames", "--no-relative", "--ignore-submodules=none")
 _STAGED = ("diff-index", "--cached", *_NAMES, "--ita-invisible-in-index")

@@ -10,7 +10,7 @@ import re
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from synapse_git import refs
+from synapse_git.repo import refs
 
 _NONE = "0" * 40
 _COMMITTING = ("commit", "cherry-pick", "revert", "am", "rebase", "merge", "pull")

@@ -8,9 +8,10 @@ from typing import NamedTuple
 
 import pygit2
 
-from synapse_git import git, trial_merge
-from synapse_git.errors import CheckoutError
-from synapse_git.trial_merge import Merged, Merger, NewCommit
+from synapse_git.base.errors import CheckoutError
+from synapse_git.merging import trial_merge
+from synapse_git.merging.trial_merge import Merged, Merger, NewCommit
+from synapse_git.repo import git
 
 # Each commit of a range costs two Git calls.
 _MAX_PICKS = 50

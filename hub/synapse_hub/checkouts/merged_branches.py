@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable, Sequence
 
-from synapse_git import git, uncommitted
+from synapse_git.repo import git, uncommitted
 
 # How many commits of the other branch are compared.
 _MAX_COMMITS = 200

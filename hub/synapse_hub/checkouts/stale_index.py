@@ -13,8 +13,9 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import NamedTuple
 
-from synapse_git import files, git, refs, repo_paths, uncommitted
-from synapse_git.errors import CheckoutError
+from synapse_git.base import files, repo_paths
+from synapse_git.base.errors import CheckoutError
+from synapse_git.repo import git, refs, uncommitted
 from synapse_hub.checkouts import changed_paths, head_moves
 
 _NOTE = "synapse/index-behind"

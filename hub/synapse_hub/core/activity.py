@@ -8,9 +8,9 @@ from __future__ import annotations
 from itertools import islice
 from typing import NamedTuple
 
-from synapse_git import agent_names
-from synapse_git.bounded import trim
-from synapse_git.constants import EDIT_INTENT_SECONDS, MAX_REMEMBERED_EDITS, PRESENCE_SECONDS
+from synapse_git.agents import agent_names
+from synapse_git.base.bounded import trim
+from synapse_git.base.constants import EDIT_INTENT_SECONDS, MAX_REMEMBERED_EDITS, PRESENCE_SECONDS
 
 _MAX_AGENTS = 1000
 # File systems stamp files with a clock that is a little behind.

@@ -6,9 +6,9 @@ import hashlib
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 
-from synapse_git import constants
-from synapse_git.agent_names import SUBAGENT
-from synapse_git.repo_paths import ROOT, covers, from_wire
+from synapse_git.agents.agent_names import SUBAGENT
+from synapse_git.base import constants
+from synapse_git.base.repo_paths import ROOT, covers, from_wire
 from synapse_hub.core import path_index
 from synapse_hub.core.claim import Claim, comparable, tree_key
 from synapse_hub.core.commands import ClaimEdit, EndFinished, TakeClaim

@@ -6,8 +6,8 @@ from typing import Any
 
 import msgspec
 
-from synapse_git.constants import DEFAULT_WORKTREE, EXTEND_BELOW_SHARE, NAMES_TREE
-from synapse_git.repo_paths import ROOT, WirePath, fold, from_wire
+from synapse_git.base.constants import DEFAULT_WORKTREE, EXTEND_BELOW_SHARE, NAMES_TREE
+from synapse_git.base.repo_paths import ROOT, WirePath, fold, from_wire
 
 TaskKey = tuple[str, str]
 TreeKey = tuple[str, str]

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import msgspec
 
-from synapse_git import texts
-from synapse_git.constants import MAX_CHECKPOINT_BYTES, REVOCATION_SECONDS
-from synapse_git.repo_paths import from_wire
+from synapse_git.base import texts
+from synapse_git.base.constants import MAX_CHECKPOINT_BYTES, REVOCATION_SECONDS
+from synapse_git.base.repo_paths import from_wire
 from synapse_hub.core import commands, refusals
 from synapse_hub.core.claim import Claim, peer_of
 from synapse_hub.core.events import (

@@ -6,7 +6,7 @@ from typing import Annotated, Any, Literal
 
 import msgspec
 
-from synapse_git.constants import MAX_SLOTS
+from synapse_git.base.constants import MAX_SLOTS
 from synapse_hub.core.events import (
     ForeignEditSeen,
     GuardDenied,

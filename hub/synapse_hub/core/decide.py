@@ -7,8 +7,8 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from synapse_git.constants import IDEMPOTENCY_RETENTION_SECONDS, MAX_IDEMPOTENCY_KEYS
-from synapse_git.repo_paths import to_wire
+from synapse_git.base.constants import IDEMPOTENCY_RETENTION_SECONDS, MAX_IDEMPOTENCY_KEYS
+from synapse_git.base.repo_paths import to_wire
 from synapse_hub.core import (
     automatic_claims,
     claim_changes,

@@ -11,7 +11,7 @@ from typing import Any, TypeVar, get_args
 import msgspec
 from msgspec.structs import asdict
 
-from synapse_git.repo_paths import WirePath
+from synapse_git.base.repo_paths import WirePath
 from synapse_hub.core.claim import Claim, TaskKey
 
 E = TypeVar("E", bound="Event")

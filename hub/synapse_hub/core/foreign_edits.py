@@ -7,9 +7,9 @@ from typing import Any
 
 import msgspec
 
-from synapse_git import agent_names
-from synapse_git.constants import LANDING, MAX_NAMED_CONFLICTS
-from synapse_git.repo_paths import to_wire
+from synapse_git.agents import agent_names
+from synapse_git.base.constants import LANDING, MAX_NAMED_CONFLICTS
+from synapse_git.base.repo_paths import to_wire
 from synapse_hub.core import path_index
 from synapse_hub.core.activity import Activity
 from synapse_hub.core.claim import Claim, comparable, tree_key

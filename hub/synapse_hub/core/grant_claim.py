@@ -6,9 +6,9 @@ from collections.abc import Iterable
 
 from msgspec.structs import replace
 
-from synapse_git import constants, texts
-from synapse_git.agent_names import related
-from synapse_git.repo_paths import ROOT, WirePath, from_wire, paths_to_wire, upwards
+from synapse_git.agents.agent_names import related
+from synapse_git.base import constants, texts
+from synapse_git.base.repo_paths import ROOT, WirePath, from_wire, paths_to_wire, upwards
 from synapse_hub.core import path_index, refusals
 from synapse_hub.core.claim import Claim, TaskKey, comparable, peer_of, tree_key
 from synapse_hub.core.commands import TakeClaim

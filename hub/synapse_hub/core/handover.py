@@ -7,7 +7,7 @@ from typing import Any
 
 import msgspec
 
-from synapse_git.constants import MAX_IDEMPOTENCY_KEYS
+from synapse_git.base.constants import MAX_IDEMPOTENCY_KEYS
 from synapse_hub.core.claim import Claim
 from synapse_hub.core.commands import Command
 from synapse_hub.core.events import (

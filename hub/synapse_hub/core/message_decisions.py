@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec.structs import asdict, replace
 
-from synapse_git import constants
+from synapse_git.base import constants
 from synapse_hub.core.commands import Acknowledge, AddNote, OfferResource, SendMessage
 from synapse_hub.core.events import (
     MessageAcknowledged,

@@ -12,7 +12,7 @@ from typing import Any
 import msgspec
 from msgspec.structs import asdict, replace
 
-from synapse_git import constants
+from synapse_git.base import constants
 from synapse_hub.core.events import (
     MessageAcknowledged,
     MessageSent,

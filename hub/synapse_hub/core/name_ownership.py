@@ -7,8 +7,13 @@ also by a replay (Spec: INV-RR-2).
 
 from __future__ import annotations
 
-from synapse_git.constants import DEFAULT_LEASE_OFFLINE_TTL, KEY_RETENTION_SECONDS, MAX_BOUND_NAMES, MAX_PINNED_KEYS
-from synapse_git.texts import shell_operand
+from synapse_git.base.constants import (
+    DEFAULT_LEASE_OFFLINE_TTL,
+    KEY_RETENTION_SECONDS,
+    MAX_BOUND_NAMES,
+    MAX_PINNED_KEYS,
+)
+from synapse_git.base.texts import shell_operand
 from synapse_hub.core.commands import BindName, EndSessions, ReclaimName, ReleaseName
 from synapse_hub.core.events import (
     Event,

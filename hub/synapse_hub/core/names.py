@@ -6,7 +6,7 @@ from typing import assert_never
 
 import msgspec
 
-from synapse_git.constants import DEFAULT_LEASE_OFFLINE_TTL, MAX_BOUND_NAMES, MAX_PINNED_KEYS
+from synapse_git.base.constants import DEFAULT_LEASE_OFFLINE_TTL, MAX_BOUND_NAMES, MAX_PINNED_KEYS
 from synapse_hub.core.events import (
     KeyPinned,
     NameBound,

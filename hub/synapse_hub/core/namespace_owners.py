@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import msgspec
 
-from synapse_git import texts
-from synapse_git.constants import LETTER_RETENTION_SECONDS, MAX_UNSENT_REPORTS
-from synapse_git.repo_paths import paths_to_wire
+from synapse_git.base import texts
+from synapse_git.base.constants import LETTER_RETENTION_SECONDS, MAX_UNSENT_REPORTS
+from synapse_git.base.repo_paths import paths_to_wire
 from synapse_hub.core import commands, events
 from synapse_hub.core.expiring_map import ExpiringMap
 from synapse_hub.core.persistent_map import Map

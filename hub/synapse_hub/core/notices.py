@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from synapse_git import agent_names
-from synapse_git.constants import (
+from synapse_git.agents import agent_names
+from synapse_git.base.constants import (
     AUTOMATIC,
     COMMAND,
     HUB_AGENT,
@@ -18,8 +18,8 @@ from synapse_git.constants import (
     MAX_NAMED_CONFLICTS,
     NOTICE_COALESCE_SECONDS,
 )
-from synapse_git.repo_paths import WirePath, from_wire, overlap, show
-from synapse_git.texts import few, said, shell, shell_operand, shell_path
+from synapse_git.base.repo_paths import WirePath, from_wire, overlap, show
+from synapse_git.base.texts import few, said, shell, shell_operand, shell_path
 from synapse_hub.core.claim import Claim, TaskKey, comparable, peer_of
 from synapse_hub.core.events import (
     ClaimDenied,

@@ -7,9 +7,9 @@ from typing import Any
 
 import msgspec
 
-from synapse_git import texts
-from synapse_git.agent_names import acts_for
-from synapse_git.repo_paths import ROOT, from_wire, paths_to_wire, show
+from synapse_git.agents.agent_names import acts_for
+from synapse_git.base import texts
+from synapse_git.base.repo_paths import ROOT, from_wire, paths_to_wire, show
 from synapse_hub.core.claim import Claim
 from synapse_hub.core.commands import HandOff, TaskCommand
 from synapse_hub.core.events import Event, Holder

@@ -13,7 +13,7 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from synapse_git import constants
+from synapse_git.base import constants
 from synapse_hub.core import events, path_index
 from synapse_hub.core.claim import Claim, TaskKey, TreeKey
 from synapse_hub.core.expiring_map import ExpiringMap

@@ -9,9 +9,9 @@ from typing import Any
 
 import msgspec
 
-from synapse_git.agent_names import acts_for, related
-from synapse_git.constants import AUTOMATIC, MAX_NAMED_CONFLICTS
-from synapse_git.repo_paths import paths_to_wire, to_wire
+from synapse_git.agents.agent_names import acts_for, related
+from synapse_git.base.constants import AUTOMATIC, MAX_NAMED_CONFLICTS
+from synapse_git.base.repo_paths import paths_to_wire, to_wire
 from synapse_hub.core import path_index, refusals
 from synapse_hub.core.claim import Claim, TaskKey, comparable, tree_key
 from synapse_hub.core.commands import RecordOverride

@@ -8,8 +8,10 @@ import os
 import threading
 from collections.abc import Callable
 
-from synapse_git import git, hook_protocol, hub_process
-from synapse_git.constants import CLIENT_DEADLINE_SECONDS, MAX_HOOK_PAYLOAD_BYTES
+from synapse_git.base import hub_process
+from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS, MAX_HOOK_PAYLOAD_BYTES
+from synapse_git.client import hook_protocol
+from synapse_git.repo import git
 from synapse_hub.guard.calls import unchecked
 from synapse_hub.guard.calls.agent_hooks import AgentHooks
 from synapse_hub.guard.calls.command_calls import CommandCalls

@@ -15,7 +15,7 @@ from typing import Any
 
 import msgspec
 
-from synapse_git import files
+from synapse_git.base import files
 from synapse_hub.core.events import IncarnationStarted
 from synapse_hub.core.state import State, apply
 from synapse_hub.journal import json_lines_export

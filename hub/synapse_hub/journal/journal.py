@@ -11,7 +11,7 @@ from functools import partial
 
 import msgspec
 
-from synapse_git import files
+from synapse_git.base import files
 from synapse_hub.core.events import Event
 from synapse_hub.core.state import State, apply
 from synapse_hub.journal.formats import NewerFormat

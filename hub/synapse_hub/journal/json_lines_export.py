@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from synapse_git import files
+from synapse_git.base import files
 from synapse_hub.journal import formats
 from synapse_hub.journal.journal import Mark
 from synapse_hub.journal.rows_and_snapshots import Record, Snapshot

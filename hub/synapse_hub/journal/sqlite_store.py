@@ -10,7 +10,7 @@ from contextlib import ExitStack, closing, contextmanager, suppress
 from typing import Any, Self, TypeVar
 from urllib.parse import quote
 
-from synapse_git import trusted_programs
+from synapse_git.base import trusted_programs
 from synapse_hub.core.events import AUDIT_KINDS
 from synapse_hub.journal import formats
 from synapse_hub.journal.rows_and_snapshots import Record, Snapshot

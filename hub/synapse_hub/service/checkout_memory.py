@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 
 import msgspec
 
-from synapse_git.bounded import trim
+from synapse_git.base.bounded import trim
 from synapse_hub.core.activity import Activity
 from synapse_hub.core.claim import TreeKey
 

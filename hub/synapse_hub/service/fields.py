@@ -10,7 +10,7 @@ from typing import Any, TypeVar
 import msgspec
 from msgspec.structs import replace
 
-from synapse_git import constants, repo_paths
+from synapse_git.base import constants, repo_paths
 from synapse_hub.core.commands import Body, OfferResource, TakeClaim
 from synapse_hub.core.refusals import Rejected
 

@@ -9,7 +9,7 @@ from typing import TypeVar
 
 import msgspec
 
-from synapse_git import constants, repo_paths
+from synapse_git.base import constants, repo_paths
 from synapse_hub.core.refusals import Rejected
 
 T = TypeVar("T")

@@ -7,9 +7,9 @@ from typing import Any
 
 import msgspec
 
-from synapse_git.checkout import canonical
-from synapse_git.constants import NAMES_TREE
-from synapse_git.repo_paths import from_wire
+from synapse_git.base.constants import NAMES_TREE
+from synapse_git.base.repo_paths import from_wire
+from synapse_git.repo.checkout import canonical
 from synapse_hub.core import path_index
 from synapse_hub.core.claim import Claim
 from synapse_hub.core.commands import (

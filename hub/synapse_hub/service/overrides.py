@@ -13,8 +13,8 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from synapse_git import repo_paths
-from synapse_git.errors import InvalidScope
+from synapse_git.base import repo_paths
+from synapse_git.base.errors import InvalidScope
 from synapse_hub.core.commands import Command, Keyed, RecordOverride
 from synapse_hub.core.refusals import Decided, Rejected
 from synapse_hub.journal import formats

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from synapse_git.errors import REASONS
+from synapse_git.base.errors import REASONS
 from synapse_hub.core.refusals import Refusal
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Sequence
 
-from synapse_git.constants import IDENTITY_CLOSE_CODE, NAME_OWNED_CLOSE_CODE
+from synapse_git.base.constants import IDENTITY_CLOSE_CODE, NAME_OWNED_CLOSE_CODE
 from synapse_hub.core.commands import EndSessions, ExtendLeases
 from synapse_hub.core.events import Event, MessageSent, NameReclaimed, NameReleased
 from synapse_hub.writer import Hub

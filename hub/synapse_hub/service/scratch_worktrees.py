@@ -1,6 +1,6 @@
 """`doctor` tries a refusal in a worktree of its own. That one is neither shown nor recorded."""
 
-from synapse_git.agent_names import PROOF
+from synapse_git.agents.agent_names import PROOF
 from synapse_hub.core.events import WorktreeRegistered
 
 

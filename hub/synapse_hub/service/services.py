@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable, Sequence
 from functools import partial
 
-from synapse_git.bounded import trim
+from synapse_git.base.bounded import trim
 from synapse_hub import async_writer, hub_config
 from synapse_hub.core.commands import Command
 from synapse_hub.core.events import Event

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from synapse_git import texts
-from synapse_git.constants import DEFAULT_TTL_SECONDS, REVOCATION_SECONDS
+from synapse_git.base import texts
+from synapse_git.base.constants import DEFAULT_TTL_SECONDS, REVOCATION_SECONDS
 from synapse_hub.core.claim import Claim
 from synapse_hub.core.handover import Holdings, InheritNamespace, holdings_of
 from synapse_hub.core.refusals import Refusal, Rejected

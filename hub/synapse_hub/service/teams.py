@@ -11,9 +11,9 @@ from urllib.parse import urlencode
 
 import msgspec
 
-from synapse_git import texts
-from synapse_git.checkout import canonical
-from synapse_git.constants import HUB_AGENT, OWNER_DEADLINE_SECONDS
+from synapse_git.base import texts
+from synapse_git.base.constants import HUB_AGENT, OWNER_DEADLINE_SECONDS
+from synapse_git.repo.checkout import canonical
 from synapse_hub import hub_config
 from synapse_hub.core.claim import Claim, peer_of
 from synapse_hub.core.commands import RecordEvent, ReleaseClaim

@@ -9,7 +9,7 @@ import asyncio
 import os
 import time
 
-from synapse_git.repo_paths import from_wire, to_bytes
+from synapse_git.base.repo_paths import from_wire, to_bytes
 from synapse_hub.service.checkout_memory import WatchState
 from synapse_hub.service.services import Services
 from synapse_hub.service.worktrees import GUARD, in_use

@@ -5,8 +5,8 @@ from __future__ import annotations
 import time
 from typing import Any
 
-from synapse_git.constants import FOREIGN_EDIT_SHOWN_SECONDS
-from synapse_git.repo_paths import paths_to_wire
+from synapse_git.base.constants import FOREIGN_EDIT_SHOWN_SECONDS
+from synapse_git.base.repo_paths import paths_to_wire
 from synapse_hub.core.claim import TaskKey
 from synapse_hub.core.commands import (
     RegisterWorktree,

@@ -15,7 +15,7 @@ from typing import get_args
 
 import msgspec
 
-from synapse_git.constants import FEED_IDLE_SECONDS, HUB_AGENT
+from synapse_git.base.constants import FEED_IDLE_SECONDS, HUB_AGENT
 from synapse_hub.core.claim import Claim, TaskKey
 from synapse_hub.core.events import ClaimGranted, Event, TaskHandedOff
 from synapse_hub.core.messages import Message

@@ -16,7 +16,7 @@ from functools import partial
 import msgspec
 
 from synapse_git import __version__
-from synapse_git.constants import (
+from synapse_git.base.constants import (
     FEED_IDLE_SECONDS,
     FEED_RENEWAL_SECONDS,
     FEED_RETRY_SECONDS,

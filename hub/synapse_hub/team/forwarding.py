@@ -11,15 +11,15 @@ from weakref import WeakValueDictionary
 
 import msgspec
 
-from synapse_git import repo_paths
-from synapse_git.constants import (
+from synapse_git.base import repo_paths
+from synapse_git.base.constants import (
     IN_FLIGHT_SECONDS,
     MAX_BODY_BYTES,
     MAX_FORWARDS_IN_FLIGHT,
     OWNER_DEADLINE_SECONDS,
     OWNER_VERDICT_DEADLINE_SECONDS,
 )
-from synapse_git.repo_paths import PATHS_TYPE
+from synapse_git.base.repo_paths import PATHS_TYPE
 from synapse_hub.core import refusals
 from synapse_hub.core.claim import Claim, TaskKey
 from synapse_hub.core.commands import HandOff, RecordEvent, ReleaseClaim, TaskCommand

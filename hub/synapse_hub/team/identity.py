@@ -16,7 +16,7 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
 from cryptography.x509.oid import NameOID
 
-from synapse_git import files, texts
+from synapse_git.base import files, texts
 
 KEY_FILE = "identity.pem"
 CERTIFICATE_FILE = "certificate.pem"

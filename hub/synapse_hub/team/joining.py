@@ -15,8 +15,8 @@ from urllib.parse import urlsplit
 
 import msgspec
 
-from synapse_git import texts
-from synapse_git.constants import JOIN_TOKEN_SECONDS, OWNER_DEADLINE_SECONDS
+from synapse_git.base import texts
+from synapse_git.base.constants import JOIN_TOKEN_SECONDS, OWNER_DEADLINE_SECONDS
 from synapse_hub.core.commands import Body
 from synapse_hub.hub_config import HubFile, Namespace, Peer
 from synapse_hub.team.peer_client import JSON, Unreachable, client_context, connection_errors, read_reply, reason_of

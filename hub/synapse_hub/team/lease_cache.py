@@ -11,14 +11,14 @@ from typing import Any
 
 import msgspec
 
-from synapse_git.constants import (
+from synapse_git.base.constants import (
     CLOCK_DRIFT_SHARE,
     IN_FLIGHT_SECONDS,
     LEASE_CACHE_SECONDS,
     MAX_CACHED_CLAIMS,
     MINIMUM_TTL_SECONDS,
 )
-from synapse_git.repo_paths import ROOT
+from synapse_git.base.repo_paths import ROOT
 from synapse_hub.core.claim import Claim, TaskKey, TreeKey, comparable, tree_key
 from synapse_hub.team.membership import Membership
 

@@ -13,7 +13,8 @@ from urllib.parse import quote
 
 import msgspec
 
-from synapse_git import checkout, files, hub_process
+from synapse_git.base import files, hub_process
+from synapse_git.repo import checkout
 from synapse_hub import hub_config
 from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.events import NamespaceGoverned, OwnershipContested, OwnershipSettled

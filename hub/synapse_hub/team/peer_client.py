@@ -16,8 +16,8 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
-from synapse_git.constants import OWNER_DEADLINE_SECONDS
-from synapse_git.errors import REASONS
+from synapse_git.base.constants import OWNER_DEADLINE_SECONDS
+from synapse_git.base.errors import REASONS
 from synapse_hub.core.refusals import Refusal
 from synapse_hub.hub_config import Peer
 from synapse_hub.team.rollback_check import HEARD, STAMP, RollbackCheck

@@ -14,12 +14,12 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from synapse_git.constants import (
+from synapse_git.base.constants import (
     DEFAULT_MESSAGE_AUTH_FUTURE_SKEW_SECONDS,
     DEFAULT_MESSAGE_AUTH_WINDOW_SECONDS,
     MAX_REMEMBERED_NONCES,
 )
-from synapse_git.texts import span
+from synapse_git.base.texts import span
 from synapse_hub.core.refusals import Refusal
 
 if TYPE_CHECKING:

@@ -12,7 +12,8 @@ from contextlib import closing, suppress
 import msgspec
 from psycopg.conninfo import conninfo_to_dict
 
-from synapse_git import __version__, files
+from synapse_git import __version__
+from synapse_git.base import files
 from synapse_hub import hub_config
 from synapse_hub.clock import LeaseClock
 from synapse_hub.core.claim import Claim

@@ -22,8 +22,8 @@ from urllib.parse import urlencode
 import msgspec
 from msgspec.structs import replace
 
-from synapse_git import texts
-from synapse_git.constants import OWNER_DEADLINE_SECONDS
+from synapse_git.base import texts
+from synapse_git.base.constants import OWNER_DEADLINE_SECONDS
 from synapse_hub.async_writer import transact
 from synapse_hub.core.claim import peer_of
 from synapse_hub.core.commands import Body, Command, RecordEvent

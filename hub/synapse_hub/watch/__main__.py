@@ -12,8 +12,8 @@ import sys
 import threading
 from collections.abc import Iterable
 
-from synapse_git import repo_paths
-from synapse_git.errors import EXIT_BUG
+from synapse_git.base import repo_paths
+from synapse_git.base.errors import EXIT_BUG
 from synapse_hub import upgrade
 from synapse_hub.watch.live_conflicts import Watched, find_for_ever
 

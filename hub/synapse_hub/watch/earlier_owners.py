@@ -12,8 +12,9 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
 
-from synapse_git import agent_names, repo_paths
-from synapse_git.constants import HISTORY_RETENTION_SECONDS
+from synapse_git.agents import agent_names
+from synapse_git.base import repo_paths
+from synapse_git.base.constants import HISTORY_RETENTION_SECONDS
 from synapse_git.history.reading import Reading
 
 # Before the id of a session that had ended, in the place of a name.

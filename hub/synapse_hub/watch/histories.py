@@ -11,12 +11,12 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing, suppress
 from functools import partial
 
-from synapse_git import checkout, checkout_ids
-from synapse_git.checkout import Checkout
-from synapse_git.errors import CheckoutError, SynapseError
+from synapse_git.base.errors import CheckoutError, SynapseError
 from synapse_git.history import damage, disk_use, location, moved_repository, selection, upkeep
 from synapse_git.history.store import HistoryDamaged, Store
 from synapse_git.history.writers import names
+from synapse_git.repo import checkout, checkout_ids
+from synapse_git.repo.checkout import Checkout
 from synapse_hub.threads import in_thread
 from synapse_hub.watch.earlier_owners import EarlierOwners
 from synapse_hub.watch.repository_history import Publish, RepositoryHistory

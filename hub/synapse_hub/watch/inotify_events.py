@@ -16,9 +16,10 @@ from contextlib import suppress
 
 from inotify_simple import Event, INotify, flags
 
-from synapse_git import refs, repo_paths
-from synapse_git.errors import CheckoutError
+from synapse_git.base import repo_paths
+from synapse_git.base.errors import CheckoutError
 from synapse_git.history.working_tree import WorkingTree
+from synapse_git.repo import refs
 from synapse_hub.watch.root_inode import inode
 
 _CHANGES = flags.MODIFY | flags.CLOSE_WRITE | flags.ATTRIB | flags.CREATE | flags.DELETE

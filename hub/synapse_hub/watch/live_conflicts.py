@@ -10,8 +10,11 @@ from collections.abc import Collection, Sequence
 from functools import lru_cache
 from typing import NamedTuple
 
-from synapse_git import checkout, conflicts, hub_client, refs, repo_paths
-from synapse_git.errors import HubUnreachable, Refused, SynapseError
+from synapse_git.base import repo_paths
+from synapse_git.base.errors import HubUnreachable, Refused, SynapseError
+from synapse_git.client import hub_client
+from synapse_git.merging import conflicts
+from synapse_git.repo import checkout, refs
 
 _PAUSE_S = 2.0
 _STAMPS_EVERY_S = 15.0

@@ -14,7 +14,7 @@ import unicodedata
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 
-from synapse_git import files, repo_paths
+from synapse_git.base import files, repo_paths
 from synapse_hub.watch.root_inode import inode
 
 # watchfiles polls its own queue this often.

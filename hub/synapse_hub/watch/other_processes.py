@@ -9,7 +9,7 @@ from contextlib import suppress
 
 import psutil
 
-from synapse_git import files, process_table, processes, repo_paths
+from synapse_git.base import files, process_table, processes, repo_paths
 
 # On Linux, start times count from a boot time that has whole seconds.
 START_PRECISION_S = 1.0

@@ -9,9 +9,8 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
 
-from synapse_git import checkout, checkout_ids, files, git, refs
-from synapse_git.checkout import Checkout
-from synapse_git.errors import CheckoutError
+from synapse_git.base import files
+from synapse_git.base.errors import CheckoutError
 from synapse_git.history import losses, selection, uncovered
 from synapse_git.history.calls import Calls
 from synapse_git.history.git_objects import GitObjects
@@ -20,6 +19,8 @@ from synapse_git.history.recorder import Cause, Recorder
 from synapse_git.history.store import Store
 from synapse_git.history.working_tree import WorkingTree
 from synapse_git.history.writers import Writer
+from synapse_git.repo import checkout, checkout_ids, git, refs
+from synapse_git.repo.checkout import Checkout
 from synapse_hub.threads import in_thread
 from synapse_hub.watch.earlier_owners import EarlierOwners
 from synapse_hub.watch.watched_checkout import WatchedCheckout

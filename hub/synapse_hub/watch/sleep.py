@@ -5,7 +5,7 @@ Its file events stay on, so every edit is still recorded at once, and a call fin
 
 from __future__ import annotations
 
-from synapse_git import files
+from synapse_git.base import files
 from synapse_hub.watch.repository_history import RepositoryHistory
 
 AWAKE_S = 30.0

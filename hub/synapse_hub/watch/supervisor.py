@@ -10,7 +10,7 @@ import sys
 import time
 from collections.abc import Mapping
 
-from synapse_git.repo_paths import WirePath
+from synapse_git.base.repo_paths import WirePath
 
 # How soon a watcher that ended by itself is started again; twice as late each time, until one lives for so long.
 _FIRST_PAUSE_S = 0.5

@@ -9,11 +9,12 @@ from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from typing import Protocol
 
-from synapse_git import files, git, refs, shared_mounts
-from synapse_git.errors import CheckoutError
+from synapse_git.base import files, shared_mounts
+from synapse_git.base.errors import CheckoutError
 from synapse_git.history import periods
 from synapse_git.history.reading import Reading
 from synapse_git.history.recorder import Cause, Change, Recorder
+from synapse_git.repo import git, refs
 from synapse_hub.watch import file_events
 
 # Between sync points, a burst of writes is recorded once it has paused, or after the longer time.

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, rule
 
-from synapse_git import checkout
+from synapse_git.repo import checkout
 from tests.box import Box, Result
 from tests.machine.git.layouts import FILES, Layout
 from tests.machine.git.oracle import Key, Oracle, Touched

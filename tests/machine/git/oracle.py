@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from synapse_git import hub_client
+from synapse_git.client import hub_client
 from tests.box import Box
 
 

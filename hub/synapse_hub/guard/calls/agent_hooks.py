@@ -13,14 +13,16 @@ import time
 from contextlib import suppress
 from typing import Any
 
-from synapse_git import agent_names, git, pending_calls, texts
-from synapse_git.agent_names import OVER, AgentSession
-from synapse_git.checkout import Checkout
-from synapse_git.constants import AGENT_CHECK_DEADLINE_SECONDS
-from synapse_git.errors import EXIT_REFUSED, AnotherHub, CheckoutError, Refused, SynapseError
-from synapse_git.hook_protocol import ATTENDED
-from synapse_git.running_calls import RunningCall
-from synapse_git.versioned_files import NewerFormat
+from synapse_git.agents import agent_names, pending_calls
+from synapse_git.agents.agent_names import OVER, AgentSession
+from synapse_git.agents.running_calls import RunningCall
+from synapse_git.base import texts
+from synapse_git.base.constants import AGENT_CHECK_DEADLINE_SECONDS
+from synapse_git.base.errors import EXIT_REFUSED, AnotherHub, CheckoutError, Refused, SynapseError
+from synapse_git.base.versioned_files import NewerFormat
+from synapse_git.client.hook_protocol import ATTENDED
+from synapse_git.repo import git
+from synapse_git.repo.checkout import Checkout
 from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.events import GuardOverridden
 from synapse_hub.guard.calls import unchecked

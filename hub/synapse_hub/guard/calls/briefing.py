@@ -5,11 +5,13 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Sequence
 
-from synapse_git import agent_names, checkout, guard_settings, repo_paths, texts
-from synapse_git.checkout import Checkout
+from synapse_git.agents import agent_names
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.repo_paths import from_wire
 from synapse_git.history import upkeep
-from synapse_git.repo_paths import from_wire
-from synapse_git.spelling import Spelling
+from synapse_git.repo import checkout, guard_settings
+from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.spelling import Spelling
 from synapse_hub.core.claim import Claim
 from synapse_hub.guard.claims.guarded_checkouts import guarded
 from synapse_hub.guard.claims.judge import Author, Judge

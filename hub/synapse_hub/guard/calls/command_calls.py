@@ -5,9 +5,9 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 
-from synapse_git import texts
-from synapse_git.checkout import Checkout
-from synapse_git.errors import CheckoutError
+from synapse_git.base import texts
+from synapse_git.base.errors import CheckoutError
+from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.command_checks import AgentCommands
 from synapse_hub.guard.calls.shared_files import SharedFile, SharedFiles
 from synapse_hub.guard.claims.guarded_checkouts import guarded

@@ -6,8 +6,8 @@ import os
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from synapse_git.checkout import Checkout
-from synapse_git.errors import EXIT_REFUSED, Refused
+from synapse_git.base.errors import EXIT_REFUSED, Refused
+from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.deleted_branches import DeletedBranches
 from synapse_hub.guard.calls.foreseen_commits import ForeseenCommits
 from synapse_hub.guard.claims.after_commit import AfterCommit

@@ -6,7 +6,7 @@ import json
 import os
 import stat
 
-from synapse_git.bounded import trim
+from synapse_git.base.bounded import trim
 from synapse_hub.guard.dialects.agent_event import AgentEvent
 
 _MAX_AGENTS = 1000

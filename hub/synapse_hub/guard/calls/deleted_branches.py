@@ -7,10 +7,11 @@ from collections.abc import Mapping, Sequence
 from functools import lru_cache
 from typing import NamedTuple
 
-from synapse_git import git, refs, repo_paths, texts
-from synapse_git.bounded import trim
-from synapse_git.checkout import Checkout
-from synapse_git.files import written_at
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.bounded import trim
+from synapse_git.base.files import written_at
+from synapse_git.repo import git, refs
+from synapse_git.repo.checkout import Checkout
 from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.events import WorkLost
 from synapse_hub.guard.claims.judge import Author

@@ -8,10 +8,12 @@ from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
 
-from synapse_git import agent_names, git, repo_paths, texts
-from synapse_git.checkout import Checkout
-from synapse_git.errors import CheckoutError, SynapseError
+from synapse_git.agents import agent_names
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import CheckoutError, SynapseError
 from synapse_git.history.attribution import EDIT
+from synapse_git.repo import git
+from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.core.activity import Activity
 from synapse_hub.guard.calls.command_checks import AgentCommands

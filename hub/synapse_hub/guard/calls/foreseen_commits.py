@@ -11,8 +11,8 @@ import tempfile
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
-from synapse_git import git, refs
-from synapse_git.checkout import Checkout
+from synapse_git.repo import git, refs
+from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.git.git_hooks import GitHooks
 from synapse_hub.guard.rules.scene import Scene
 from synapse_hub.guard.shell.effects import (

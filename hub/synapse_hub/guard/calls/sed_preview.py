@@ -7,7 +7,7 @@ import subprocess
 import tempfile
 from collections.abc import Sequence
 
-from synapse_git import trusted_programs
+from synapse_git.base import trusted_programs
 from synapse_hub.guard.shell.command import Command, FileChange, Word
 from synapse_hub.guard.shell.file_changes import SED_VALUED
 from synapse_hub.guard.shell.options import arguments

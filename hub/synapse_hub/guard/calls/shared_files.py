@@ -12,14 +12,16 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from synapse_git import agent_names, git, repo_paths, sharing, texts
-from synapse_git.bounded import trim
-from synapse_git.checkout import Checkout
-from synapse_git.history import line_owners
+from synapse_git.agents import agent_names
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.bounded import trim
+from synapse_git.history import line_owners, sharing
 from synapse_git.history.attribution import EDIT, Call
 from synapse_git.history.records import Entry
 from synapse_git.history.store import Stored
 from synapse_git.history.writers import Writer, names
+from synapse_git.repo import git
+from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls import edit_preview, sed_preview
 from synapse_hub.guard.calls.edit_preview import Touched
 from synapse_hub.guard.dialects.agent_event import AgentEvent

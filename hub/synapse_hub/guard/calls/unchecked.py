@@ -11,9 +11,10 @@ import re
 from collections.abc import Sequence
 from typing import Any
 
-from synapse_git import texts, unchecked_calls
-from synapse_git.constants import MAX_HOOK_PAYLOAD_BYTES
-from synapse_git.layout import guarded_root
+from synapse_git.agents import unchecked_calls
+from synapse_git.base import texts
+from synapse_git.base.constants import MAX_HOOK_PAYLOAD_BYTES
+from synapse_git.base.layout import guarded_root
 from synapse_hub.guard.dialects import DIALECTS, dialect_of
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect, decode, encode
 from synapse_hub.guard.rules import table

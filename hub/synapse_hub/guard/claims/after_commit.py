@@ -16,13 +16,15 @@ from contextlib import suppress
 from itertools import groupby
 from typing import NamedTuple
 
-from synapse_git import agent_names, checkout, checkout_ids, files, git, guard_settings, refs, repo_paths, texts
-from synapse_git.checkout import Checkout
-from synapse_git.constants import AUTOMATIC, CLIENT_DEADLINE_SECONDS, LANDING
-from synapse_git.errors import SynapseError
+from synapse_git.agents import agent_names
+from synapse_git.base import files, repo_paths, texts
+from synapse_git.base.constants import AUTOMATIC, CLIENT_DEADLINE_SECONDS, LANDING
+from synapse_git.base.errors import SynapseError
+from synapse_git.base.repo_paths import from_wire
 from synapse_git.history.writers import names
-from synapse_git.repo_paths import from_wire
-from synapse_git.spelling import Spelling
+from synapse_git.repo import checkout, checkout_ids, git, guard_settings, refs
+from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.spelling import Spelling
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.checkouts.changed_paths import Paths
 from synapse_hub.checkouts.head_moves import HeadMoves, Move

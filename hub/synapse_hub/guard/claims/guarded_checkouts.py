@@ -6,9 +6,10 @@ import os
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
-from synapse_git import checkout, git, repo_paths
-from synapse_git.checkout import Checkout
-from synapse_git.errors import CheckoutError, SynapseError
+from synapse_git.base import repo_paths
+from synapse_git.base.errors import CheckoutError, SynapseError
+from synapse_git.repo import checkout, git
+from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.claims.judge import Judge
 
 

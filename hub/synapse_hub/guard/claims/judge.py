@@ -15,12 +15,14 @@ from typing import Any, NamedTuple, TypeVar
 
 import pygit2
 
-from synapse_git import agent_names, checkout, checkout_ids, git, guard_settings, repo_paths, texts
-from synapse_git.checkout import Checkout
-from synapse_git.constants import CLIENT_DEADLINE_SECONDS, MAX_NOTE_BYTES, PRIVATE_INDEX
-from synapse_git.errors import AnotherHub, Refused, SynapseError
-from synapse_git.guard_settings import Policy
-from synapse_git.spelling import Spelling
+from synapse_git.agents import agent_names
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS, MAX_NOTE_BYTES, PRIVATE_INDEX
+from synapse_git.base.errors import AnotherHub, Refused, SynapseError
+from synapse_git.repo import checkout, checkout_ids, git, guard_settings
+from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.guard_settings import Policy
+from synapse_git.repo.spelling import Spelling
 from synapse_hub.checkouts.changed_paths import Changed, in_tree
 from synapse_hub.core import path_index
 from synapse_hub.core.activity import Activity

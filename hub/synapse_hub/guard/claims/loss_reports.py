@@ -8,14 +8,16 @@ import threading
 import time
 from collections.abc import Sequence
 
-from synapse_git import agent_names, checkout, git, guard_settings, repo_paths, texts
-from synapse_git.constants import MAX_NAMED_CONFLICTS
-from synapse_git.errors import CheckoutError, SynapseError
+from synapse_git.agents import agent_names
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.constants import MAX_NAMED_CONFLICTS
+from synapse_git.base.errors import CheckoutError, SynapseError
 from synapse_git.history import losses, versions
 from synapse_git.history.attribution import EDIT
 from synapse_git.history.losses import Loss
 from synapse_git.history.store import OPEN, REPORTED, UNREPORTED, Stored
 from synapse_git.history.write_back import write_back
+from synapse_git.repo import checkout, git, guard_settings
 from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.events import WorkLost
 from synapse_hub.guard.claims.judge import Judge

@@ -6,10 +6,10 @@ import os
 import time
 from weakref import WeakKeyDictionary
 
-from synapse_git import checkout, git
 from synapse_git.history import losses
 from synapse_git.history.git_objects import GITLINK
 from synapse_git.history.recorder import Change
+from synapse_git.repo import checkout, git
 from synapse_hub.core.foreign_edits import Seen
 from synapse_hub.guard.claims.judge import Judge
 from synapse_hub.guard.claims.loss_reports import LONGEST_HOOKS_S, LossReports

@@ -7,15 +7,17 @@ import os
 import time
 from collections.abc import Collection
 
-from synapse_git import agent_names, checkout, git, repo_paths, texts
+from synapse_git.agents import agent_names
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.constants import AUTOMATIC, CLIENT_DEADLINE_SECONDS
+from synapse_git.base.errors import CheckoutError
 from synapse_git.changes import undo
 from synapse_git.changes.undo import Outcome, Request
 from synapse_git.changes.work import by, is_called
-from synapse_git.checkout import Checkout
-from synapse_git.constants import AUTOMATIC, CLIENT_DEADLINE_SECONDS
-from synapse_git.errors import CheckoutError
 from synapse_git.history.records import FileState
 from synapse_git.history.writers import YOU
+from synapse_git.repo import checkout, git
+from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.changed_paths import Paths, in_tree
 from synapse_hub.core.activity import Activity
 from synapse_hub.core.claim import comparable, tree_key

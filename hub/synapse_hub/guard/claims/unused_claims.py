@@ -5,10 +5,10 @@ from __future__ import annotations
 import os
 from collections.abc import Mapping
 
-from synapse_git import guard_settings
-from synapse_git.bounded import trim
-from synapse_git.checkout import Checkout
-from synapse_git.constants import AUTOMATIC
+from synapse_git.base.bounded import trim
+from synapse_git.base.constants import AUTOMATIC
+from synapse_git.repo import guard_settings
+from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.checkouts.changed_paths import Paths
 from synapse_hub.core.claim import Claim, comparable

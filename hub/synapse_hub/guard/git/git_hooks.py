@@ -5,10 +5,11 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 
-from synapse_git import checkout, git, guard_settings, processes, repo_paths
-from synapse_git.bounded import trim
-from synapse_git.checkout import Checkout
-from synapse_git.errors import AnotherHub, SynapseError
+from synapse_git.base import processes, repo_paths
+from synapse_git.base.bounded import trim
+from synapse_git.base.errors import AnotherHub, SynapseError
+from synapse_git.repo import checkout, git, guard_settings
+from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths, stale_index
 from synapse_hub.checkouts.changed_paths import Changed, in_tree
 from synapse_hub.guard.claims.after_commit import AfterCommit

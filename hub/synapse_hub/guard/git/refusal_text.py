@@ -6,9 +6,9 @@ import os
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from synapse_git import repo_paths, texts
-from synapse_git.checkout import Checkout
-from synapse_git.spelling import Spelling
+from synapse_git.base import repo_paths, texts
+from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.spelling import Spelling
 from synapse_hub.checkouts.changed_paths import Paths
 from synapse_hub.guard.rules.advice import COMMIT_OWN_LINES
 from synapse_hub.guard.work.git_operation import Operation

@@ -5,11 +5,12 @@ from __future__ import annotations
 import os
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
-from synapse_git import files, git, refs, repo_paths, uncommitted
+from synapse_git.base import files, repo_paths
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.work import Work
-from synapse_git.checkout import Checkout
-from synapse_git.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.writers import Writer, Writers
+from synapse_git.repo import git, refs, uncommitted
+from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.guard.rules import pathspecs
 from synapse_hub.guard.rules.facts import PERSON, Commit, Fact, PartialStaging, StagedFile

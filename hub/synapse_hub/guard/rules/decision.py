@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from typing import TypeAlias, assert_never
 
-from synapse_git import repo_paths, texts
+from synapse_git.base import repo_paths, texts
 from synapse_hub.guard.rules import advice
 from synapse_hub.guard.rules.facts import (
     PERSON,

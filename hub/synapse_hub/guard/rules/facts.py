@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any, Literal, NamedTuple, TypeAlias
 
-from synapse_git import agent_names
+from synapse_git.agents import agent_names
 from synapse_git.history.writers import Writer
 from synapse_hub.guard.shell.effects import (
     Administers,

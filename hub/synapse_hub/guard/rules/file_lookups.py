@@ -7,13 +7,14 @@ import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import takewhile
 
-from synapse_git import git, refs, repo_paths, uncommitted
-from synapse_git.checkout import Checkout
-from synapse_git.constants import CLIENT_DEADLINE_SECONDS
+from synapse_git.base import repo_paths
+from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS
+from synapse_git.base.repo_paths import from_wire
 from synapse_git.history import selection
 from synapse_git.history.git_objects import GITLINK
 from synapse_git.history.records import FileState
-from synapse_git.repo_paths import from_wire
+from synapse_git.repo import git, refs, uncommitted
+from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.guard.claims.guarded_checkouts import guarded, worktrees
 from synapse_hub.guard.rules import git_dir_lookups, pathspecs, unbranched_commits

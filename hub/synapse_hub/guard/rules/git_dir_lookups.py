@@ -9,8 +9,9 @@ from typing import Literal
 
 import psutil
 
-from synapse_git import checkout, files, refs, repo_paths
-from synapse_git.checkout import Checkout
+from synapse_git.base import files, repo_paths
+from synapse_git.repo import checkout, refs
+from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.guard.rules.facts import Damage, Fact, Operation
 from synapse_hub.guard.rules.scene import Scene

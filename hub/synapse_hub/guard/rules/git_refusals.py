@@ -5,8 +5,9 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 
-from synapse_git import refs, repo_paths
-from synapse_git.checkout import Checkout
+from synapse_git.base import repo_paths
+from synapse_git.repo import refs
+from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules import pathspecs
 from synapse_hub.guard.rules.scene import Scene, listed_paths
 from synapse_hub.guard.shell.effects import (

@@ -5,8 +5,8 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator
 
-from synapse_git import guard_settings
-from synapse_git.checkout import Checkout
+from synapse_git.repo import guard_settings
+from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules import (
     commit_lookups,
     file_lookups,

@@ -5,8 +5,9 @@ from __future__ import annotations
 import os
 from collections.abc import Collection, Sequence
 
-from synapse_git import git, refs, repo_paths
-from synapse_git.checkout import Checkout
+from synapse_git.base import repo_paths
+from synapse_git.repo import git, refs
+from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.shell.command import joined
 from synapse_hub.guard.shell.effects import UNKNOWN_PATHSPEC
 

@@ -7,8 +7,8 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from synapse_git import git, refs
-from synapse_git.checkout import Checkout
+from synapse_git.repo import git, refs
+from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import merge_conflicts, merged_branches
 from synapse_hub.guard.claims.guarded_checkouts import worktrees
 from synapse_hub.guard.rules import file_lookups, git_dir_lookups, unbranched_commits

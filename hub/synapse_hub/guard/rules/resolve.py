@@ -11,7 +11,8 @@ from itertools import count
 
 import pygit2
 
-from synapse_git import checkout, git, layout
+from synapse_git.base import layout
+from synapse_git.repo import checkout, git
 from synapse_hub.guard.rules.table import step_of
 from synapse_hub.guard.shell.command import Command, joined
 from synapse_hub.guard.shell.effects import (

@@ -8,11 +8,12 @@ import os
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 
-from synapse_git import agent_names, git, uncommitted
-from synapse_git.checkout import Checkout
+from synapse_git.agents import agent_names
 from synapse_git.history.git_objects import GITLINK
 from synapse_git.history.records import FileState
 from synapse_git.history.writers import Writer
+from synapse_git.repo import git, uncommitted
+from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.guard.claims.guarded_checkouts import guarded
 from synapse_hub.guard.claims.judge import Author, Judge

@@ -11,9 +11,9 @@ from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 
-from synapse_git import agent_names, pending_calls, running_calls
-from synapse_git.running_calls import RunningCall
-from synapse_git.versioned_files import NewerFormat
+from synapse_git.agents import agent_names, pending_calls, running_calls
+from synapse_git.agents.running_calls import RunningCall
+from synapse_git.base.versioned_files import NewerFormat
 from synapse_hub.guard.dialects.agent_event import AgentEvent
 from synapse_hub.guard.verdicts import Objection
 

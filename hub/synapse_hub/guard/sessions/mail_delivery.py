@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import time
 
-from synapse_git import agent_names, texts
-from synapse_git.constants import LANDING
-from synapse_git.repo_paths import from_wire
+from synapse_git.agents import agent_names
+from synapse_git.base import texts
+from synapse_git.base.constants import LANDING
+from synapse_git.base.repo_paths import from_wire
 from synapse_hub.core import notices
 from synapse_hub.core.commands import Acknowledge
 from synapse_hub.core.messages import Message

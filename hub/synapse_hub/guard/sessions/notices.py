@@ -6,7 +6,7 @@ import threading
 import time
 from collections.abc import Collection
 
-from synapse_git.bounded import trim
+from synapse_git.base.bounded import trim
 
 _MAX_AGENTS = 1000
 _MAX_NOTICES = 10

@@ -1,6 +1,6 @@
 """Sessions of coding agents: where each one works, and what ends with it.
 
-Their names and processes are written down (`synapse_git.agent_names`), so that they outlast the hub.
+Their names and processes are written down (`synapse_git.agents.agent_names`), so that they outlast the hub.
 """
 
 from __future__ import annotations
@@ -12,12 +12,13 @@ import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 
-from synapse_git import agent_names, agent_tasks, pending_calls, processes
-from synapse_git.agent_names import OVER, AgentSession
-from synapse_git.bounded import trim
-from synapse_git.constants import AUTOMATIC, COMMAND, LANDING, NAMES_TREE
-from synapse_git.repo_paths import from_wire
-from synapse_git.versioned_files import NewerFormat
+from synapse_git.agents import agent_names, agent_tasks, pending_calls
+from synapse_git.agents.agent_names import OVER, AgentSession
+from synapse_git.base import processes
+from synapse_git.base.bounded import trim
+from synapse_git.base.constants import AUTOMATIC, COMMAND, LANDING, NAMES_TREE
+from synapse_git.base.repo_paths import from_wire
+from synapse_git.base.versioned_files import NewerFormat
 from synapse_hub.core.claim import peer_of
 from synapse_hub.core.commands import Acknowledge, HandOff, ReleaseClaim, YieldClaims
 from synapse_hub.guard.sessions.approvals import Approvals

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from enum import Enum
 from typing import NamedTuple
 
-from synapse_git import git
+from synapse_git.repo import git
 
 _BRANCH_FIELDS = ("refname:lstrip=2", "objectname", "worktreepath", "subject", "upstream:short")
 

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from types import MappingProxyType
 from typing import Literal, NamedTuple
 
-from synapse_git import repo_paths
+from synapse_git.base import repo_paths
 
 # A word after expansion. None stands for any number of words that only the shell can know.
 Word = str | None

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from synapse_git import texts
+from synapse_git.base import texts
 from synapse_hub.guard.shell.command import Command
 from synapse_hub.guard.shell.programs import Writes, git_verb, only_reads, writes_besides
 

@@ -11,7 +11,8 @@ import re
 from collections.abc import Callable, Iterable, Sequence
 from fnmatch import fnmatchcase
 
-from synapse_git import git, layout, refs, repo_paths
+from synapse_git.base import layout, repo_paths
+from synapse_git.repo import git, refs
 from synapse_hub.guard.shell import checkout_state
 from synapse_hub.guard.shell.checkout_state import Branch, FileStatus, Untracked
 from synapse_hub.guard.shell.command import Command, Word, joined

@@ -6,7 +6,7 @@ import os
 import re
 from collections.abc import Callable
 
-from synapse_git import checkout
+from synapse_git.repo import checkout
 from synapse_hub.guard.shell import find
 from synapse_hub.guard.shell.command import Word, program_of
 from synapse_hub.guard.shell.disk import Disk

@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 from tree_sitter import Node
 
-from synapse_git.constants import MAX_COMMAND_CHARACTERS, MAX_COMMAND_STEPS, MAX_SHELL_DEPTH
+from synapse_git.base.constants import MAX_COMMAND_CHARACTERS, MAX_COMMAND_STEPS, MAX_SHELL_DEPTH
 from synapse_hub.guard.shell import expansion, file_changes, find, listings, syntax, text_filters, wrappers
 from synapse_hub.guard.shell.command import Command, FileChange, TooComplex, Word, joined, program_of
 from synapse_hub.guard.shell.disk import Disk, OutOfTime

@@ -11,8 +11,9 @@ import re
 from contextlib import suppress
 from typing import NamedTuple
 
-from synapse_git import checkout, hook_protocol
-from synapse_git.hook_protocol import GIT_OBJECTS, GIT_PLACES, GIT_USER_CONFIG, VARIABLES
+from synapse_git.client import hook_protocol
+from synapse_git.client.hook_protocol import GIT_OBJECTS, GIT_PLACES, GIT_USER_CONFIG, VARIABLES
+from synapse_git.repo import checkout
 
 _EXPORT_PROTOCOL = b"synapse 2"
 

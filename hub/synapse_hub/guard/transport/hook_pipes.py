@@ -16,7 +16,8 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 
-from synapse_git import files, hook_protocol, hub_process
+from synapse_git.base import files, hub_process
+from synapse_git.client import hook_protocol
 
 log = logging.getLogger("synapse_hub")
 

@@ -6,9 +6,10 @@ from collections.abc import Collection, Mapping
 
 import msgspec
 
-from synapse_git import refs, repo_paths
-from synapse_git.checkout import Checkout
+from synapse_git.base import repo_paths
 from synapse_git.history.records import FileState
+from synapse_git.repo import refs
+from synapse_git.repo.checkout import Checkout
 from synapse_hub.watch.histories import Histories
 
 _KIND = "staged"

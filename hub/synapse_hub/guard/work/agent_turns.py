@@ -7,11 +7,13 @@ import time
 from collections.abc import Mapping
 from contextlib import suppress
 
-from synapse_git import agent_tasks, files, guard_settings
-from synapse_git.agent_tasks import AgentTask
-from synapse_git.checkout import Checkout
-from synapse_git.errors import CheckoutError
+from synapse_git.agents import agent_tasks
+from synapse_git.agents.agent_tasks import AgentTask
+from synapse_git.base import files
+from synapse_git.base.errors import CheckoutError
 from synapse_git.history import turns
+from synapse_git.repo import guard_settings
+from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.dialects.agent_event import AgentEvent
 from synapse_hub.watch.histories import Histories
 

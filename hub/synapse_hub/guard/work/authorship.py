@@ -7,8 +7,8 @@ import time
 from collections.abc import Iterable
 from typing import Literal, NamedTuple
 
-from synapse_git import agent_names
-from synapse_git.checkout import Checkout
+from synapse_git.agents import agent_names
+from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.sessions.registry import Sessions, top
 from synapse_hub.guard.work.git_operation import rebase_key
 from synapse_hub.watch.histories import Histories

@@ -10,11 +10,12 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from synapse_git import checkout, git, refs, repo_paths
-from synapse_git.bounded import trim
-from synapse_git.checkout import Checkout
-from synapse_git.errors import CheckoutError
+from synapse_git.base import repo_paths
+from synapse_git.base.bounded import trim
+from synapse_git.base.errors import CheckoutError
 from synapse_git.history.attribution import EDIT, Call
+from synapse_git.repo import checkout, git, refs
+from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.dialects.agent_event import AgentEvent
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.shell.file_commands import Writes

@@ -7,8 +7,9 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
-from synapse_git import processes, refs
-from synapse_git.files import written_at
+from synapse_git.base import processes
+from synapse_git.base.files import written_at
+from synapse_git.repo import refs
 from synapse_hub.guard.shell.options import arguments
 
 # Options of Git itself that take their value from the next word.

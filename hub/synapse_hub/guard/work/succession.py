@@ -9,14 +9,15 @@ from collections.abc import Collection
 
 from msgspec.structs import replace
 
-from synapse_git import agent_names, agent_tasks, pending_calls, processes
-from synapse_git.agent_names import OVER, AgentSession
-from synapse_git.checkout import Checkout
-from synapse_git.errors import CheckoutError
+from synapse_git.agents import agent_names, agent_tasks, pending_calls
+from synapse_git.agents.agent_names import OVER, AgentSession
+from synapse_git.base import processes
+from synapse_git.base.errors import CheckoutError
 from synapse_git.history import handover
 from synapse_git.history.relabel import Relabel
 from synapse_git.history.store import Store
 from synapse_git.history.writers import Writer
+from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.dialects.agent_event import AgentEvent
 from synapse_hub.guard.sessions.registry import Sessions, top
 from synapse_hub.guard.work.git_operation import rebase_key

@@ -8,12 +8,13 @@ import time
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 
-from synapse_git import git, refs, repo_paths
-from synapse_git.checkout import Checkout
-from synapse_git.files import written_at
+from synapse_git.base import repo_paths
+from synapse_git.base.files import written_at
 from synapse_git.history.recorder import Recorder
 from synapse_git.history.records import FileState
 from synapse_git.history.writers import NOBODY, PERSON, Writer, Writers, names
+from synapse_git.repo import git, refs
+from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.work.agent_staging import AgentStaging
 from synapse_hub.watch.histories import Histories

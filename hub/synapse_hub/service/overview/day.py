@@ -7,7 +7,7 @@ from contextlib import closing
 
 import msgspec
 
-from synapse_git import agent_names
+from synapse_git.agents import agent_names
 from synapse_hub.core.claim import Claim, TaskKey
 from synapse_hub.core.events import (
     ClaimDenied,

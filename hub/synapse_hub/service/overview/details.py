@@ -8,14 +8,16 @@ from contextlib import closing, suppress
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from synapse_git import agent_names, agent_states, pending_calls, repo_paths, work_summary
-from synapse_git.agent_states import AgentStates
-from synapse_git.errors import SynapseError
+from synapse_git.agents import agent_names, agent_states, pending_calls
+from synapse_git.agents.agent_states import AgentStates
+from synapse_git.agents.pending_calls import PendingCall
+from synapse_git.base import repo_paths
+from synapse_git.base.errors import SynapseError
+from synapse_git.changes import work_summary
+from synapse_git.changes.work_summary import Summary
 from synapse_git.history import location, losses
 from synapse_git.history.store import Store
 from synapse_git.history.writers import YOU
-from synapse_git.pending_calls import PendingCall
-from synapse_git.work_summary import Summary
 from synapse_hub.core.events import WorktreeRegistered
 from synapse_hub.service.overview.news import shown_paths
 

@@ -8,9 +8,9 @@ from itertools import islice
 
 import msgspec
 
-from synapse_git import texts
-from synapse_git.constants import HUB_AGENT
-from synapse_git.repo_paths import WirePath, from_wire, show
+from synapse_git.base import texts
+from synapse_git.base.constants import HUB_AGENT
+from synapse_git.base.repo_paths import WirePath, from_wire, show
 from synapse_hub.core.events import (
     ClaimDenied,
     ClaimReleased,

@@ -11,10 +11,12 @@ import time
 from collections.abc import Sequence
 from contextlib import suppress
 
-from synapse_git import agent_names, git, trusted_programs
-from synapse_git.bounded import trim
-from synapse_git.constants import NOTICE_COALESCE_SECONDS
-from synapse_git.repo_paths import from_wire
+from synapse_git.agents import agent_names
+from synapse_git.base import trusted_programs
+from synapse_git.base.bounded import trim
+from synapse_git.base.constants import NOTICE_COALESCE_SECONDS
+from synapse_git.base.repo_paths import from_wire
+from synapse_git.repo import git
 from synapse_hub.core.events import (
     ClaimDenied,
     Event,

@@ -10,10 +10,11 @@ from collections.abc import Iterable, Sequence
 from itertools import chain, islice
 from typing import Any
 
-from synapse_git import agent_names, hub_process, texts
+from synapse_git.agents import agent_names
+from synapse_git.base import hub_process, texts
+from synapse_git.base.repo_paths import covers, from_wire, show, upwards
+from synapse_git.changes.work_summary import Summary
 from synapse_git.history.writers import YOU
-from synapse_git.repo_paths import covers, from_wire, show, upwards
-from synapse_git.work_summary import Summary
 from synapse_hub.core.claim import Claim, TreeKey
 from synapse_hub.service.checkout_memory import CheckoutMemory
 from synapse_hub.service.overview import waits

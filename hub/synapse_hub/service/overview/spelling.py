@@ -7,7 +7,7 @@ import os
 from collections.abc import Mapping
 from typing import Any
 
-from synapse_git.spelling import Spelling
+from synapse_git.repo.spelling import Spelling
 
 _PATIENCE_S = 2.0
 

@@ -11,7 +11,7 @@ from typing import Any
 
 import msgspec
 
-from synapse_git.repo_paths import from_wire
+from synapse_git.base.repo_paths import from_wire
 from synapse_hub.core.events import WorktreeRegistered
 from synapse_hub.service.changes import Changes
 from synapse_hub.service.checkout_memory import CheckoutMemory

@@ -1,0 +1,431 @@
+"""Under which name a command acts, and the sessions of coding agents that have one; the same for all who ask.
+
+A session has a small file, called by its name, such as ``claude-1``. Whoever hears of it first names it: one of its
+hooks, or a command in its shell. It gets the lowest number that no other session has. The hub deletes the file when the
+session is over, nothing is claimed under the name and no message waits for it.
+
+Some agents do not tell their shell which session it belongs to. The shell is then known by its process: hook and shell
+are children of the same one.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import time
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from typing import Any, NamedTuple
+
+from synapse_git.agents import running_calls, unchecked_calls
+from synapse_git.base import files, hub_process, processes
+from synapse_git.base.constants import MAX_NAME_BYTES, MAX_SECRET_CHARACTERS
+from synapse_git.base.errors import HubUnreachable, UsageError
+from synapse_git.repo import checkout_ids
+
+# Variables in which coding agents hand their session's id to the commands they run.
+_SESSIONS = (
+    ("CLAUDE_CODE_SESSION_ID", "claude"),
+    ("CODEX_SESSION_ID", "codex"),
+    ("CODEX_THREAD_ID", "codex"),
+    ("GEMINI_SESSION_ID", "gemini"),
+    ("OPENCODE_SESSION_ID", "opencode"),
+)
+_DEFAULT = "agent"
+_DIGEST_LENGTH = 8
+_LOST = (
+    "the name under which this worktree acts cannot be read from {}, so nobody can tell whose work this is. "
+    "Say it again: synapse-git install --agent NAME"
+)
+# CLAUDECODE is missing on purpose: Claude Code's IDE extensions set it in the person's terminals too.
+AGENTS = (
+    *("CLAUDE_CODE_CHILD_SESSION", "CODEX_SANDBOX", "COPILOT_CLI", "CURSOR_AGENT", "GEMINI_CLI", "OPENCODE"),
+    *(variable for variable, _ in _SESSIONS),
+)
+"""Any of these says that a coding agent runs the command; the shims know them too."""
+HARNESSES = ("claude", "codex", "gemini", "cursor", "copilot", "opencode", "mcp")
+"""The coding agents whose sessions have names; ``mcp`` for any that has no hooks and uses our tools."""
+PROOF = "synapse-git-doctor-"
+"""What names of agents and tasks begin with that only take part in what `doctor` tries."""
+SUBAGENT = "/"
+"""Stands in a name between an agent and one that works for it."""
+
+
+def who(explicit: str | None, env: Mapping[str, str], git_dir: str = "", pid: int = 0) -> str:
+    """``--agent``, else SYNAPSE_AGENT, else the harness's session, else the worktree's default, else user@host.
+
+    ``pid``: the process that it is about, where that is not this one. Within a session, a subagent's command is the
+    subagent's, and one that the person typed is the person's.
+
+    Raises:
+        UsageError: the name given cannot be used.
+        CheckoutError: the worktree has a default that cannot be read.
+    """
+    if explicit is not None:
+        return checked(explicit, "--agent", env)
+    if chosen := env.get("SYNAPSE_AGENT"):
+        return checked(chosen, "SYNAPSE_AGENT", env)
+    session = _session_of(env, pid)
+    return (session and _caller(session, env, pid)) or (git_dir and default_agent(git_dir)) or person(env)
+
+
+def _session_of(env: Mapping[str, str], pid: int) -> str:
+    started_by = session_around(env, pid)
+    # An agent that runs another one hands its own variables on to it.
+    nearest = started_by.partition("-")[0]
+    said = {harness: found for variable, harness in _SESSIONS if (found := env.get(variable, "").strip())}
+    if said and (nearest in said or not started_by):
+        harness = nearest if started_by else next(iter(said))
+        return of_agent(harness, said[harness], env)
+    return started_by
+
+
+def _caller(session: str, env: Mapping[str, str], pid: int) -> str:
+    """Who in ``session`` runs ``pid``: itself, one of its subagents, or '' for the person."""
+    calls = running_calls.of(env, session)
+    if not session.startswith("claude-") and all(call.agent == session for call in calls):
+        return session
+    known = _read(_folder(env), session) or AgentSession(session)
+    lines, is_below = running_calls.command_lines(pid or os.getpid(), known.pid)
+    if call := running_calls.best_match(calls, lines):
+        return call.agent
+    # A call that no hub could check is not among the running ones.
+    if is_below and lines and running_calls.is_claudes_shell(lines[-1]) and not _unchecked_lately(known, env):
+        return ""
+    foreground = {call.agent for call in calls if not call.background}
+    return foreground.pop() if len(foreground) == 1 else session
+
+
+def _unchecked_lately(session: AgentSession, env: Mapping[str, str]) -> bool:
+    since = max(session.began, time.time() - _LONGEST_COMMAND_S)
+    return any(one.at > since for one in unchecked_calls.recent(env))
+
+
+def of_session(
+    harness: str, session: str, subagent: str, env: Mapping[str, str], git_dir: str, seen: Iterable[AgentSession] = ()
+) -> str:
+    """Who a coding agent's tool acts for, so that its shell (see `who`) is the same agent; '' where that is unknown.
+
+    ``session``, ``subagent``: as the harness gives them. An empty one tells nobody from anybody.
+    ``seen``: sessions that the caller has read already.
+
+    Raises:
+        UsageError: SYNAPSE_AGENT cannot be used.
+        CheckoutError: as `who`.
+    """
+    if chosen := env.get("SYNAPSE_AGENT"):
+        return checked(chosen, "SYNAPSE_AGENT", env)
+    given = [session, *(env.get(variable, "") for variable, name in _SESSIONS if name == harness)]
+    known = next((one.strip() for one in given if one.strip()), "")
+    if not known:
+        return git_dir and default_agent(git_dir)
+    name = _named(harness, known, seen) or of_agent(harness, known, env)
+    return f"{name}{SUBAGENT}{_digest(subagent.strip())[:6]}" if subagent.strip() else name
+
+
+def by_agent(env: Mapping[str, str], pid: int = 0) -> bool:
+    """Is it a coding agent that runs this, or ``pid``, as far as its surroundings tell, and no person?"""
+    if not within_agent(env, pid):
+        return False
+    session = session_around(env, pid) if env.get("CLAUDE_CODE_SESSION_ID") and not env.get("SYNAPSE_AGENT") else ""
+    return not session or bool(_caller(session, env, pid))
+
+
+def within_agent(env: Mapping[str, str], pid: int = 0) -> bool:
+    """Has a coding agent's program started this process, or ``pid``, even if for the person?"""
+    if any(env.get(variable, "").strip() for variable in AGENTS):
+        return True
+    return bool(session_around(env, pid))
+
+
+def is_session(name: str) -> bool:
+    """Did we generate ``name`` for a session or its subagent (see `of_agent`)? ``claude-backend`` is a chosen name."""
+    harness, _, suffix = name.partition(SUBAGENT)[0].partition("-")
+    is_number = suffix.isascii() and suffix.isdigit()
+    is_digest = len(suffix) == _DIGEST_LENGTH and set(suffix) <= set("0123456789abcdef")
+    return harness in HARNESSES and (is_number or is_digest or suffix == "unidentified")
+
+
+def acts_for(agent: str, other: str) -> bool:
+    """Is ``other`` a subagent of ``agent``?"""
+    return other.startswith(agent + SUBAGENT)
+
+
+def related(one: str, other: str) -> bool:
+    """Is it the same agent, or does one of them work for the other?"""
+    return one == other or acts_for(one, other) or acts_for(other, one)
+
+
+def proof(env: Mapping[str, str]) -> list[tuple[str, str]]:
+    """The header by which a request shows that it belongs to the session its name may be bound to; none without one.
+
+    What cannot be a secret is not sent: it would prove nothing.
+    """
+    secret = env.get("SYNAPSE_SESSION", "")
+    fits = secret.isascii() and secret.isprintable() and len(secret) <= MAX_SECRET_CHARACTERS
+    return [("Synapse-Session", secret)] if secret and fits else []
+
+
+def checked(name: str, source: str, env: Mapping[str, str]) -> str:
+    """``name`` if an agent may be called so; without the name of this machine's hub, which others in a team put first.
+
+    Raises:
+        UsageError: blank, too long, or holding what cannot be shown.
+    """
+    if not _fits(name):
+        raise UsageError(
+            f"{source}: an agent's name is 1 to {MAX_NAME_BYTES} bytes of printable text", "INVALID_REQUEST"
+        )
+    hub, _, plain = name.partition("/")
+    return plain if hub and plain and hub == _own_hub(env) else name
+
+
+def _own_hub(env: Mapping[str, str]) -> str:
+    """What this machine's hub is called in its team, '' without one."""
+    import tomllib  # few names need it
+
+    try:
+        with open(f"{hub_process.state_dir(env)}/hub.toml", encoding="utf-8-sig") as file:
+            return str(tomllib.loads(file.read()).get("id", ""))
+    except (OSError, ValueError):
+        return ""
+
+
+def _fits(name: str) -> bool:
+    return bool(name.strip()) and name.isprintable() and len(name.encode("utf-8", "replace")) <= MAX_NAME_BYTES
+
+
+def of_agent(harness: str, session: str, env: Mapping[str, str]) -> str:
+    """The name of a session of ``harness``, such as ``claude-1``; a longer one where none can be written down."""
+    try:
+        return name_of(harness, session, env)
+    except OSError:
+        return f"{harness}-{_digest(session)[:_DIGEST_LENGTH]}"
+
+
+def _digest(text: str) -> str:
+    from hashlib import sha256  # as long to load as Python takes to start, and few need it
+
+    return sha256(text.encode("utf-8", "surrogateescape")).hexdigest()
+
+
+def default_agent(git_dir: str) -> str:
+    """The worktree's default, set by ``install --agent``; '' if none.
+
+    Raises:
+        CheckoutError: one was set and cannot be read: under another name, what is held for this one would be free.
+    """
+    return checkout_ids.recall(git_dir, _DEFAULT, _read_name, _LOST) or ""
+
+
+def set_default_agent(git_dir: str, name: str) -> None:
+    """Have the worktree's default be ``name``. Raises: CheckoutError, where the git dir cannot be written."""
+    checkout_ids.keep(git_dir, _DEFAULT, f"{name}\n".encode())
+
+
+def forget_default_agent(git_dir: str) -> None:
+    """Have no default in the worktree. Raises: CheckoutError, where the git dir cannot be written."""
+    checkout_ids.drop(git_dir, _DEFAULT)
+
+
+def _read_name(raw: bytes) -> str | None:
+    """A line; one that was cut short may be somebody else's name."""
+    try:
+        name, end, _ = raw.decode().partition("\n")
+    except UnicodeDecodeError:
+        return None
+    return name if end and _fits(name) else None
+
+
+def person(env: Mapping[str, str] = os.environ) -> str:
+    """``user@host``: people are never blocked for lack of an identity."""
+    import pwd
+
+    try:
+        user = pwd.getpwuid(os.geteuid()).pw_name
+    except KeyError:  # a container that runs under a uid without an entry
+        user = f"uid{os.geteuid()}"
+    return f"{user}@{pinned_host(env)}"
+
+
+def pinned_host(env: Mapping[str, str]) -> str:
+    """The host name as it was when first asked for. A Mac changes its own with the network."""
+    path = f"{hub_process.state_dir(env)}/host"
+    with suppress(OSError):
+        if pinned := _read_name(files.read(path, MAX_NAME_BYTES + 1)):
+            return pinned
+    current = os.uname().nodename
+    with suppress(OSError):  # in a sandbox, or before there is a state directory: the hub pins it when it starts
+        files.write(path, os.fsencode(current) + b"\n", 0o600)
+    return current
+
+
+# ---- sessions of coding agents ----
+
+_SHELLS = ("sh", "bash", "dash", "zsh", "ksh", "fish", "agent-hook")
+_FURTHEST = 16
+_LARGEST = 1 << 16
+_DAY_S = 86_400.0
+_LONGEST_COMMAND_S = 600.0
+# The version of the session files is in a file beside them, since release 0.2.0 rejects one with an unknown field.
+_FORMAT = 1
+_FORMAT_FILE = ".format"
+# The stored fields and their JSON types. The others are the file's name and modification time.
+_FIELDS: dict[str, tuple[type, ...]] = {
+    "id": (str,),
+    "pid": (int,),
+    "start": (str,),
+    "places": (list,),
+    "made": (list,),
+    "began": (int, float),
+    "first_id": (str,),
+}
+
+
+OVER = -1
+"""In the place of a process: the session has ended."""
+
+
+class AgentSession(NamedTuple):
+    """``id``: what its agent calls it; ``pid``, ``start``: its process, 0 and '' where that is unknown.
+
+    ``places``: the top directories of checkouts that it was started in; ``made``: of worktrees that it has made;
+    ``began``: when it was first heard of, ``written``: when this was written down, in Unix seconds.
+    ``first_id``: the id that it had before ``/clear`` or a fork gave it another, else ''.
+    """
+
+    name: str
+    id: str = ""
+    pid: int = 0
+    start: str = ""
+    places: Sequence[str] = ()
+    made: Sequence[str] = ()
+    began: float = 0.0
+    written: float = 0.0
+    first_id: str = ""
+
+
+def name_of(harness: str, session: str, env: Mapping[str, str]) -> str:
+    """The name of a session of ``harness``, which gets one if it has none. Raises: OSError."""
+    if found := _named(harness, session, sessions(env)):
+        return found
+    with _alone(env) as folder:
+        if found := _named(harness, session, sessions(env)):
+            return found
+        taken = set(os.listdir(folder))
+        number = next(number for number in range(1, len(taken) + 2) if f"{harness}-{number}" not in taken)
+        _write(folder, AgentSession(f"{harness}-{number}", session, began=time.time()))
+    return f"{harness}-{number}"
+
+
+def sessions(env: Mapping[str, str]) -> list[AgentSession]:
+    """All sessions that have a name, the one last written down first. Raises: HubUnreachable, for a newer format."""
+    folder = _folder(env)
+    _check_format(folder)
+    names = os.listdir(folder) if os.path.isdir(folder) else ()
+    found = filter(
+        None, (_read(folder, name) for name in names if name != _FORMAT_FILE and not name.endswith(files.DRAFT))
+    )
+    return sorted(found, key=lambda one: one.written, reverse=True)
+
+
+def at_work(names: Iterable[str], env: Mapping[str, str]) -> list[str]:
+    """Those of ``names`` that are no session's, or that of one which has not ended."""
+    running = {one.name for one in sessions(env) if not is_over(one)}
+    return [name for name in names if not is_session(name) or name.partition(SUBAGENT)[0] in running]
+
+
+def session_around(env: Mapping[str, str], pid: int = 0) -> str:
+    """The name of the session that the process ``pid`` runs in, 0 for this one; '' if none is known."""
+    known = [one for one in sessions(env) if one.pid > 0]
+    for ancestor, _, _ in _ancestors(pid or os.getppid()) if known else ():
+        for one in known:
+            if one.pid == ancestor and processes.is_running(one.pid, one.start):
+                return one.name
+    return ""
+
+
+def process_of(pid: int) -> tuple[int, str]:
+    """The agent that started ``pid``, directly or through a shell, and when it began; 0 and '' if unknown."""
+    return next((one[:2] for one in _ancestors(pid) if one[2] not in _SHELLS), (0, ""))
+
+
+def is_over(session: AgentSession) -> bool:
+    """Has it ended, as far as can be told? One without a known process counts as over after a day."""
+    if session.pid:
+        return session.pid == OVER or not processes.is_running(session.pid, session.start)
+    return session.written < time.time() - _DAY_S
+
+
+def keep_session(session: AgentSession, env: Mapping[str, str]) -> None:
+    """Write down what is known of a session now. Raises: OSError."""
+    with _alone(env) as folder:
+        _write(folder, session)
+        os.utime(f"{folder}/{session.name}")
+
+
+def forget_session(name: str, env: Mapping[str, str]) -> None:
+    """Another session may have this name. Raises: OSError."""
+    with _alone(env) as folder:
+        files.remove(f"{folder}/{name}")
+
+
+@contextmanager
+def _alone(env: Mapping[str, str]) -> Iterator[str]:
+    folder = _folder(env)
+    os.makedirs(folder, mode=0o700, exist_ok=True)
+    with files.alone(folder):
+        _check_format(folder)
+        files.write(f"{folder}/{_FORMAT_FILE}", b"%d\n" % _FORMAT, 0o600)
+        yield folder
+
+
+def _check_format(folder: str) -> None:
+    """Raises: HubUnreachable, if a newer release wrote the session files."""
+    try:
+        found = int(files.read(f"{folder}/{_FORMAT_FILE}", 64))
+    except (OSError, ValueError):  # release 0.2.0 wrote no marker
+        return
+    if found > _FORMAT:
+        raise HubUnreachable(
+            f"the session files in {folder} have format {found}, and this synapse-git reads up to {_FORMAT}. "
+            "They are untouched. Install the newer synapse-git again, or end your agents and delete that directory"
+        )
+
+
+def _folder(env: Mapping[str, str]) -> str:
+    return f"{hub_process.state_dir(env)}/sessions"
+
+
+def _named(harness: str, session: str, among: Iterable[AgentSession]) -> str:
+    own = (one.name for one in among if one.id == session and one.name.startswith(f"{harness}-"))
+    return next(own, "")
+
+
+def _read(folder: str, name: str) -> AgentSession | None:
+    path = f"{folder}/{name}"
+    try:
+        stored = json.loads(files.read(path, _LARGEST))
+        written = os.stat(path).st_mtime
+    except (OSError, ValueError):
+        return None
+    if not isinstance(stored, dict):
+        return None
+    fields: dict[str, Any] = {key: value for key, value in stored.items() if isinstance(value, _FIELDS.get(key, ()))}
+    return AgentSession(name, **fields, written=written)
+
+
+def _write(folder: str, session: AgentSession) -> None:
+    said = {key: value for key, value in session._asdict().items() if key in _FIELDS}
+    if not session.first_id:  # an earlier release skips a file with a field that it does not know
+        del said["first_id"]
+    files.write(f"{folder}/{session.name}", json.dumps(said).encode(), 0o600)
+
+
+def _ancestors(pid: int) -> Iterator[tuple[int, str, str]]:
+    for _ in range(_FURTHEST):
+        if pid <= 1 or not (found := processes.look_up(pid)):
+            return
+        parent, start, program = found
+        yield pid, start, program
+        pid = parent

@@ -1,0 +1,39 @@
+"""Each agent's task and state, as the views show them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Literal, NamedTuple
+
+from synapse_git.agents import agent_names, agent_tasks
+
+
+class AgentState(NamedTuple):
+    """``state`` is '' for a person, and for an agent whose hooks have told of no turn."""
+
+    task: str = ""
+    state: Literal["working", "idle", "ended", ""] = ""
+
+
+@dataclass(frozen=True)
+class AgentStates:
+    """A snapshot, by the names of sessions."""
+
+    known: Mapping[str, AgentState] = field(default_factory=dict)
+
+    def of(self, name: str) -> AgentState:
+        """A subagent has its session's."""
+        return self.known.get(name.partition(agent_names.SUBAGENT)[0], AgentState())
+
+
+def read(env: Mapping[str, str]) -> AgentStates:
+    """Raises: HubUnreachable, if the sessions are stored in a newer format."""
+    known = {}
+    for session in agent_names.sessions(env):
+        found = agent_tasks.of(env, session.name)
+        if agent_names.is_over(session):
+            known[session.name] = AgentState(found.task if found else "", "ended")
+        elif found:
+            known[session.name] = AgentState(found.task, "working" if found.working else "idle")
+    return AgentStates(known)

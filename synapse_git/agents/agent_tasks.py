@@ -1,0 +1,76 @@
+"""What each coding agent was asked to do, and whether it is working or idle.
+
+The hub writes one private file for each agent. A task is the start of a prompt, so it stays on this machine: it must
+never be put into the journal, which teams and exports carry away.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import NamedTuple
+from urllib.parse import quote
+
+from synapse_git.base import files, hub_process, versioned_files
+from synapse_git.base.versioned_files import Format, NewerFormat
+
+FORMAT = Format(version=1, max_bytes=16_384)
+MAX_TASK_CHARACTERS = 80
+_KEPT_S = 14 * 86_400.0
+_MAX_FILE_NAME = 200
+
+
+class AgentTask(NamedTuple):
+    """``task``: the start of the agent's first prompt on one printable line; '' if unknown or turned off.
+
+    ``working``: it is in a turn; ``since``: when that turn began or ended, in Unix seconds.
+    """
+
+    task: str = ""
+    working: bool = False
+    since: float = 0.0
+
+
+def of(env: Mapping[str, str], agent: str) -> AgentTask | None:
+    """None if no hook has told of a turn of ``agent``. A subagent has its session's task."""
+    try:
+        document = FORMAT.read(_path(env, agent.partition("/")[0]))
+        return AgentTask(str(document["task"]), bool(document["working"]), float(document["since"]))
+    except (NewerFormat, ValueError, LookupError, TypeError):
+        return None
+
+
+def refusals(env: Mapping[str, str]) -> list[str]:
+    """A message for each file of a newer format. A task is only for display, so no call fails because of one."""
+    return FORMAT.refusals(*versioned_files.in_folder(_folder(env)))
+
+
+def summary(prompt: str) -> str:
+    """The start of ``prompt``, without anything that a terminal would obey."""
+    start = prompt.lstrip()[: 10 * MAX_TASK_CHARACTERS]
+    line = " ".join("".join(one if one.isprintable() else " " for one in start).split())
+    return line if len(line) <= MAX_TASK_CHARACTERS else line[: MAX_TASK_CHARACTERS - 1].rstrip() + "…"
+
+
+def put(env: Mapping[str, str], agent: str, task: AgentTask) -> None:
+    """Best effort, since it is only for display. Also deletes the files of agents that are long gone."""
+    folder = _folder(env)
+    with suppress(OSError, NewerFormat):
+        os.makedirs(folder, mode=0o700, exist_ok=True)
+        with files.alone(folder, patience_s=1.0):
+            FORMAT.write(_path(env, agent), task._asdict())
+            FORMAT.expire(folder, _KEPT_S)
+
+
+def forget(env: Mapping[str, str], agent: str) -> None:
+    with suppress(OSError, NewerFormat):
+        FORMAT.remove(_path(env, agent))
+
+
+def _path(env: Mapping[str, str], agent: str) -> str:
+    return f"{_folder(env)}/{quote(agent, safe='')[:_MAX_FILE_NAME]}.json"
+
+
+def _folder(env: Mapping[str, str]) -> str:
+    return f"{hub_process.state_dir(env)}/tasks"

@@ -1,0 +1,124 @@
+"""The tool calls that a session and its subagents have open, and which of them a process belongs to.
+
+A shell only knows its session's id. Whether a subagent runs it, or the person (``! git commit`` in Claude Code), shows
+by comparing its command line with the calls that the hooks have announced. The hub writes one private file for each
+session, and commands read it.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from typing import NamedTuple
+
+from synapse_git.base import files, hub_process, processes, versioned_files
+from synapse_git.base.versioned_files import Format, NewerFormat
+
+FORMAT = Format(version=1, max_bytes=256 << 20)
+_MAX_ANCESTORS = 32
+_MAX_COMMAND_LINE = 1 << 20
+
+
+class RunningCall(NamedTuple):
+    """``command``: the shell command, or another tool and its files; ``began``: its announcement, in Unix seconds.
+
+    ``prompts``: the agent program can ask the person about it. ``reasons``: what the person has said yes to, if it
+    runs. ``background``: the call has returned, and its command goes on. ``attended``: a person is known to see the
+    prompt.
+    """
+
+    agent: str
+    id: str
+    session: str
+    directory: str
+    command: str
+    began: float
+    prompts: bool = False
+    reasons: Sequence[str] = ()
+    background: bool = False
+    attended: bool = False
+
+
+def of(env: Mapping[str, str], agent: str) -> list[RunningCall]:
+    """The open calls of the session of ``agent``, those of all its subagents included; oldest first.
+
+    Raises:
+        NewerFormat: without the calls, the agent's commands would pass for the person's.
+    """
+    document = FORMAT.read(_path(env, agent))
+    try:
+        return [RunningCall._make(one[name] for name in RunningCall._fields) for one in document["calls"]]
+    except (LookupError, TypeError):
+        return []
+
+
+def latest(env: Mapping[str, str], agent: str) -> RunningCall | None:
+    """The call that ``agent`` itself runs now. An earlier one may have been declined, which no hook reports."""
+    with suppress(NewerFormat):
+        return next((one for one in reversed(of(env, agent)) if one.agent == agent and not one.background), None)
+    return None
+
+
+def refusals(env: Mapping[str, str]) -> list[str]:
+    """A message for each file of a newer format."""
+    return FORMAT.refusals(*versioned_files.in_folder(_folder(env)))
+
+
+def put(env: Mapping[str, str], agent: str, calls: Sequence[RunningCall]) -> None:
+    """Replace the calls that `of` has returned. Not synced: no call outlasts the machine. Raises: OSError."""
+    path = _path(env, agent)
+    if not calls:
+        with suppress(FileNotFoundError):
+            os.unlink(path)
+        return
+    os.makedirs(os.path.dirname(path), mode=0o700, exist_ok=True)
+    with open(path + files.DRAFT, "wb", opener=files.private) as file:
+        file.write(FORMAT.encode({"calls": [one._asdict() for one in calls]}))
+    os.replace(path + files.DRAFT, path)
+
+
+def command_lines(pid: int, agent_pid: int) -> tuple[list[list[str]], bool]:
+    """The command lines of ``pid`` and its ancestors below the agent's process, and whether that was among them."""
+    found: list[list[str]] = []
+    while pid > 1 and pid != agent_pid and len(found) < _MAX_ANCESTORS and (process := processes.look_up(pid)):
+        found.append(processes.command_line(pid))
+        pid = process.parent
+    return found, pid == agent_pid
+
+
+def best_match(calls: Sequence[RunningCall], lines: Sequence[Sequence[str]]) -> RunningCall | None:
+    """The call whose command started the processes with these command lines, if their words tell. Pure."""
+    processes_words = [words for line in lines if (words := _words(" ".join(line)))]
+    commands = [(words, call) for call in calls if (words := _words(call.command))]
+    # A shell has the whole command in its arguments, unless it has replaced itself with the last program.
+    whole = [(words, call) for words, call in commands if any(_within(words, one) for one in processes_words)]
+    partly = [(words, call) for words, call in commands if any(_within(one, words) for one in processes_words)]
+    if whole:
+        return max(whole, key=lambda pair: (len(pair[0]), pair[1].began))[1]
+    return min(partly, key=lambda pair: (len(pair[0]), -pair[1].began))[1] if partly else None
+
+
+def is_claudes_shell(line: Sequence[str]) -> bool:
+    """Claude Code wraps both the Bash tool's commands and the person's in ``eval``, but not those of hooks."""
+    return "-c" in line and any("pwd -P" in word and "eval " in word for word in line)
+
+
+def _words(text: str) -> list[str]:
+    """Without punctuation, which quoting changes."""
+    return re.findall(r"[^\W_]+", text[:_MAX_COMMAND_LINE])
+
+
+def _within(part: Sequence[str], whole: Sequence[str]) -> bool:
+    """Gaps are allowed, since another hook may have put a wrapper in front of each command."""
+    rest = iter(whole)
+    return all(word in rest for word in part)
+
+
+def _path(env: Mapping[str, str], agent: str) -> str:
+    return f"{_folder(env)}/{agent.partition('/')[0].encode().hex()[:200]}"
+
+
+def _folder(env: Mapping[str, str]) -> str:
+    return f"{hub_process.state_dir(env)}/running-calls"

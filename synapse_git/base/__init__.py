@@ -1,0 +1,1 @@
+"""Errors, constants, files, processes and texts. Nothing here runs Git."""

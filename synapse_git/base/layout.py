@@ -1,0 +1,94 @@
+"""Find checkouts and their git dirs, and tell whether they have the guard. It reads files, and starts no Git."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from contextlib import suppress
+
+from synapse_git.base import files
+
+_MAX_LINE_BYTES = 8192
+_MAX_CONFIG_BYTES = 1 << 20
+# Homebrew installs its programs into a checkout of itself.
+_HOMEBREW = "/opt/homebrew"
+
+
+def upwards(directory: str) -> Iterator[str]:
+    """``directory`` and each one above it."""
+    while True:
+        yield directory
+        parent = os.path.dirname(directory)
+        if parent == directory:
+            return
+        directory = parent
+
+
+def root_around(directory: str) -> str:
+    """The top of the checkout around ``directory``, which need not be there yet; '' where there is none."""
+    return next((above for above in upwards(directory) if os.path.lexists(above + "/.git")), "")
+
+
+def projects_around(directory: str) -> Iterator[str]:
+    """The tops of all checkouts around ``directory``, innermost first.
+
+    A checkout of the home directory or of the whole system is no project: the user's own programs and settings lie
+    in it.
+    """
+    for above in upwards(directory):
+        if os.path.lexists(above + "/.git") and not _is_installation(os.path.realpath(above)):
+            yield above
+
+
+def git_dir_of(root: str) -> str:
+    """The git dir of the checkout at ``root``."""
+    target = _first_line(root + "/.git").removeprefix("gitdir: ")
+    # A relative path starts from the real directory, also when ``root`` is a symbolic link to it.
+    return os.path.normpath(os.path.join(os.path.realpath(root), target) if target else os.path.join(root, ".git"))
+
+
+def common_dir(git_dir: str) -> str:
+    """The directory that all worktrees of the repository share."""
+    return os.path.normpath(os.path.join(git_dir, _first_line(git_dir + "/commondir") or "."))
+
+
+def is_ours(hook: str) -> bool:
+    """Is the file a hook of the guard?"""
+    try:
+        return b"\n# synapse-git hook " in files.read(hook, 256)
+    except OSError:
+        return False
+
+
+def has_guard(git_dir: str) -> bool:
+    """Was the guard installed in this repository?"""
+    shared = common_dir(git_dir)
+    if is_ours(f"{shared}/hooks/pre-applypatch") or is_ours(f"{shared}/hooks/prepare-commit-msg"):
+        return True
+    with suppress(OSError):  # beside core.hooksPath, the configuration includes a file from our directory
+        return b"/synapse-git/" in files.read(f"{shared}/config", _MAX_CONFIG_BYTES)
+    return False
+
+
+def guarded_root(path: str) -> str:
+    """The top of the guarded checkout that ``path`` lies in, directly or in a submodule; '' if there is none."""
+    root = root_around(os.path.realpath(path))
+    if not root or has_guard(git_dir := git_dir_of(root)):
+        return root
+    return guarded_root(os.path.dirname(root)) if "/modules/" in git_dir and root != "/" else ""
+
+
+def is_below_guard(path: str) -> bool:
+    """Is any checkout around ``path`` guarded? Unlike `guarded_root`, this also holds in a nested repository."""
+    roots = (above for above in upwards(os.path.realpath(path)) if os.path.lexists(above + "/.git"))
+    return any(has_guard(git_dir_of(root)) for root in roots)
+
+
+def _is_installation(root: str) -> bool:
+    return root in ("/", _HOMEBREW, os.path.realpath(os.path.expanduser("~")))
+
+
+def _first_line(path: str) -> str:
+    with suppress(OSError):
+        return os.fsdecode(files.read(path, _MAX_LINE_BYTES).partition(b"\n")[0].removesuffix(b"\r"))
+    return ""

@@ -1,0 +1,148 @@
+"""Look up other processes: parent, start, program and command line.
+
+Linux has all of it in /proc, which is read directly, because importing psutil takes longer than a hook may. Other
+systems use psutil. Nothing here starts /bin/ps: on macOS it is setuid, and sandboxes forbid it.
+"""
+
+from __future__ import annotations
+
+import os
+import time
+from typing import NamedTuple
+
+from synapse_git.base import files
+
+_ZONE_STEP_S = 15 * 60
+_MAX_ZONE_OFFSET_S = 14 * 3600
+_ROUNDING_S = 2
+_SAMPLE_S = 0.2
+
+
+class Process(NamedTuple):
+    """``start``: an opaque token that tells this process from a later one with the same PID.
+
+    It depends neither on the time zone nor on the system clock being set.
+    """
+
+    parent: int
+    start: str
+    program: str
+
+
+def look_up(pid: int) -> Process | None:
+    """None if the process is gone, is a zombie, or a sandbox hides it."""
+    return _from_proc(pid) if _has_proc() else _from_psutil(pid)
+
+
+def is_running(pid: int, start: str) -> bool:
+    """Does the process with this PID and `Process.start` still run? An empty ``start`` matches any."""
+    found = look_up(pid)
+    if found is None:
+        return not _has_proc() and _is_hidden(pid)
+    return start in ("", found.start) or _matches_ps_date(pid, start)
+
+
+def is_busy(pid: int) -> bool:
+    """Is the process using a processor, or waiting for one? A stopped or blocked one is not."""
+    import psutil
+
+    try:
+        process = psutil.Process(pid)
+        if process.status() == psutil.STATUS_STOPPED:
+            return False
+        return process.cpu_percent(_SAMPLE_S) > 0 or process.status() == psutil.STATUS_RUNNING
+    except (psutil.Error, OSError, ValueError):
+        return False
+
+
+def command_line(pid: int) -> list[str]:
+    """The arguments that the process was started with; [''] if they cannot be read."""
+    if _has_proc():
+        try:
+            with open(f"/proc/{pid}/cmdline", "rb") as file:
+                return os.fsdecode(file.read()).split("\0")
+        except OSError:
+            return [""]
+    import psutil
+
+    from synapse_git.base import process_table
+
+    try:
+        return process_table.Entry(pid).cmdline() or [""]
+    except (psutil.Error, OSError, ValueError):
+        return [""]
+
+
+def has_terminal(pid: int) -> bool:
+    """Does the process have a controlling terminal?"""
+    import psutil
+
+    try:
+        process = psutil.Process(pid)
+        if _has_proc():  # psutil caches the list of terminals, and so misses those that were opened later
+            return files.read(f"/proc/{pid}/stat", 4096).rpartition(b") ")[2].split()[4] != b"0"
+        return process.terminal() is not None
+    except (psutil.Error, OSError, ValueError):
+        return False
+
+
+def _has_proc() -> bool:
+    return os.path.isdir("/proc/self")
+
+
+def _from_proc(pid: int) -> Process | None:
+    try:
+        # The name of the program stands in parentheses and may hold anything, even parentheses.
+        head, _, rest = files.read(f"/proc/{pid}/stat", 4096).decode("utf-8", "replace").rpartition(") ")
+    except OSError:
+        return None
+    fields = rest.split()
+    if fields[0] == "Z":
+        return None
+    return Process(int(fields[1]), fields[19], head.partition("(")[2])
+
+
+def _from_psutil(pid: int) -> Process | None:
+    import psutil
+
+    from synapse_git.base import process_table
+
+    try:
+        process = process_table.Entry(pid)
+        with process.oneshot():
+            if process.status() == psutil.STATUS_ZOMBIE:
+                return None
+            # The hash covers the PID and the kernel's own start time. `create_time` will not do: psutil shifts it
+            # by every clock step since its import, so the hub and a new process would disagree.
+            return Process(process.ppid(), f"{hash(process) % (1 << 64):x}", process.name())
+    except (psutil.Error, OSError, ValueError):
+        return None
+
+
+def _is_hidden(pid: int) -> bool:
+    """Does a sandbox refuse to say anything about the process? Then it must not count as gone."""
+    import psutil
+
+    try:
+        psutil.Process(pid).status()
+    except (psutil.AccessDenied, PermissionError):
+        return True
+    except (psutil.Error, OSError, ValueError):
+        return False
+    return False
+
+
+def _matches_ps_date(pid: int, start: str) -> bool:
+    """On macOS, release 0.1.0 stored the start as ``ps -o lstart`` prints it: local time, in an unknown zone."""
+    if " " not in start:
+        return False
+    import calendar
+
+    import psutil
+
+    try:
+        as_utc = calendar.timegm(time.strptime(start, "%a %b %d %H:%M:%S %Y"))
+        offset_s = abs(as_utc - psutil.Process(pid).create_time()) + _ROUNDING_S
+    except (psutil.Error, OSError, ValueError):
+        return False
+    return offset_s < _MAX_ZONE_OFFSET_S + _ZONE_STEP_S and offset_s % _ZONE_STEP_S <= 2 * _ROUNDING_S

@@ -1,0 +1,140 @@
+"""Whether this process may read a path in a worktree. Commands ask before they give out a stored copy of a file.
+
+The hub makes the copies outside of any sandbox. A sandbox on macOS denies a path with an error. One on Linux mounts
+something over it: /dev/null or a stand-in over a file, an empty tmpfs over a directory.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import stat
+from collections.abc import Mapping
+from contextlib import suppress
+from functools import cached_property
+from typing import NamedTuple
+
+from synapse_git.base import files, hub_process, repo_paths, texts
+from synapse_git.base.errors import CheckoutError
+
+_MAX_FDINFO_BYTES = 4096
+
+
+class _Mount(NamedTuple):
+    """The directory or file ``source`` of a file system is mounted at ``point``."""
+
+    device: str
+    source: str
+    point: str
+    file_system: str
+
+
+class _Location(NamedTuple):
+    """Where a path leads, whichever mounts it goes through. ``path`` starts at the root of the file system."""
+
+    device: str
+    file_system: str
+    path: str
+
+
+class ReadAccess:
+    """``common_dir``: the repository's, '' if it is gone."""
+
+    def __init__(self, env: Mapping[str, str], common_dir: str) -> None:
+        self._env = env
+        self._common_dir = common_dir
+
+    @cached_property
+    def in_sandbox(self) -> bool:
+        """A sandbox cannot write to the hub's directories."""
+        folders = hub_process.state_dir(self._env), hub_process.data_dir(self._env)
+        return any(os.path.isdir(folder) and not os.access(folder, os.W_OK) for folder in folders)
+
+    def allows(self, root: str, path: str) -> bool:
+        """``path``: relative to ``root``, which has no links. If it is missing, the directory above it decides."""
+        full = os.path.join(root, os.fsdecode(repo_paths.to_bytes(path)))
+        try:
+            _open_nearest(full)
+            # Outside a sandbox, a mount in a worktree is the user's own, and the hub sees it too.
+            return not (self.in_sandbox and self._is_masked(root, full))
+        except PermissionError:
+            return False
+
+    def check(self, root: str, path: str) -> None:
+        """Raises: CheckoutError, unless `allows`."""
+        if not self.allows(root, path):
+            raise CheckoutError(f"{repo_paths.show(path)} cannot be read here, so neither can its copies. {self.fix}")
+
+    @property
+    def fix(self) -> str:
+        return texts.OUTSIDE_SANDBOX if self.in_sandbox else "Check the permissions, also of the directories above"
+
+    def _is_masked(self, root: str, full: str) -> bool:
+        worktree, file = self._locate(root), self._locate(full)
+        if worktree is None or file is None:
+            return False
+        # Sandboxes also mount paths onto themselves, to make them read-only or writable. That hides nothing.
+        if file != worktree._replace(path=os.path.normpath(f"{worktree.path}/{os.path.relpath(full, root)}")):
+            return True
+        if os.path.lexists(f"{root}/.git") or worktree.file_system != "tmpfs":
+            return False
+        # The worktree is hidden as a whole, unless it was removed from a tmpfs that the repository is on too.
+        repository = self._locate(os.path.realpath(self._common_dir)) if self._common_dir else None
+        return repository is None or repository.device != worktree.device
+
+    def _locate(self, full: str) -> _Location | None:
+        """None on systems without Linux's table of mounts."""
+        if not self._mounts:
+            return None
+        for existing in _upwards(full):
+            with suppress(FileNotFoundError, NotADirectoryError):
+                mount = self._mounts.get(_mount_id(existing))
+                if mount is None:
+                    break
+                path = os.path.normpath(os.path.join(mount.source, os.path.relpath(full, mount.point)))
+                return _Location(mount.device, mount.file_system, path)
+        return None
+
+    @cached_property
+    def _mounts(self) -> dict[bytes, _Mount]:
+        """By id."""
+        mounts = {}
+        with suppress(OSError), open("/proc/self/mountinfo", "rb") as table:
+            for line in table:
+                mount_id, _, device, source, point, *rest = line.split(b" ")
+                file_system = rest[rest.index(b"-") + 1]
+                mounts[mount_id] = _Mount(*map(_unescaped, (device, source, point, file_system)))
+        return mounts
+
+
+def _upwards(full: str) -> list[str]:
+    return [path or "/" for path in repo_paths.upwards(full)]
+
+
+def _open_nearest(full: str) -> None:
+    """Open ``full``, or else the nearest directory above it. Raises: PermissionError, also for a device."""
+    for path in _upwards(full):
+        try:
+            mode = os.lstat(path).st_mode
+            if stat.S_ISCHR(mode):
+                raise PermissionError(path)
+            if stat.S_ISREG(mode) or stat.S_ISDIR(mode):
+                os.close(os.open(path, os.O_RDONLY | os.O_NONBLOCK))
+        except PermissionError:
+            raise
+        except OSError:
+            continue
+        return
+
+
+def _mount_id(path: str) -> bytes:
+    descriptor = os.open(path, getattr(os, "O_PATH", 0) | os.O_NOFOLLOW)
+    try:
+        match = re.search(rb"mnt_id:\s*(\d+)", files.read(f"/proc/self/fdinfo/{descriptor}", _MAX_FDINFO_BYTES))
+    finally:
+        os.close(descriptor)
+    return match[1] if match else b""
+
+
+def _unescaped(field: bytes) -> str:
+    return os.fsdecode(re.sub(rb"\\([0-7]{3})", lambda match: bytes([int(match[1], 8)]), field))

@@ -1,0 +1,149 @@
+"""A refusal in words: what, who holds it and until when, and the next command to type.
+
+Derived from the problem document's data; nothing ever parses it.
+"""
+
+from __future__ import annotations
+
+import shlex
+import time
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from synapse_git.base import repo_paths
+from synapse_git.base.constants import AUTOMATIC, COMMAND
+
+# How much of another's words a refusal repeats, in characters; `show` has them all.
+_REPEATED = 200
+
+OUTSIDE_SANDBOX = "Run it outside the sandbox. In Claude Code, add the command to the setting sandbox.excludedCommands"
+
+
+def few(names: Sequence[str], most: int = 3, total: int = 0) -> str:
+    """``a, b, c and 4 more``. ``total``: how many there are, if not all are given."""
+    left = max(total, len(names)) - len(names[:most])
+    return ", ".join(names[:most]) + (f" and {left} more" if left else "")
+
+
+def relocation(answer: Mapping[str, Any], namespace: str) -> str:
+    """What became of claims in a checkout that belongs to ``namespace`` by now, as its registration told, or ''."""
+    told = []
+    if moved := answer.get("moved"):
+        told.append(f"what was held here goes on in {said(namespace)}: {', '.join(map(said, moved))}")
+    if stayed := answer.get("stayed"):
+        told.append(
+            f"what is held here stays in the project it was taken in, unknown to others of {said(namespace)}: "
+            f"{', '.join(map(said, stayed))}. {said(answer.get('why', ''), most=None)}"
+        )
+    return "\n".join(told)
+
+
+def said(text: object, *, most: int | None = _REPEATED) -> str:
+    """What somebody else wrote, on one line and without anything that a terminal would obey; cut after ``most``.
+
+    Whatever others can write into comes through here before it is shown: a note must not look like our own words.
+    """
+    words = str(text)
+    cut = "…" if most is not None and len(words) > most else ""
+    return (repo_paths.show(words[:most]) if words else "") + cut
+
+
+def shell(word: str) -> str:
+    """``word`` as a shell takes it for one word; what cannot be shown is spelled out, as today's shells read it."""
+    if word.isprintable():
+        quoted = shlex.quote(word)
+        return f"'{word}'" if quoted.startswith("=") else quoted  # zsh expands =name
+    spelled = (
+        chr(byte) if 32 <= byte < 127 and byte not in b"'\\" else f"\\{byte:03o}" for byte in repo_paths.to_bytes(word)
+    )
+    return f"$'{''.join(spelled)}'"
+
+
+def shell_path(path: str) -> str:
+    """`shell` for a relative path, which must not look like an option. The root is ``.``."""
+    return shell(f"./{path}" if path.startswith("-") else path or ".")
+
+
+def shell_operand(word: str) -> str:
+    """`shell` for the last argument of a command, such as a task, which must not look like an option."""
+    return f"-- {shell(word)}" if word.startswith("-") else shell(word)
+
+
+def claim_from(root: str, problem: Mapping[str, Any]) -> dict[str, Any]:
+    """``problem`` for a reader outside of ``root``, to which the path in its suggested claim is relative."""
+    fix = problem.get("fix", "").replace(": synapse-git claim ", f": synapse-git -C {shell(root)} claim ", 1)
+    return {**problem, "fix": fix} if fix and root else dict(problem)
+
+
+def refusal(problem: Mapping[str, Any]) -> list[str]:
+    """A problem document in lines: what, who is in the way until when, and what to type."""
+    # Leases run on the hub's clock; people read this machine's.
+    ahead = time.time() - problem["now"] if "now" in problem else 0.0
+    lines = [with_code(said(problem.get("detail", ""), most=None), problem.get("reason", ""))]
+    lines += [f"  {conflict(one, ahead)}" for one in problem.get("conflicts") or ()]
+    return [*lines, said(problem["fix"], most=None)] if problem.get("fix") else lines
+
+
+def with_code(text: str, reason: str) -> str:
+    """``text`` with the reason code after its first sentence."""
+    first, more, rest = text.partition(". ")
+    return f"{first} ({reason}){more}{rest}".lstrip() if reason else text
+
+
+def conflict(item: Mapping[str, Any], ahead: float = 0.0) -> str:
+    """``src/b.py is held by ana (task login) until 14:05: "note"``; ``src/b.py, in src, is …`` where src was asked.
+
+    ``ahead``: how many seconds the wall clock is ahead of the hub's.
+    """
+    held = [repo_paths.from_wire(path) for path in item.get("paths") or []] or [repo_paths.ROOT]
+    judged = map(repo_paths.from_wire, item.get("changed") or item.get("paths") or ())
+    changed = [_named(path, held) for path in judged] or ["."]
+    total = item.get("changed_total") or len(changed)
+    verb = "are" if total > 1 else "is"
+    note = f': "{said(item["note"])}"' if item.get("note") else ""
+    until = moment(item.get("lease_expires_at", 0.0) + ahead)
+    until = "its command ends" if item["task_id"].startswith(COMMAND) else until
+    quiet = f", and has shown nothing for {span(item['quiet_s'])}" if item.get("quiet_s") else ""
+    about = [] if item["task_id"].startswith((AUTOMATIC, COMMAND)) else [f"task {said(item['task_id'])}"]
+    about += ["which holds everything"] * (held == [repo_paths.ROOT])
+    task = f" ({', '.join(about)})" if about else ""
+    return f"{few(changed, total, total)} {verb} held by {said(item['owner'])}{task} until {until}{quiet}{note}"
+
+
+def task(task_id: str) -> str:
+    """What people call a task. One that an edit or a command took has no name that anybody chose."""
+    if task_id.startswith(AUTOMATIC):
+        return "an edit"
+    return "a command" if task_id.startswith(COMMAND) else f"task {said(task_id)}"
+
+
+def takeover(item: Mapping[str, Any]) -> str:
+    """What a person, and no agent, may type about the claim of a holder that may be gone."""
+    gone, task = said(item["owner"]), shell(str(item["task_id"]))
+    return f"If {gone} is gone for good, take it away, on record:  synapse-git release -t {task} --force --reason WHY"
+
+
+def _named(path: str, held: list[str]) -> str:
+    if any(repo_paths.covers(one, path) for one in held):
+        return repo_paths.show(path)
+    inside = next((one for one in held if repo_paths.covers(path, one)), None)
+    return f"{repo_paths.show(inside)}, in {repo_paths.show(path)}," if inside else repo_paths.show(path)
+
+
+def moment(instant: float) -> str:
+    """Local time of day, with the date when it is not today."""
+    now, then = time.localtime(), time.localtime(instant)
+    return time.strftime("%H:%M:%S" if now[:3] == then[:3] else "%Y-%m-%d %H:%M", then)
+
+
+def size(count: int) -> str:
+    """``512 B``, ``3.1 kB``, ``5.0 MB``."""
+    return f"{count} B" if count < 1000 else f"{count / 1000:.1f} kB" if count < 1_000_000 else f"{count / 1e6:.1f} MB"
+
+
+def span(seconds: float) -> str:
+    """``90 s``, ``12 min``, ``3 h``, ``5 d``."""
+    for unit, size in (("d", 86400), ("h", 3600), ("min", 60)):
+        if seconds >= 2 * size:
+            return f"{int(seconds // size)} {unit}"
+    return f"{max(0, int(seconds))} s"

@@ -1,0 +1,1 @@
+"""How commands and hooks reach the hub."""

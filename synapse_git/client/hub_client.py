@@ -1,0 +1,493 @@
+"""One client for all who ask the hub: connect, start a hub where none runs, send a request, read the answer.
+
+A refusal arrives as `Refused`, a hub that cannot answer as `HubUnreachable`. Both ends are ours, so this reads what the
+hub writes and no more: importing ``http.client`` would take longer than a whole exchange.
+"""
+
+from __future__ import annotations
+
+import errno
+import io
+import json
+import math
+import os
+import socket
+import sys
+import time
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from synapse_git import __version__
+from synapse_git.agents import agent_names
+from synapse_git.base import files, hub_process, repo_paths
+from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS
+from synapse_git.base.errors import REASONS, AnotherHub, HubUnreachable, Refused
+
+if TYPE_CHECKING:
+    from synapse_git.client.sandbox_relay import Exchange
+
+_SANDBOXED = (
+    "a sandbox keeps this command from the hub. Allow it: network_access = true under [sandbox_workspace_write] in "
+    "the config.toml of Codex, or sandbox.network.allowAllUnixSockets = true in the settings of Claude Code"
+)
+
+MISDIRECTED = 421
+"""The status by which a hub tells that somebody else was meant."""
+
+# ---- a connection ----
+
+
+class Answer(NamedTuple):
+    """What came back; ``headers`` have lower-case names."""
+
+    status: int
+    headers: dict[str, str]
+    body: bytes
+
+    @property
+    def document(self) -> dict[str, Any]:
+        """The body, parsed."""
+        found: dict[str, Any] = json.loads(self.body)
+        return found
+
+
+class Line:
+    """A connection to a hub whose identity was checked. Close it, or use it as a context manager.
+
+    ``hub_id``: no other hub than this one may answer, unless it is ''.
+    """
+
+    def __init__(self, place: str, deadline: float, token_file: str = "") -> None:
+        """Connect to the socket at ``place``, or to ``http://127.0.0.1:PORT`` with the token in ``token_file``.
+
+        ``deadline`` is an instant of `time.monotonic`.
+
+        Raises:
+            OSError: nobody listens there.
+            HubUnreachable: the socket or its server is not this user's, or the deadline passed.
+        """
+        self.hub_id = ""
+        self._place = place
+        self._deadline = deadline
+        self._headers = [("Host", "hub")]
+        left = max(deadline - time.monotonic(), 0.001)
+        try:
+            if "://" in place:
+                host = place.removeprefix("http://").rstrip("/")
+                address = _loopback(place)
+                self._headers = [("Host", host), ("Authorization", f"Bearer {_token(token_file)}")]
+                self._socket = socket.create_connection(address, left)
+            else:
+                self._socket = hub_process.connected(place, left)
+        except TimeoutError:
+            raise HubUnreachable("the hub does not accept connections in time") from None
+        self._reader = self._socket.makefile("rb")
+
+    def __enter__(self) -> Line:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        self._reader.close()
+        self._socket.close()
+
+    @property
+    def socket(self) -> socket.socket:
+        """What the connection goes over. Raises: HubUnreachable, where that is not a socket."""
+        return self._socket
+
+    def server_pid(self) -> int:
+        """The process at the other end, from the kernel; 0 where it does not tell."""
+        return hub_process.peer(self._socket)[0] if self._socket.family == socket.AF_UNIX else 0
+
+    def ask(self, method: str, target: str, headers: Iterable[tuple[str, str]] = (), body: bytes = b"") -> Answer:
+        """Send one request and read its whole answer.
+
+        Raises:
+            HubUnreachable: no whole answer before the deadline.
+            AnotherHub: it is not ``hub_id``.
+        """
+        try:
+            status, found = self._send(method, target, headers, body)
+            return Answer(status, found, self._read(int(found.get("content-length", "0"))))
+        except (OSError, ValueError, IndexError) as broken:
+            raise HubUnreachable(f"the hub's answer broke off: {broken or type(broken).__name__}") from broken
+
+    def stream(self, target: str) -> Iterator[bytes]:
+        """The chunks of a streamed answer, as they come. The deadline covers its head only. Raises as `ask`."""
+        try:
+            status, found = self._send("GET", target, (), b"")
+            if status != 200 or found.get("transfer-encoding") != "chunked":
+                raise HubUnreachable(f"the hub answered {status} where a stream was expected")
+            self._drop_deadline()
+            while size := int(self._reader.readline(), 16):
+                yield self._read(size + 2)[:-2]
+        except (OSError, ValueError, IndexError) as broken:
+            raise HubUnreachable(f"the stream broke off: {broken or type(broken).__name__}") from broken
+
+    def _send(
+        self, method: str, target: str, headers: Iterable[tuple[str, str]], body: bytes
+    ) -> tuple[int, dict[str, str]]:
+        expected = [("Synapse-Hub", self.hub_id)] if self.hub_id else []
+        self._transmit(method, target, [*expected, *headers], body)
+        first = self._reader.readline()
+        if not first:
+            raise ConnectionError("connection closed")
+        status = int(first.split()[1])
+        found = {}
+        while line := self._reader.readline().decode("latin-1").strip():
+            name, _, value = line.partition(":")
+            found[name.lower()] = value.strip()
+        if status == MISDIRECTED:
+            raise AnotherHub(
+                f"the hub at {self._place} is not the one that granted in this repository, and knows nothing of what "
+                "is held here: the state directory of that one was lost, moved or replaced. If there is a copy of it, "
+                "stop this hub (synapse-git hub stop) and put the copy back. If it is gone for good, have this hub "
+                "grant here: synapse-git install"
+            )
+        return status, found
+
+    def _transmit(self, method: str, target: str, headers: Sequence[tuple[str, str]], body: bytes) -> None:
+        head = [*self._headers, ("Content-Length", str(len(body))), *headers]
+        lines = [f"{method} {target} HTTP/1.1", *(f"{name}: {value}" for name, value in head), "", ""]
+        left = self._deadline - time.monotonic()
+        if left <= 0:
+            raise TimeoutError("timed out")
+        self._socket.settimeout(left)
+        with suppress(BrokenPipeError):  # the hub refused early; its answer is there to be read
+            self._socket.sendall("\r\n".join(lines).encode("ascii") + body)
+
+    def _drop_deadline(self) -> None:
+        self._socket.settimeout(None)
+
+    def _read(self, size: int) -> bytes:
+        found = self._reader.read(size)
+        if len(found) < size:
+            raise ConnectionError("connection closed")
+        return found
+
+
+class RelayedLine(Line):
+    """A line from inside a sandbox, through files in the repository (`sandbox_relay`)."""
+
+    def __init__(self, folder: str, state: str, deadline: float) -> None:
+        self.hub_id = ""
+        self._place = state
+        self._deadline = deadline
+        self._folder = folder
+        self._exchange: Exchange | None = None
+
+    def close(self) -> None:
+        if self._exchange:
+            self._reader.close()
+
+    @property
+    def socket(self) -> socket.socket:
+        raise HubUnreachable(_SANDBOXED)
+
+    def server_pid(self) -> int:
+        return 0
+
+    def _transmit(self, method: str, target: str, headers: Sequence[tuple[str, str]], body: bytes) -> None:
+        from synapse_git.client.sandbox_relay import Exchange
+
+        self.close()
+        self._exchange = Exchange(self._folder, self._place, self._deadline)
+        self._reader = io.BufferedReader(self._exchange)
+        self._exchange.send(method, target, headers, body)
+
+    def _drop_deadline(self) -> None:
+        if self._exchange:
+            self._exchange.deadline = math.inf
+
+
+def _relayed(state: str, deadline: float) -> Line | None:
+    from synapse_git.client import sandbox_relay  # only a sandboxed command pays for the import
+
+    folder = sandbox_relay.mailbox(state)
+    return RelayedLine(folder, state, deadline) if folder else None
+
+
+def _loopback(url: str) -> tuple[str, int]:
+    host, _, port = url.partition("://")[2].rstrip("/").rpartition(":")
+    if not url.startswith("http://") or host not in ("127.0.0.1", "localhost", "[::1]") or not port.isdigit():
+        raise HubUnreachable(
+            f"SYNAPSE_HUB={url}: it is the path of a socket, or http://127.0.0.1:PORT on this machine. "
+            "Hubs on other machines are reached through one's own"
+        )
+    return host.strip("[]"), int(port)
+
+
+def _token(path: str) -> str:
+    try:
+        return files.read(path, 256).decode("ascii").strip()
+    except (OSError, ValueError) as error:
+        raise HubUnreachable(
+            f"the token of the hub that SYNAPSE_HUB names cannot be read ({error}). "
+            "It is made by a hub whose hub.toml has a loopback listener"
+        ) from error
+
+
+# ---- the user's hub ----
+
+
+def connect(env: Mapping[str, str], *, deadline: float, start_deadline: float) -> Line:
+    """A line to the user's hub; both deadlines are instants of `time.monotonic`.
+
+    ``deadline`` holds for a hub that runs, ``start_deadline`` where one had to be started first.
+
+    Raises:
+        HubUnreachable: with the reason and what to type.
+        AnotherHub: the one that is expected has lost its journal.
+    """
+    if line := connect_running(env, deadline=deadline):
+        return line
+    state = hub_process.state_dir(env)
+    if env.get("SYNAPSE_HUB_ID") and not any(os.path.lexists(f"{state}/journal.{kind}") for kind in ("db", "mark")):
+        raise AnotherHub(
+            f"the journal of the hub that grants in this repository, with all that is held, is gone from {state}. "
+            "Put the directory back as it was. If it is gone for good, begin anew: synapse-git install"
+        )
+    return _start(state, env, start_deadline)
+
+
+def connect_running(env: Mapping[str, str], *, deadline: float) -> Line | None:
+    """A line to a hub that runs already, or None. Raises: HubUnreachable, where one must not be used."""
+    state, chosen = hub_process.state_dir(env), hub_process.configured(env)
+    place = chosen or hub_process.recorded(state)
+    try:
+        if not place:
+            return None
+        line = Line(place, deadline, hub_process.token_file(state))
+    except OSError as error:
+        if chosen:
+            why = error.strerror or error
+            raise HubUnreachable(
+                f"no hub answers at SYNAPSE_HUB={chosen} ({why}). Start it there, or unset SYNAPSE_HUB"
+            ) from error
+        forbidden = error.errno in (errno.EPERM, errno.EACCES)
+        # A sandbox may also hide the socket. No hub could be started without write access to the state directory.
+        relayed = _relayed(state, deadline) if forbidden or not os.access(state, os.W_OK) else None
+        if relayed is None:
+            if forbidden:
+                raise HubUnreachable(_SANDBOXED) from error
+            return None
+        line = relayed
+    line.hub_id = env.get("SYNAPSE_HUB_ID", "")
+    return line
+
+
+def ask_running(env: Mapping[str, str], target: str, patience_s: float = CLIENT_DEADLINE_SECONDS) -> Answer | None:
+    """``GET target`` of a hub that runs already; None where none does. Raises: Refused, HubUnreachable."""
+    line = connect_running(env, deadline=time.monotonic() + patience_s)
+    if line is None:
+        return None
+    with line:
+        return settled(line.ask("GET", target), env)
+
+
+def _start(state: str, env: Mapping[str, str], deadline: float) -> Line:
+    """Start a hub unless somebody does, and wait until it answers."""
+    lock, child = hub_process.open_lock(state), 0
+    try:
+        while True:
+            starts = not child and files.lock(lock)
+            if line := connect_running(env, deadline=deadline):
+                return line
+            if starts:
+                child = hub_process.spawn(state, env)
+            if child and os.waitpid(child, os.WNOHANG)[0]:
+                raise HubUnreachable(hub_process.last_words(state))
+            if time.monotonic() > deadline:
+                log = hub_process.log_file(state)
+                raise HubUnreachable(f"the hub did not start in time. See {log}, then: synapse-git hub run")
+            time.sleep(0.02)
+    finally:
+        os.close(lock)
+
+
+def serving(env: Mapping[str, str]) -> int:
+    """The process that listens on the socket, from the kernel: a hub that hangs need not answer. 0: there is none."""
+    path = hub_process.configured(env) or hub_process.recorded(hub_process.state_dir(env))
+    if "://" in path:
+        raise HubUnreachable("a hub that SYNAPSE_HUB names by URL is ended where it runs. Unset SYNAPSE_HUB there")
+    try:
+        with socket.socket(socket.AF_UNIX) as sock:
+            sock.settimeout(CLIENT_DEADLINE_SECONDS)
+            sock.connect(path)
+            pid, uid = hub_process.peer(sock)
+    except OSError:
+        return 0
+    if uid != os.geteuid():
+        raise HubUnreachable(f"{path} is served by uid {uid}, not by you; leaving it alone")
+    return pid
+
+
+# ---- what the command line asks ----
+
+# A hub may be killed, or an older one make way for another older one, while somebody asks; not for ever.
+_ATTEMPTS = 4
+_JSON = ("Content-Type", "application/json")
+# A hub that runs answers a question at once, or hangs. What is to be done may have to wait for the disk.
+_QUERY_DEADLINE_S = 5.0
+# Nobody is about to change anything.
+_QUERY = ("Synapse-Query", "1")
+_PLAIN = frozenset(b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._~")
+
+
+class Asker:
+    """On whose behalf this process asks, and how many messages wait for that agent by the hub's last word."""
+
+    agent = ""
+    pending = 0
+
+
+def command(
+    env: Mapping[str, str], target: str, body: Mapping[str, object], *, patience_s: float = 0.0, key: str = ""
+) -> Answer:
+    """Have something done: ``POST target``, applied at most once however often it has to be sent.
+
+    ``patience_s``: how much longer than usual the answer may take; with it a broken connection is the caller's affair.
+    ``key``: what it goes by where another process may have sent it before, '' for one of its own.
+
+    Raises:
+        Refused: the hub said no.
+        HubUnreachable: no answer; whether it was done can then be asked for.
+    Spec: INV-CR-1
+    """
+    headers = [_JSON, ("Idempotency-Key", key or os.urandom(16).hex())]
+    return _ask(env, "POST", target, headers, json.dumps(body).encode(), patience_s)
+
+
+def query(env: Mapping[str, str], target: str, **filters: str) -> Answer:
+    """``GET target``; filters that are '' are left out. Raises as `command` does."""
+    return _ask(env, "GET", _with(target, filters))
+
+
+def judge(
+    env: Mapping[str, str], agent: str, namespace: str, tree: str, paths: Iterable[str], *, unclaimed: str = "allow"
+) -> Answer:
+    """The verdict on an edit of ``paths`` that nobody has made yet: nothing is recorded. Raises as `command` does.
+
+    ``unclaimed``: the policy on what no claim of the agent covers.
+    """
+    headers = [
+        ("Content-Type", repo_paths.PATHS_TYPE),
+        *([("Synapse-Agent", quote(agent))] if agent != Asker.agent else []),
+        ("Synapse-Namespace", quote(namespace)),
+        ("Synapse-Worktree", quote(tree)),
+        ("Synapse-Action", "edit"),
+        ("Synapse-Unclaimed", unclaimed),
+        _QUERY,
+    ]
+    return _ask(env, "POST", "/v2/guard", headers, b"\0".join(map(repo_paths.to_bytes, paths)))
+
+
+def claims(env: Mapping[str, str], target: str = "/v2/claims", **filters: str) -> list[dict[str, Any]]:
+    """All live claims that match ``namespace, worktree, agent, task_id`` ('' matches everything), all pages."""
+    found: list[dict[str, Any]] = []
+    after = ""
+    while True:
+        page = query(env, target, after=after, **filters).document
+        found += page["claims"]
+        after = page.get("next") or ""
+        if not after:
+            return found
+
+
+def stream(env: Mapping[str, str], target: str, **filters: str) -> Iterator[dict[str, str]]:
+    """Each Server-Sent Event that ``GET target`` gives, as its fields: ``id``, ``event``, ``data``, as far as they are
+    told. Raises: HubUnreachable, where the hub goes.
+    """
+    deadline = time.monotonic() + CLIENT_DEADLINE_SECONDS
+    with connect(env, deadline=deadline, start_deadline=deadline) as line:
+        rest = b""
+        for chunk in line.stream(_with(target, filters)):
+            *blocks, rest = (rest + chunk).split(b"\n\n")
+            for block in blocks:
+                fields = dict(one.split(": ", 1) for one in block.decode().split("\n") if ": " in one)
+                if "data" in fields:
+                    yield fields
+
+
+def quote(text: str) -> str:
+    """Percent-encoded UTF-8, safe in headers and targets."""
+    return "".join(chr(byte) if byte in _PLAIN else f"%{byte:02X}" for byte in text.encode("utf-8", "surrogateescape"))
+
+
+def _with(target: str, filters: Mapping[str, str]) -> str:
+    given = "&".join(f"{name}={quote(value)}" for name, value in filters.items() if value)
+    return f"{target}?{given}" if given else target
+
+
+def _ask(
+    env: Mapping[str, str],
+    method: str,
+    target: str,
+    headers: Sequence[tuple[str, str]] = (),
+    body: bytes = b"",
+    patience_s: float = 0.0,
+) -> Answer:
+    """Ask, and again if the connection broke (a hub that was killed is started again, and knows the key) or if an
+    older hub answered, which may not know what is asked of it. What that one did is done.
+    """
+    asker = [("Synapse-Agent", quote(Asker.agent))] if Asker.agent else []
+    headers = [*asker, *agent_names.proof(env), *headers]
+    acts = method == "POST" and _QUERY not in headers
+    wait_s = (CLIENT_DEADLINE_SECONDS if acts else _QUERY_DEADLINE_S) + patience_s
+    deadline, sent, left = time.monotonic() + wait_s, False, _ATTEMPTS
+    while True:
+        left -= 1
+        start_deadline = max(deadline, time.monotonic() + CLIENT_DEADLINE_SECONDS)
+        try:
+            with connect(env, deadline=deadline, start_deadline=start_deadline) as line:
+                sent = True
+                answer = line.ask(method, target, headers, body)
+                if not left or not _retired(env, line, answer) or (method == "POST" and answer.status == 200):
+                    break
+                deadline = time.monotonic() + wait_s
+        except HubUnreachable as error:
+            if not sent:
+                raise
+            if patience_s or not left or _hangs(error, deadline):
+                after = " It may have been done all the same: synapse-git status tells." if acts else ""
+                raise HubUnreachable(f"{error}.{after} If the hub hangs: synapse-git hub stop") from error
+            deadline = time.monotonic() + wait_s  # the next hub gets the full time
+    Asker.pending = int(answer.headers.get("synapse-pending", "0"))
+    return settled(answer, env)
+
+
+def _hangs(error: HubUnreachable, deadline: float) -> bool:
+    """A hub that closed the connection has ended, however long it took to start."""
+    closed = isinstance(error.__cause__, ConnectionError)
+    return not closed and time.monotonic() >= deadline
+
+
+def _retired(env: Mapping[str, str], line: Line, answer: Answer) -> bool:
+    """Was the ``answer`` an older hub's, and its last one? All it acknowledged is in its journal, from which this
+    version's hub goes on.
+    """
+    running = answer.headers.get("synapse-hub-version", __version__)
+    if running == __version__ or not hub_process.retire(env, running, line.server_pid()):
+        return False
+    if sys.stderr is not None:
+        sys.stderr.write(f"synapse-git: the hub ran version {running} and makes way for {__version__}\n")
+    return True
+
+
+def settled(answer: Answer, env: Mapping[str, str]) -> Answer:
+    """``answer``, if it is a success. Raises: Refused, HubUnreachable."""
+    if answer.status == 200:
+        return answer
+    try:
+        problem = json.loads(answer.body)
+    except ValueError:
+        problem = None
+    if isinstance(problem, dict) and problem.get("reason") in REASONS:
+        raise Refused(problem)
+    detail = problem.get("detail", "") if isinstance(problem, dict) else ""
+    log = hub_process.log_file(hub_process.state_dir(env))
+    raise HubUnreachable(f"the hub answered {answer.status}{detail and f' ({detail})'}; its log: {log}")

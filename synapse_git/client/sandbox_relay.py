@@ -1,0 +1,125 @@
+"""Reach the hub from a sandbox that forbids Unix sockets and allows writes only in the repository.
+
+The client puts a request file into the ``synapse`` folder of the repository's git dir. It then opens the hub's
+doorbell, a named pipe in the state directory, for reading. That wakes the hub, which unlinks the file and appends the
+HTTP response to it. Each side locks one byte of the file while it takes part, so the other sees when it is gone.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import io
+import json
+import os
+import time
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from synapse_git.base import hub_process
+from synapse_git.repo import checkout, checkout_ids
+
+if TYPE_CHECKING:
+    from _typeshed import WriteableBuffer
+
+PREFIX = "request-"
+"""How the names of request files begin. One holds a JSON line ``[method, target, headers]``, and then the body."""
+CLIENT_BYTE = 0
+HUB_BYTE = 1
+
+_PICKUP_S = 3.0
+_FIRST_POLL_S = 0.002
+_LONGEST_POLL_S = 0.05
+
+
+def doorbell(state: str) -> str:
+    return hub_process.pipes_dir(state) + "/doorbell"
+
+
+def lock(descriptor: int, byte: int) -> bool:
+    """Lock one byte until the file is closed; False if another process has it."""
+    try:
+        fcntl.lockf(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB, 1, byte)
+    except (BlockingIOError, PermissionError):
+        return False
+    return True
+
+
+def mailbox(state: str) -> str:
+    """The folder for requests from the current directory; '' if it has no writable one, or no hub listens."""
+    if not os.path.exists(doorbell(state)):
+        return ""
+    with suppress(OSError):
+        root = checkout.root_around(os.getcwd())
+        while root:
+            common_dir = checkout.shared(checkout.at(root))
+            folder = f"{common_dir}/{checkout_ids.FOLDER}"
+            if os.path.exists(f"{folder}/repository") or os.path.exists(f"{folder}/{checkout_ids.HUB}"):
+                return folder if os.access(folder, os.W_OK) else ""
+            root = "" if root == "/" else checkout.root_around(os.path.dirname(root))  # a submodule's superproject
+    return ""
+
+
+class Exchange(io.RawIOBase):
+    """One request, and its response to read. ``deadline``: an instant of `time.monotonic` for reading."""
+
+    def __init__(self, folder: str, state: str, deadline: float) -> None:
+        self.deadline = deadline
+        self._state = state
+        self._path = f"{folder}/{PREFIX}{os.urandom(8).hex()}"
+        self._draft = f"{self._path}.draft"
+        self._offset = 0
+        self._file = -1
+
+    def send(self, method: str, target: str, headers: Sequence[tuple[str, str]], body: bytes) -> None:
+        """Return once the hub has taken the request. Raises: OSError."""
+        self._file = os.open(self._draft, os.O_RDWR | os.O_CREAT | os.O_EXCL, 0o600)
+        try:
+            lock(self._file, CLIENT_BYTE)
+            with open(self._file, "wb", closefd=False) as file:
+                self._offset = file.write(json.dumps([method, target, headers]).encode() + b"\n" + body)
+            os.rename(self._draft, self._path)
+            self._ring()
+        finally:
+            for path in (self._draft, self._path):
+                with suppress(FileNotFoundError):
+                    os.unlink(path)
+
+    def _ring(self) -> None:
+        """The hub looks for requests for as long as the doorbell is open."""
+        deadline = min(self.deadline, time.monotonic() + _PICKUP_S)
+        bell = os.open(doorbell(self._state), os.O_RDONLY | os.O_NONBLOCK)
+        try:
+            while os.path.lexists(self._path):
+                if time.monotonic() > deadline:
+                    raise TimeoutError(
+                        "no hub took the request from this sandbox. Outside the sandbox, run here: synapse-git install"
+                    )
+                time.sleep(_FIRST_POLL_S)
+        finally:
+            os.close(bell)
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: WriteableBuffer) -> int:
+        """Wait for more of the response; 0 at its end. Raises: TimeoutError."""
+        view = memoryview(buffer)
+        pause_s = _FIRST_POLL_S
+        while True:
+            finished = lock(self._file, HUB_BYTE)  # before the read, so that the hub's last write is not missed
+            data = os.pread(self._file, len(view), self._offset)
+            if data or finished:
+                view[: len(data)] = data
+                self._offset += len(data)
+                return len(data)
+            if time.monotonic() > self.deadline:
+                raise TimeoutError("timed out")
+            time.sleep(pause_s)
+            pause_s = min(pause_s * 1.2, _LONGEST_POLL_S)
+
+    def close(self) -> None:
+        if self._file >= 0:
+            os.close(self._file)
+            self._file = -1
+        super().close()

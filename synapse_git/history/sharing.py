@@ -1,0 +1,87 @@
+"""Which files are shared: an edit does not claim them, and their line owners protect them instead."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from functools import cache
+from typing import NamedTuple
+
+from synapse_git.history.selection import Patterns
+from synapse_git.repo import git, guard_settings
+from synapse_git.repo.checkout import Checkout
+
+_CHANGELOG = re.compile(r"(changelog|changes|history|news|release[-_]?notes)(\.(md|rst|txt|adoc))?", re.IGNORECASE)
+_MANIFESTS = """
+    package.json package-lock.json npm-shrinkwrap.json yarn.lock pnpm-lock.yaml bun.lock deno.json deno.lock
+    pyproject.toml requirements*.txt requirements*.in *-requirements.txt Pipfile Pipfile.lock setup.cfg
+    uv.lock poetry.lock pdm.lock pylock.toml environment.yml pixi.toml pixi.lock
+    Cargo.toml Cargo.lock go.mod go.sum Gemfile Gemfile.lock composer.json composer.lock mix.exs mix.lock
+    pom.xml build.gradle build.gradle.kts libs.versions.toml gradle.lockfile
+    *.csproj Directory.Packages.props packages.lock.json vcpkg.json conanfile.txt
+    Package.swift Package.resolved Podfile Podfile.lock pubspec.yaml pubspec.lock flake.lock .gitignore
+"""
+# Values that drop the default and all earlier values, and those that bring the default back.
+_OFF = ("", "false", "no", "off", "none", "0")
+_ON = ("true", "yes", "on", "1")
+
+
+class Rule(NamedTuple):
+    """``patterns``: None stands for the default. ``shares``: False for an exception."""
+
+    patterns: Patterns | None
+    shares: bool = True
+
+    def applies_to(self, path: str) -> bool:
+        if self.patterns is not None:
+            return self.patterns.cover(path)
+        return bool(_CHANGELOG.fullmatch(path.rpartition("/")[2])) or _manifests().match(path)
+
+
+class Sharing(NamedTuple):
+    """``rules``: from Git's configuration; ``limit``: from the tracked file. In each, the last match decides."""
+
+    rules: tuple[Rule, ...]
+    limit: tuple[Rule, ...] | None = None
+
+    def covers(self, path: str) -> bool:
+        """``path``: relative to the top of the outermost checkout."""
+        return _decide(self.rules, path) and (self.limit is None or _decide(self.limit, path))
+
+
+def read(here: Checkout) -> Sharing:
+    """What is shared in a checkout whose settings were read. Raises: CheckoutError."""
+    policy = guard_settings.read(here).policy
+    if policy.unclaimed != "allow":  # every change needs a claim
+        return Sharing(())
+    values: list[str] = []
+    if guard_settings.SHARE in here.settings:  # which has only the last value
+        listed = git.output(here.outer.root, "config", "-z", "--get-all", guard_settings.SHARE, ok=(0, 1))
+        values = listed.split("\0")[:-1]
+    limit = policy.share_at_most
+    if limit is not None and all(value.startswith("!") for value in limit) and limit:
+        limit = ("*", *limit)
+    return Sharing(parse(["true", *values]), None if limit is None else parse(limit))
+
+
+def parse(values: Iterable[str]) -> tuple[Rule, ...]:
+    """A value may list several patterns, separated by commas or spaces."""
+    rules: list[Rule] = []
+    for value in map(str.strip, values):
+        if value.lower() in _OFF:
+            rules.clear()
+        elif value.lower() in _ON:
+            rules.append(Rule(None))
+        else:
+            words = dict.fromkeys([value, *re.split(r"[\s,]+", value)])  # the whole may be a name with a space
+            rules += [Rule(Patterns.of([word.removeprefix("!")]), not word.startswith("!")) for word in words]
+    return tuple(rules)
+
+
+def _decide(rules: tuple[Rule, ...], path: str) -> bool:
+    return next((rule.shares for rule in reversed(rules) if rule.applies_to(path)), False)
+
+
+@cache
+def _manifests() -> Patterns:
+    return Patterns.of(_MANIFESTS.split())

@@ -1,0 +1,1 @@
+"""Predict what merging worktrees and branches would give, without changing the repository."""

@@ -1,0 +1,314 @@
+"""Conflicts between worktrees and branches before anybody merges them.
+
+Each side is merged with the main branch first, as it will be one day, and then the results with each other: so what
+conflicts with the main branch anyway is not blamed on a neighbour. Uncommitted work counts as one more commit.
+"""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from itertools import combinations, product
+from typing import NamedTuple
+
+import pygit2
+
+from synapse_git.base import repo_paths
+from synapse_git.base.errors import CheckoutError
+from synapse_git.merging import numbered_files, trial_merge, worktree_changes
+from synapse_git.merging.trial_merge import Merged, Merger, NewCommit
+from synapse_git.repo import checkout, git, refs
+from synapse_git.repo.checkout import Checkout
+
+RECENT_S = 14 * 86_400.0
+
+CHANGED, ADDED, DELETED, MOVED, NUMBERED = "changed", "added", "deleted", "moved", "numbered"
+
+_MERGING = ("MERGE_HEAD", "CHERRY_PICK_HEAD", "REVERT_HEAD", "rebase-merge", "rebase-apply")
+_DEADLINE_S = 120.0
+
+Lines = list[tuple[int, int]]
+
+
+class Side(NamedTuple):
+    """What is merged: the branch at ``commit``, or the worktree at ``root`` with all that is not committed there.
+
+    ``branch``: '' for a detached HEAD; ``changes``: what is not committed; ``problem``: why it cannot be merged.
+    """
+
+    branch: str
+    root: str = ""
+    commit: str = ""
+    changes: Sequence[worktree_changes.Change] = ()
+    problem: str = ""
+
+    @property
+    def uncommitted(self) -> int:
+        """How many files are not committed."""
+        return len({change.path for change in self.changes})
+
+
+class File(NamedTuple):
+    """A file that two sides do not agree on. ``kind``: both have `CHANGED` the same lines, or `ADDED` it, or one has
+    `DELETED` or `MOVED` what the other has changed. ``lines``: first and last ones, as each side has them now.
+
+    `NUMBERED`: the first side adds ``path`` and the second ``other``, with the same leading number.
+    """
+
+    path: str
+    kind: str
+    lines: tuple[Lines, Lines]
+    other: str = ""
+
+
+class Conflict(NamedTuple):
+    sides: tuple[Side, Side]
+    files: list[File]
+
+
+class Found(NamedTuple):
+    """``unknown``: sides that could not be merged with ``main``."""
+
+    main: Side
+    sides: list[Side]
+    conflicts: list[Conflict]
+    unknown: list[Side]
+
+
+# ---- what there is to merge ----
+
+
+def main_branch(here: Checkout) -> Side:
+    """The main branch: the remote's, or the local one where that is ahead. Raises: CheckoutError, if there is none."""
+    remote, local = "refs/remotes/origin/", "refs/heads/"
+    known = {name: (commit, leads_to) for name, commit, _, leads_to in _references(here.root, remote, local)}
+    usual = [known.get(f"{remote}HEAD", ("", ""))[1], f"{remote}main", f"{remote}master"]
+    theirs = next((name for name in usual if name in known), "")
+    own = [local + theirs.removeprefix(remote)] if theirs else [f"{local}main", f"{local}master"]
+    ours = next((name for name in own if name in known), "")
+    if theirs and ours:
+        status, _, _ = git.ask(["-C", here.root, "merge-base", "--is-ancestor", theirs, ours], git.scrubbed(os.environ))
+        ours = "" if status else ours
+    if found := ours or theirs:
+        return Side(_short(found), commit=known[found][0])
+    branch = refs.branch(here.common_dir)
+    if local + branch not in known:
+        raise CheckoutError("there is no main branch to compare with: neither origin/HEAD nor main nor master")
+    return Side(branch, commit=known[local + branch][0])
+
+
+def branches(here: Checkout, pattern: str = "") -> list[Side]:
+    """The references that ``pattern`` names, as Git's ``for-each-ref`` takes it; '' for recent local branches."""
+    oldest = 0.0 if pattern else time.time() - RECENT_S
+    found = _references(here.root, pattern or "refs/heads/")
+    return [Side(_short(name), commit=commit) for name, commit, at, leads_to in found if at >= oldest and not leads_to]
+
+
+def _references(root: str, *patterns: str) -> Iterator[tuple[str, str, float, str]]:
+    """Name, commit, when that was made, and the reference that it leads to, if it does."""
+    form = "%(refname)%00%(objectname)%00%(committerdate:unix)%00%(symref)"
+    listed = git.run(["-C", root, "for-each-ref", f"--format={form}", "--", *patterns], git.scrubbed(os.environ))
+    for line in listed.splitlines():
+        name, commit, at, leads_to = map(repo_paths.from_bytes, line.split(b"\0"))
+        yield name, commit, float(at or 0), leads_to
+
+
+def _short(reference: str) -> str:
+    for prefix in ("refs/heads/", "refs/remotes/", "refs/"):
+        if reference.startswith(prefix):
+            return reference.removeprefix(prefix)
+    return reference
+
+
+def worktree(root: str) -> Side:
+    """The worktree at ``root``, by one ``git status``. `find` reads the files, so a side can be kept and reused."""
+    git_dir = checkout.at(root)
+    branch = ""
+    try:
+        branch = refs.branch(git_dir)
+        if any(refs.exists(git_dir, name) for name in _MERGING):
+            return Side(branch, root, problem="it is in the midst of a merge or rebase")
+        if head := refs.head(git_dir):
+            return Side(branch, root, head, worktree_changes.find(root))
+    except CheckoutError as error:
+        return Side(branch, root, problem=str(error))
+    return Side(branch, root, problem="it has no commit yet")
+
+
+# ---- merging ----
+
+
+def find(here: Checkout, main: Side, sides: Sequence[Side], concerns: Callable[[Side], bool] = lambda _: True) -> Found:
+    """Conflicts of ``sides`` with ``main`` and with each other, of those that one side ``concerns``.
+
+    Raises: CheckoutError, where Git fails or cannot merge without a checkout.
+    """
+    unknown = [side for side in sides if side.problem]
+    with git.deadline(_DEADLINE_S), trial_merge.opened(here.root, here.common_dir, here.settings) as merger:
+        known = _with_changes_committed(merger, [side for side in sides if not side.problem])
+        with_main = []
+        for side, merged in zip(known, merger.merge([(side.commit, main.commit) for side in known]), strict=True):
+            if isinstance(merged, str):
+                unknown.append(side._replace(problem=merged))
+            else:
+                with_main.append((side, merged))
+        clashes = [_Clash((side, main), merged.conflicts) for side, merged in with_main if concerns(side)]
+        ahead = _ahead(merger, main, with_main)
+        clashes += _between_sides(merger, ahead, concerns)
+        conflicts = _described(merger, [clash for clash in clashes if clash.blobs])
+        for pair, file in _numbers_taken_twice(merger, main, ahead, concerns):
+            if not (same := next((one for one in conflicts if one.sides == pair), None)):
+                conflicts.append(same := Conflict(pair, []))
+            same.files.append(file)
+    return Found(main, known, conflicts, unknown)
+
+
+class _Clash(NamedTuple):
+    """``blobs``: see `Merged.conflicts`."""
+
+    sides: tuple[Side, Side]
+    blobs: dict[str, dict[int, str]]
+
+
+class _Ahead(NamedTuple):
+    """A side that main does not have yet. ``commit``: merged with main; ``contested``: what conflicts with that.
+
+    ``changes``: what it changes in main, see `Merger.changed`.
+    """
+
+    side: Side
+    commit: str
+    paths: _Paths
+    contested: set[str]
+    changes: dict[str, str]
+
+
+def _with_changes_committed(merger: Merger, sides: Sequence[Side]) -> list[Side]:
+    commits = [
+        NewCommit([side.commit], entries=worktree_changes.entries(side.root, side.changes, merger.read_one))
+        for side in sides
+        if side.changes
+    ]
+    ids = iter(merger.commit(commits))
+    return [side._replace(commit=next(ids)) if side.changes else side for side in sides]
+
+
+def _ahead(merger: Merger, main: Side, with_main: Sequence[tuple[Side, Merged]]) -> list[_Ahead]:
+    commits = merger.commit([NewCommit([main.commit, side.commit], merged.tree) for side, merged in with_main])
+    changed = merger.changed([(main.commit, commit) for commit in commits])
+    ahead = []
+    for (side, merged), commit, paths in zip(with_main, commits, changed, strict=True):
+        if paths:
+            above = {above for path in paths for above in repo_paths.upwards(os.path.dirname(path))}
+            ahead.append(_Ahead(side, commit, _Paths(set(paths), above), set(merged.conflicts), paths))
+    return ahead
+
+
+def _between_sides(merger: Merger, ahead: Sequence[_Ahead], concerns: Callable[[Side], bool]) -> Iterator[_Clash]:
+    pairs = [(a, b) for a, b in combinations(ahead, 2) if concerns(a.side) or concerns(b.side)]
+    pairs = [(a, b) for a, b in pairs if a.paths.meet(b.paths)]
+    for (a, b), merged in zip(pairs, merger.merge([(a.commit, b.commit) for a, b in pairs]), strict=True):
+        if isinstance(merged, str):
+            names = " and ".join(one.side.branch or one.side.root for one in (a, b))
+            raise CheckoutError(f"cannot merge {names}: {merged}")
+        contested = a.contested | b.contested
+        yield _Clash((a.side, b.side), {path: ids for path, ids in merged.conflicts.items() if path not in contested})
+
+
+def _numbers_taken_twice(
+    merger: Merger, main: Side, ahead: Sequence[_Ahead], concerns: Callable[[Side], bool]
+) -> Iterator[tuple[tuple[Side, Side], File]]:
+    numbered = [one for one in ahead if numbered_files.taken(one.changes)]
+    of_main = merger.changed([(one.side.commit, one.commit) for one in numbered])
+    pairs = [(a, main, changes) for a, changes in zip(numbered, of_main, strict=True) if concerns(a.side)]
+    pairs += [(a, b.side, b.changes) for a, b in combinations(numbered, 2) if concerns(a.side) or concerns(b.side)]
+    for first, second, changes in pairs:
+        for path, other in numbered_files.taken_twice(first.changes, changes):
+            yield (first.side, second), File(path, NUMBERED, ([], []), other)
+
+
+class _Paths(NamedTuple):
+    """``above``: all directories that they lie in."""
+
+    paths: set[str]
+    above: set[str]
+
+    def meet(self, other: _Paths) -> bool:
+        """Is there a file that both have, or a file of one where the other has a directory?"""
+        apart = self.paths.isdisjoint(other.paths) and self.paths.isdisjoint(other.above)
+        return not (apart and self.above.isdisjoint(other.paths))
+
+
+# ---- which lines ----
+
+
+def _described(merger: Merger, clashes: Sequence[_Clash]) -> list[Conflict]:
+    names = [
+        name
+        for sides, blobs in clashes
+        for path, stages in blobs.items()
+        if _kind(stages) == CHANGED
+        for name in _versions(sides, path, stages)
+    ]
+    contents = merger.read(names)
+    conflicts = []
+    for sides, blobs in clashes:
+        files = []
+        for path, stages in sorted(blobs.items()):
+            lines: tuple[Lines, Lines] = ([], [])
+            if _kind(stages) == CHANGED:
+                versions = [next(contents) for _ in _versions(sides, path, stages)]
+                lines = _lines(*versions)
+            files.append(File(path, _kind(stages), lines))
+        conflicts.append(Conflict(sides, files))
+    return conflicts
+
+
+def _versions(sides: tuple[Side, Side], path: str, stages: dict[int, str]) -> list[str]:
+    """Object names for the arguments of `_lines`."""
+    return [stages[1], stages[2], stages[3], *(f"{side.commit}:{path}" for side in sides)]
+
+
+def _lines(
+    base: bytes | None, ours: bytes | None, theirs: bytes | None, our_file: bytes | None, their_file: bytes | None
+) -> tuple[Lines, Lines]:
+    """The conflicting lines. ``ours`` and ``theirs`` include main's changes; lines are numbered as in the files."""
+    if base is None or ours is None or theirs is None:
+        return [], []
+    pairs = product(_hunks(base, ours), _hunks(base, theirs))
+    both = [(a, b) for a, b in pairs if a != b and a.first <= b.after and b.first <= a.after]
+    return _renumbered([a for a, _ in both], ours, our_file), _renumbered([b for _, b in both], theirs, their_file)
+
+
+def _renumbered(hunks: Iterable[_Hunk], merged: bytes, own: bytes | None) -> Lines:
+    moves = _hunks(merged, own) if own is not None and own != merged else []
+    found = set()
+    for hunk in hunks:
+        move = sum(len(one.text) - (one.after - one.first) for one in moves if one.after <= hunk.starts)
+        found.add((hunk.starts + move + 1, hunk.starts + move + max(len(hunk.text), 1)))
+    return sorted(found)
+
+
+class _Hunk(NamedTuple):
+    """Lines from ``first`` up to ``after`` became ``text``, which begins at line ``starts``; all count from 0."""
+
+    first: int
+    after: int
+    starts: int
+    text: list[bytes]
+
+
+def _hunks(old: bytes, new: bytes) -> list[_Hunk]:
+    found = []
+    for hunk in pygit2.Patch.create_from(old, new, context_lines=0).hunks:
+        # Git names the line before, where there are none.
+        first, starts = hunk.old_start - (hunk.old_lines > 0), hunk.new_start - (hunk.new_lines > 0)
+        text = [line.raw_content for line in hunk.lines if line.origin == "+"]
+        found.append(_Hunk(first, first + hunk.old_lines, starts, text))
+    return found
+
+
+def _kind(blobs: Collection[int]) -> str:
+    """By Git's stages: 1 is what both began with, 2 and 3 are theirs."""
+    return {(1, 2, 3): CHANGED, (2, 3): ADDED, (1, 2): DELETED, (1, 3): DELETED}.get(tuple(sorted(blobs)), MOVED)

@@ -1,0 +1,198 @@
+"""Merge commits without touching the repository.
+
+Git does the work, so every object format and ref backend is supported. New objects go to a private temporary
+directory that is removed afterwards.
+"""
+
+from __future__ import annotations
+
+import io
+import os
+import shutil
+import tempfile
+import time
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from typing import NamedTuple
+
+from synapse_git.base import repo_paths
+from synapse_git.base.errors import CheckoutError
+from synapse_git.repo import git
+
+_PREFIX = "synapse-git-merge-"
+_ABANDONED_AFTER_S = 3600.0
+_SETTINGS = ("core.fsync=none", "core.compression=0", f"core.hooksPath={os.devnull}")
+_SHA256_DIGITS = 64
+_BLOBS_PER_CALL = 200
+_USAGE_ERROR = 129
+
+
+class GitTooOld(CheckoutError):
+    """Git cannot merge without a checkout."""
+
+
+class Entry(NamedTuple):
+    """A file of a new commit, with Git's ``mode``. Mode 0 removes the path."""
+
+    path: str
+    mode: int = 0
+    content: bytes = b""
+
+
+class NewCommit(NamedTuple):
+    """``tree``, or else the first parent's tree, with ``entries`` applied. Entries are consumed one at a time."""
+
+    parents: Sequence[str]
+    tree: str = ""
+    entries: Iterable[Entry] = ()
+
+
+class Merged(NamedTuple):
+    """``conflicts``: for each conflicting path its blobs by stage; 1 is the base, 2 ours and 3 theirs."""
+
+    tree: str
+    conflicts: dict[str, dict[int, str]]
+
+
+@contextmanager
+def opened(directory: str, common_dir: str, settings: Mapping[str, str]) -> Iterator[Merger]:
+    """A `Merger` for the checkout at ``directory``, with its `Checkout.settings`. Raises: CheckoutError."""
+    _remove_abandoned()
+    try:
+        with tempfile.TemporaryDirectory(prefix=_PREFIX) as scratch:
+            for name in ("objects", "refs"):
+                os.mkdir(f"{scratch}/{name}")
+            yield Merger(directory, common_dir, settings, scratch)
+    except OSError as error:
+        raise CheckoutError(
+            f"cannot merge in a temporary directory: {error}. Free some space, or set TMPDIR"
+        ) from error
+
+
+def _remove_abandoned() -> None:
+    """A process that was killed leaves its directory behind."""
+    with suppress(OSError), os.scandir(tempfile.gettempdir()) as entries:
+        for entry in entries:
+            if entry.name.startswith(_PREFIX):
+                found = entry.stat(follow_symlinks=False)
+                if found.st_uid == os.geteuid() and found.st_mtime < time.time() - _ABANDONED_AFTER_S:
+                    shutil.rmtree(entry.path, ignore_errors=True)
+
+
+class Merger:
+    """Reads the repository's objects and writes to ``scratch``. All methods raise CheckoutError."""
+
+    def __init__(self, directory: str, common_dir: str, settings: Mapping[str, str], scratch: str) -> None:
+        self._scratch = scratch
+        self._env = {
+            **git.scrubbed(os.environ),
+            "GIT_OBJECT_DIRECTORY": f"{scratch}/objects",
+            "GIT_ALTERNATE_OBJECT_DIRECTORIES": os.fsdecode(_quoted(os.fsencode(common_dir + "/objects"))),
+            "GIT_NO_LAZY_FETCH": "1",
+            "GIT_TERMINAL_PROMPT": "0",
+        }
+        # A merge driver may be any program, and may change files in the checkout.
+        drivers = [f"{key}=true" for key in settings if key.startswith("merge.")]
+        self._options = ["-C", directory]
+        for setting in (*_SETTINGS, *drivers):
+            self._options += ["-c", setting]
+
+    def commit(self, commits: Sequence[NewCommit]) -> list[str]:
+        """Write ``commits`` and return their ids."""
+        if not commits:
+            return []
+        # fast-import updates refs and leaves crash reports, so it gets a repository of its own.
+        sample = commits[0].tree or commits[0].parents[0]
+        hashing = "sha256" if len(sample) == _SHA256_DIGITS else "sha1"
+        config = f"[core]\nrepositoryformatversion = 1\nbare = true\n[extensions]\nobjectformat = {hashing}\n"
+        for name, text in (("HEAD", "ref: refs/heads/trial\n"), ("config", config)):
+            with open(f"{self._scratch}/{name}", "w", encoding="ascii") as file:
+                file.write(text)
+        command = ["-c", "fastimport.unpackLimit=0", "--git-dir", self._scratch, "fast-import", "--quiet", "--depth=0"]
+        return self._start(command, _import_stream(commits)).result().decode("ascii").split()
+
+    def merge(self, pairs: Sequence[tuple[str, str]], *options: str) -> list[Merged | str]:
+        """For each pair of commits the result, or why Git refuses to merge them. Raises: GitTooOld."""
+        command = ["merge-tree", "--write-tree", "--stdin", "-z", "--no-messages", *options]
+        results: list[Merged | str] = []
+        while len(results) < len(pairs):
+            lines = (f"{ours} {theirs}\n".encode() for ours, theirs in pairs[len(results) :])
+            status, printed, errors = self._start(command, lines).finish()
+            if status == _USAGE_ERROR:
+                raise GitTooOld("this needs Git 2.39 or newer, which can merge without a checkout")
+            results += _merges(printed)
+            if not status:
+                break
+            # Git stops at the first pair that it cannot merge.
+            results.append(errors.removeprefix("fatal: ") or f"git merge-tree ended with status {status}")
+        return results
+
+    def changed(self, pairs: Sequence[tuple[str, str]]) -> list[dict[str, str]]:
+        """For each pair of commits the paths in which they differ, with Git's letter: ``A`` if the second adds it."""
+        if not pairs:
+            return []
+        command = ["diff-tree", "--stdin", "--always", "-r", "-z", "--no-renames", "--ignore-submodules=none"]
+        printed = self._start(command, (f"{new} {old}\n".encode() for old, new in pairs)).result()
+        changed: list[dict[str, str]] = []
+        fields = iter(printed.split(b"\0")[:-1])
+        for field in fields:
+            if field.startswith(b":"):
+                changed[-1][repo_paths.from_bytes(next(fields))] = chr(field[-1])
+            else:
+                changed.append({})
+        return changed
+
+    def read(self, names: Sequence[str]) -> Iterator[bytes | None]:
+        """The blobs that ids or ``COMMIT:PATH`` name. None for a missing one, or one with a newline in its name."""
+        for start in range(0, len(names), _BLOBS_PER_CALL):
+            batch = names[start : start + _BLOBS_PER_CALL]
+            lines = (b"\n" if "\n" in name else repo_paths.to_bytes(name) + b"\n" for name in batch)
+            printed = io.BytesIO(self._start(["cat-file", "--batch=%(objecttype) %(objectsize)"], lines).result())
+            for header in printed:
+                kind, _, size = header.removesuffix(b"\n").rpartition(b" ")
+                content = printed.read(int(size) + 1)[:-1] if size.isdigit() else None
+                yield content if kind == b"blob" else None
+
+    def read_one(self, name: str) -> bytes | None:
+        return next(self.read([name]))
+
+    def _start(self, command: Sequence[str], given: Iterable[bytes]) -> git.Question:
+        with tempfile.TemporaryFile(dir=self._scratch) as file:
+            file.writelines(given)
+            file.seek(0)
+            return git.Question([*self._options, *command], self._env, stdin=file)
+
+
+def _import_stream(commits: Iterable[NewCommit]) -> Iterator[bytes]:
+    """Commands for ``git fast-import``, which answers with one id a line."""
+    for commit in commits:
+        yield b"commit refs/heads/trial\nmark :1\ncommitter synapse-git <synapse-git@localhost> 0 +0000\ndata 0\n"
+        for number, parent in enumerate(commit.parents):
+            yield f"{'merge' if number else 'from'} {parent}\n".encode()
+        if commit.tree:
+            yield f'M 040000 {commit.tree} ""\n'.encode()
+        for entry in commit.entries:
+            path = _quoted(repo_paths.to_bytes(entry.path))
+            if entry.mode:
+                yield b"M %o inline %s\ndata %d\n" % (entry.mode, path, len(entry.content))
+                yield entry.content
+                yield b"\n"
+            else:
+                yield b"D %s\n" % path
+        yield b"\nget-mark :1\nreset refs/heads/trial\n\n"
+
+
+def _quoted(path: bytes) -> bytes:
+    return b'"%s"' % path.replace(b"\\", b"\\\\").replace(b'"', b'\\"').replace(b"\n", b"\\n")
+
+
+def _merges(printed: bytes) -> Iterator[Merged]:
+    """Parse the output of ``git merge-tree --stdin -z``."""
+    fields = iter(printed.split(b"\0"))
+    while next(fields, b""):  # whether it is clean, which the entries tell as well
+        merged = Merged(next(fields).decode("ascii"), {})
+        for entry in iter(fields.__next__, b""):
+            about, _, path = entry.partition(b"\t")
+            _, blob, stage = about.decode("ascii").split(" ")
+            merged.conflicts.setdefault(repo_paths.from_bytes(path), {})[int(stage)] = blob
+        yield merged

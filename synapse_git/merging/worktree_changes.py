@@ -1,0 +1,80 @@
+"""The uncommitted changes of a worktree, as the entries of the commit that would contain them."""
+
+from __future__ import annotations
+
+import os
+import stat
+from collections.abc import Callable, Iterator, Sequence
+from typing import NamedTuple
+
+from synapse_git.base import files, repo_paths
+from synapse_git.merging.trial_merge import Entry
+from synapse_git.repo import git
+
+# A larger file is represented by its size and its first bytes, and so conflicts like a binary file.
+MAX_TRACKED_BYTES = 32 << 20
+MAX_UNTRACKED_BYTES = 4 << 20
+_SAMPLE_BYTES = 4096
+# Untracked files beyond either limit are left out: they are build output that nobody has ignored yet.
+_MAX_UNTRACKED_FILES = 10_000
+_MAX_UNTRACKED_TOTAL_BYTES = 64 << 20
+
+_FILE, _EXECUTABLE, _LINK = 0o100644, 0o100755, 0o120000
+
+
+class Change(NamedTuple):
+    """``mode``: Git's mode of a tracked file, 0 if it is gone, None if it is untracked. ``blob``: HEAD's, or ''."""
+
+    path: str
+    mode: int | None = None
+    blob: str = ""
+
+
+def find(root: str) -> list[Change]:
+    """What differs from HEAD, outside of submodules. Takes no lock and runs no hook. Raises: CheckoutError."""
+    env = {**git.scrubbed(os.environ), "GIT_NO_LAZY_FETCH": "1", "GIT_TERMINAL_PROMPT": "0"}
+    options = ("--porcelain=v2", "-z", "--untracked-files=all", "--no-renames", "--ignore-submodules=all")
+    printed = git.run(["-C", root, "-c", f"core.hooksPath={os.devnull}", "status", *options], env)
+    changes = []
+    for line in repo_paths.from_bytes(printed).split("\0"):
+        if line.startswith("? ") and not line.endswith("/"):  # with a slash it is a nested repository
+            changes.append(Change(line[2:]))
+        elif line.startswith("1 "):
+            _, _, _, _, _, mode, blob, _, path = line.split(" ", 8)
+            changes.append(Change(path, int(mode, 8), blob if blob.strip("0") else ""))
+        elif line.startswith("u "):
+            _, _, _, _, _, _, mode, _, blob, _, path = line.split(" ", 10)
+            changes.append(Change(path, int(mode, 8), blob if blob.strip("0") else ""))
+    return changes
+
+
+def entries(root: str, changes: Sequence[Change], read_blob: Callable[[str], bytes | None]) -> Iterator[Entry]:
+    """Read the files of ``changes`` one at a time. Removals come first, since a file may replace a directory."""
+    yield from (Entry(change.path) for change in changes if change.mode == 0)
+    for change in changes:
+        if change.mode and (entry := _read(root, change, MAX_TRACKED_BYTES)):
+            # Where only the worktree has CRLF, Git converts it in a commit.
+            if change.blob and b"\r\n" in entry.content and b"\r\n" not in (read_blob(change.blob) or b"\r\n"):
+                entry = entry._replace(content=entry.content.replace(b"\r\n", b"\n"))
+            yield entry
+    total_bytes = 0
+    for change in [change for change in changes if change.mode is None][:_MAX_UNTRACKED_FILES]:
+        if total_bytes < _MAX_UNTRACKED_TOTAL_BYTES and (entry := _read(root, change, MAX_UNTRACKED_BYTES)):
+            total_bytes += len(entry.content)
+            yield entry
+
+
+def _read(root: str, change: Change, max_bytes: int) -> Entry | None:
+    """None for a file that is gone by now, unreadable, or of a kind that Git does not commit."""
+    full = f"{root}/{os.fsdecode(repo_paths.to_bytes(change.path))}"
+    try:
+        found = os.lstat(full)
+        if stat.S_ISLNK(found.st_mode):
+            return Entry(change.path, _LINK, os.fsencode(os.readlink(full)))
+        if found.st_size > max_bytes:
+            content = b"\0%d\0%s" % (found.st_size, files.read(full, _SAMPLE_BYTES))
+        else:
+            content = files.read(full, found.st_size)
+    except OSError:
+        return None
+    return Entry(change.path, change.mode or (_EXECUTABLE if found.st_mode & stat.S_IXUSR else _FILE), content)

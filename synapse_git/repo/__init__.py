@@ -1,0 +1,1 @@
+"""A Git repository: running Git, refs, checkouts and their settings."""

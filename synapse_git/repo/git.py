@@ -1,0 +1,203 @@
+"""Ask Git, as a process, without a shell.
+
+``GIT_*`` variables name another repository than the one asked about whenever they are inherited by accident, so they
+are dropped unless the caller is a hook of that very repository.
+
+Every call is confined by `git_confinement`, unless it is made within `unconfined`.
+"""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import time
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from contextvars import ContextVar
+from typing import IO
+
+from synapse_git.base import trusted_programs
+from synapse_git.base.constants import GIT_TIMEOUT_SECONDS
+from synapse_git.base.errors import CheckoutError
+from synapse_git.repo import git_confinement
+
+# Never ask a file-system monitor, never take a lock that a user's own command may need, never page or prompt.
+# The monitor is empty, since Git 2.34 takes "false" for the name of a program.
+_SETTINGS = ("-c", "core.fsmonitor=", "--no-optional-locks")
+# Where a user's own settings lie says nothing about which repository is meant, and hooks read them there too.
+_FILES = ("GIT_CONFIG_GLOBAL", "GIT_CONFIG_SYSTEM", "GIT_CONFIG_NOSYSTEM")
+KEYS = r"^(core\.(ignorecase|precomposeunicode|hookspath)|synapse\..*|remote\..*\.url|merge\..*\.driver)$"
+
+_deadline = ContextVar[float | None]("deadline", default=None)
+_is_confined = ContextVar("is_confined", default=True)
+
+
+class GitFailed(CheckoutError):
+    """Git ended with a status that the caller does not expect."""
+
+
+class GitTimeout(CheckoutError):
+    """Git did not finish in time, and was killed."""
+
+
+@contextmanager
+def deadline(seconds: float) -> Iterator[None]:
+    """Git calls of this thread time out once ``seconds`` have passed, however many there are."""
+    token = _deadline.set(time.monotonic() + seconds)
+    try:
+        yield
+    finally:
+        _deadline.reset(token)
+
+
+@contextmanager
+def unconfined() -> Iterator[None]:
+    """Git calls of this thread run as the user's own would, with hooks, filters and fetches.
+
+    This is for the command line, which has no more rights than whoever starts it.
+    """
+    token = _is_confined.set(False)
+    try:
+        yield
+    finally:
+        _is_confined.reset(token)
+
+
+def time_left() -> float:
+    """How many seconds a Git call that starts now may take."""
+    end = _deadline.get()
+    return GIT_TIMEOUT_SECONDS if end is None else max(end - time.monotonic(), 0.0)
+
+
+def scrubbed(env: Mapping[str, str]) -> dict[str, str]:
+    """``env`` without what redirects Git; messages are in English, since none is shown to a person untouched."""
+    clean = {key: value for key, value in env.items() if not key.startswith("GIT_") or key in _FILES}
+    clean["LC_ALL"] = "C"
+    return clean
+
+
+def program(env: Mapping[str, str]) -> str:
+    """The absolute path of ``git``; relative entries of PATH are passed over, since a repository could plant one.
+
+    Raises: CheckoutError, where there is none.
+    """
+    if _is_confined.get():
+        if path := trusted_programs.find("git", env):
+            return path
+        raise CheckoutError("git is not on PATH, outside of checkouts. Install Git 2.34 or newer, or repair PATH")
+    for directory in env.get("PATH", os.defpath).split(":"):
+        if directory.startswith("/") and os.access(directory + "/git", os.X_OK):
+            return directory + "/git"
+    raise CheckoutError("git is not on PATH. Install Git 2.34 or newer, or repair PATH")
+
+
+def _prepared(arguments: Sequence[str], env: Mapping[str, str]) -> tuple[list[str], Mapping[str, str]]:
+    """The command line and the environment of a Git process. Raises: CheckoutError."""
+    if _is_confined.get():
+        given = env
+        arguments, env = git_confinement.confined(arguments, given, lambda words: run(words, given, ok=(0, 1)))
+        env = {**env, "PATH": trusted_programs.search_path(env)}
+    return [program(env), *_SETTINGS, *arguments], env
+
+
+class Question:
+    """A running ``git`` command. Start several, then `finish` each: they run side by side."""
+
+    def __init__(
+        self,
+        arguments: Sequence[str],
+        env: Mapping[str, str],
+        *,
+        reads: Question | None = None,
+        stdin: IO[bytes] | None = None,
+    ) -> None:
+        """Its input is the file ``stdin``, or the output of ``reads``, whose `finish` then gives none."""
+        self._arguments = arguments
+        words, env = _prepared(arguments, env)
+        self._child: subprocess.Popen[bytes] = subprocess.Popen(
+            words,
+            env=env,
+            stdin=reads._child.stdout if reads else stdin or subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+        )
+        if reads and reads._child.stdout:
+            reads._child.stdout.close()
+            reads._child.stdout = None
+
+    def finish(self) -> tuple[int, bytes, str]:
+        """Exit status, output and error output, for callers to whom the status is the answer. Raises: GitTimeout."""
+        try:
+            printed, errors = self._child.communicate(timeout=time_left())
+        except subprocess.TimeoutExpired:
+            self._kill()
+            raise GitTimeout(f"{self._name()} took too long") from None
+        return self._child.returncode, printed or b"", errors.decode("utf-8", "replace").strip()
+
+    def result(self, ok: Collection[int] = (0,)) -> bytes:
+        """The output. ``ok``: the exit statuses that are no failure. Raises: GitFailed, GitTimeout."""
+        status, printed, errors = self.finish()
+        if status not in ok:
+            raise GitFailed(f"{self._name()} failed: {errors.removeprefix('fatal: ') or f'exit status {status}'}")
+        return printed
+
+    def _kill(self) -> None:
+        """Close the pipes instead of draining them: a child of Git may hold them open."""
+        self._child.kill()
+        self._child.wait()
+        for pipe in filter(None, (self._child.stdout, self._child.stderr)):
+            pipe.close()
+
+    def _name(self) -> str:
+        """``git`` and its subcommand."""
+        return f"git {git_confinement.split(self._arguments).verb}".rstrip()
+
+
+def start_batch(git_dir: str) -> subprocess.Popen[bytes]:
+    """A ``git cat-file --batch`` that never fetches. Raises: CheckoutError."""
+    offline = scrubbed(os.environ) | {"GIT_NO_LAZY_FETCH": "1", "GIT_TERMINAL_PROMPT": "0"}
+    arguments, env = _prepared(["--git-dir", git_dir, "cat-file", "--batch"], offline)
+    pipe = subprocess.PIPE
+    return subprocess.Popen(arguments, env=env, cwd="/", bufsize=0, stdin=pipe, stdout=pipe, stderr=subprocess.DEVNULL)
+
+
+def ask(arguments: Sequence[str], env: Mapping[str, str]) -> tuple[int, bytes, str]:
+    """`Question` and `finish` in one. The caller must check the status. Raises: GitTimeout."""
+    return Question(arguments, env).finish()
+
+
+def run(arguments: Sequence[str], env: Mapping[str, str], *, ok: Collection[int] = (0,)) -> bytes:
+    """`Question` and `result` in one. Raises: GitFailed, GitTimeout."""
+    return Question(arguments, env).result(ok)
+
+
+def output(directory: str, *arguments: str, ok: Collection[int] = (0,)) -> str:
+    """What Git prints in ``directory``, without the last newline. Raises: GitFailed, GitTimeout."""
+    return os.fsdecode(run(["-C", directory, *arguments], scrubbed(os.environ), ok=ok)).removesuffix("\n")
+
+
+def commit_id(directory: str, revision: str) -> str:
+    """The commit that ``revision`` names, '' if there is none. Raises: GitFailed, GitTimeout."""
+    # Git exits with 128 instead of 1 for some names that do not exist, such as stash@{9}, but prints nothing.
+    arguments = ["-C", directory, "rev-parse", "--quiet", "--verify", "--end-of-options", f"{revision}^{{commit}}"]
+    status, printed, errors = ask(arguments, scrubbed(os.environ))
+    if status not in (0, 1) and errors and "upstream" not in errors:
+        raise GitFailed(f"git rev-parse failed: {errors.removeprefix('fatal: ')}")
+    return "" if status else printed.decode("ascii").strip()
+
+
+def question(env: Mapping[str, str], *where: str) -> Question:
+    """Ask, beside other questions, about the repository that ``env`` names or ``where`` (``-C``, a directory) leads to.
+
+    `parsed` reads the output.
+    """
+    return Question([*where, "config", "-z", "--get-regexp", KEYS], env)
+
+
+def parsed(listed: bytes) -> dict[str, str]:
+    """The last value of each key, keys in lower case; one without ``=`` is true."""
+    found = {}
+    for entry in listed.split(b"\0")[:-1]:
+        key, given, value = os.fsdecode(entry).partition("\n")
+        found[key] = value if given else "true"
+    return found

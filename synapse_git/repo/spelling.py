@@ -1,0 +1,123 @@
+"""Restore the spelling of paths for display.
+
+With core.ignorecase, claims and events store paths folded to lower case, and JSON answers keep them so. Texts for
+people and agents look the real spelling up in the worktree, and for a deleted file in HEAD.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from typing import Any
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import CheckoutError
+from synapse_git.repo import checkout, git
+from synapse_git.repo.checkout import Checkout
+
+# In a notice: a word with a dot or slash inside, or the last of a list of paths. Names of tasks and agents are left.
+_PATH_IN_NOTICE = re.compile(
+    r"""(?<![^\s('])(?<!-t\ )(?<!--to\ )(?<!task\ )
+    (?: [^\s,()']*[./][^\s,()']*[^\s,()'.:] | [^\s,()']+(?=,\ which\ |\ in\ /) )""",
+    re.VERBOSE,
+)
+
+
+class Spelling:
+    """The paths of one checkout and its submodules. ``here``: None leaves all paths as they are."""
+
+    def __init__(self, here: Checkout | None) -> None:
+        self._here = here.outer if here and here.folds() else None
+        self._root = self._here.root if self._here else ""
+        self._hints: dict[str, str] = {}
+        # By directory: its modification time, and its names by their folded form.
+        self._listings: dict[str, tuple[int, dict[str, str]]] = {}
+        self._committed: dict[str, dict[str, str]] = {}
+
+    @property
+    def folds(self) -> bool:
+        return self._here is not None
+
+    def add_hints(self, paths: Iterable[str]) -> None:
+        """Spellings to use for files that do not exist."""
+        self._hints |= self._by_folded(above for path in paths for above in repo_paths.upwards(path))
+
+    @classmethod
+    def at(cls, root: str, env: Mapping[str, str]) -> Spelling:
+        """For the checkout at ``root``, which may be gone."""
+        with suppress(CheckoutError):
+            if root and os.path.isdir(root):
+                return cls(checkout.find(root, env))
+        return cls(None)
+
+    def of(self, path: str) -> str:
+        """``path``, relative to the root, as it is really spelled. Parts that are found nowhere stay as they are."""
+        if self._here is None or not path or self._here.fold(path) != path:
+            return path
+        spelled = ""
+        exists = True
+        for folded in reversed([*repo_paths.upwards(path)][:-1]):
+            name = os.path.basename(folded)
+            found = (self._on_disk(spelled).get(name) or self._in_head(spelled).get(name)) if exists else None
+            exists = found is not None
+            spelled = os.path.join(spelled, found or os.path.basename(self._hints.get(folded, name)))
+        return spelled
+
+    def all(self, paths: Iterable[repo_paths.WirePath]) -> list[str]:
+        return [self.of(repo_paths.from_wire(path)) for path in paths]
+
+    def problem(self, problem: Mapping[str, Any]) -> dict[str, Any]:
+        """A problem document with its paths restored, for `texts.refusal`."""
+        spelled = dict(problem)
+        conflicts = problem.get("conflicts") or ()
+        if conflicts and self._here:
+            spelled["conflicts"] = [
+                one | {key: self.all(one[key]) for key in ("paths", "changed") if one.get(key)} for one in conflicts
+            ]
+        # The hub's sentences name the first path that was refused: at the start of one, and the end of the other.
+        first = conflicts[0].get("changed") if conflicts else problem.get("unclaimed")
+        if first and "detail" in problem and "fix" in problem:
+            old = repo_paths.from_wire(first[0])
+            new = self.of(old)
+            if problem["detail"].startswith(repo_paths.show(old) + " "):
+                spelled["detail"] = repo_paths.show(new) + problem["detail"].removeprefix(repo_paths.show(old))
+            if problem["fix"].endswith(" " + texts.shell_path(old)):
+                spelled["fix"] = problem["fix"].removesuffix(texts.shell_path(old)) + texts.shell_path(new)
+        return spelled
+
+    def notice(self, text: str) -> str:
+        """A notice of the hub, which is stored as text. Only letter case changes."""
+        return _PATH_IN_NOTICE.sub(lambda found: self._in_notice(found[0]), text) if self._here else text
+
+    def _in_notice(self, word: str) -> str:
+        return word if word.startswith(("/", "..")) else self.of(word)
+
+    def _on_disk(self, directory: str) -> dict[str, str]:
+        full = os.fsencode(self._root) + b"/" + repo_paths.to_bytes(directory)
+        try:
+            changed_at = os.stat(full).st_mtime_ns
+            if directory not in self._listings or self._listings[directory][0] != changed_at:
+                self._listings[directory] = changed_at, self._by_folded(map(repo_paths.from_bytes, os.listdir(full)))
+                self._committed.pop(directory, None)
+        except (OSError, ValueError):
+            return {}
+        return self._listings[directory][1]
+
+    def _in_head(self, directory: str) -> dict[str, str]:
+        if directory not in self._committed:
+            self._committed[directory] = {}
+            # HEAD may not have the directory, and a path in lower case is better than no answer.
+            with suppress(CheckoutError, ValueError):
+                tree = "HEAD:" + os.fsdecode(repo_paths.to_bytes(directory))
+                env = git.scrubbed(os.environ) | {"GIT_NO_LAZY_FETCH": "1"}
+                listed = git.run(["-C", self._root, "ls-tree", "-z", "--name-only", tree], env)
+                self._committed[directory] = self._by_folded(repo_paths.from_bytes(listed).split("\0"))
+        return self._committed[directory]
+
+    def _by_folded(self, names: Iterable[str]) -> dict[str, str]:
+        if self._here is None:
+            return {}
+        spelled = (repo_paths.fold(name, case=False, compose=self._here.composes()) for name in names)
+        return {self._here.fold(name): name for name in spelled}
