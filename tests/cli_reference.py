@@ -10,7 +10,7 @@ from pathlib import Path
 import click
 
 from synapse_git.cli.app import HIDDEN, SECTIONS, commands, program
-from synapse_git.cli.command import EVERYWHERE
+from synapse_git.cli.common.command import EVERYWHERE
 
 PAGE = Path(__file__).resolve().parent.parent / "docs/reference/cli.md"
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import click
 
 from synapse_git.cli.app import program
-from synapse_git.cli.command import EVERYWHERE
+from synapse_git.cli.common.command import EVERYWHERE
 
 ROOT = Path(__file__).resolve().parent.parent
 SOURCES = ("synapse_git", "hub", "hooks", "docs", "README.md", "CONTRIBUTING.md", "install.sh")

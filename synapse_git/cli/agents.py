@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import click
 
-from synapse_git.cli import output
-from synapse_git.cli.command import Group
-from synapse_git.cli.context import Context
+from synapse_git.cli.common import output
+from synapse_git.cli.common.command import Group
+from synapse_git.cli.common.context import Context
 from synapse_git.cli.install import check_it_stays
 from synapse_hooks.agents.coding_agents import CODING_AGENTS
 from synapse_hooks.agents.install import INSTRUCTIONS, act

@@ -13,10 +13,10 @@ from synapse_git.agents import pending_calls
 from synapse_git.agents.pending_calls import PendingCall
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import EXIT_REFUSED, CheckoutError
-from synapse_git.cli import confirmation, output
-from synapse_git.cli.command import command, text
-from synapse_git.cli.context import Context
-from synapse_git.cli.output import refused
+from synapse_git.cli.common import confirmation, output
+from synapse_git.cli.common.command import command, text
+from synapse_git.cli.common.context import Context
+from synapse_git.cli.common.output import refused
 from synapse_git.repo import checkout
 
 _HOW_LONG = "A call waits for ten minutes at most, and only while its session runs"

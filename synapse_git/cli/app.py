@@ -18,9 +18,9 @@ from synapse_git import __version__
 from synapse_git.agents import agent_names
 from synapse_git.base import hub_process, texts
 from synapse_git.base.errors import EXIT_BUG, EXIT_OUTPUT, Refused, SynapseError, UsageError
-from synapse_git.cli import output
-from synapse_git.cli.command import EVERYWHERE, Group, command
-from synapse_git.cli.context import Context
+from synapse_git.cli.common import output
+from synapse_git.cli.common.command import EVERYWHERE, Group, command
+from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
 from synapse_git.repo import git
 

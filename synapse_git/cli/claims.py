@@ -17,11 +17,11 @@ from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import AUTOMATIC, COMMAND, MAX_SLOTS, MAX_WAIT_SECONDS, NAMES_TREE
 from synapse_git.base.errors import EXIT_REFUSED, HubUnreachable, Refused, SynapseError, UsageError
-from synapse_git.cli import output, path_display, patterns, worktree_setup
-from synapse_git.cli.command import command, complete_files, duration, path, task_option, text
-from synapse_git.cli.context import Context
-from synapse_git.cli.output import Claim
-from synapse_git.cli.own_claims import own_claim, paths_of
+from synapse_git.cli.common import output, path_display, patterns, worktree_setup
+from synapse_git.cli.common.command import command, complete_files, duration, path, task_option, text
+from synapse_git.cli.common.context import Context
+from synapse_git.cli.common.output import Claim
+from synapse_git.cli.common.own_claims import own_claim, paths_of
 from synapse_git.client import hub_client
 from synapse_git.client.hub_client import Answer
 from synapse_git.repo import checkout_ids, guard_settings

@@ -15,9 +15,9 @@ from synapse_git.changes import index, separation
 from synapse_git.changes.commit import Invocation, Outcome, Overtaken, Part
 from synapse_git.changes.separation import Chosen
 from synapse_git.changes.work import FileWork, Work, by, names_of
-from synapse_git.cli import output, work_access
-from synapse_git.cli.command import command, complete_files, text
-from synapse_git.cli.context import Context
+from synapse_git.cli.common import output, work_access
+from synapse_git.cli.common.command import command, complete_files, text
+from synapse_git.cli.common.context import Context
 from synapse_git.history.writers import NOBODY, YOU, Writers
 from synapse_git.repo import refs
 

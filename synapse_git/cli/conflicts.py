@@ -12,8 +12,8 @@ import click
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import EXIT_CHECKOUT, EXIT_REFUSED, SynapseError
-from synapse_git.cli.command import command, text
-from synapse_git.cli.context import Context
+from synapse_git.cli.common.command import command, text
+from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
 from synapse_git.merging import conflicts as merging
 from synapse_git.merging.conflicts import Conflict, File, Side

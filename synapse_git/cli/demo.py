@@ -16,9 +16,10 @@ from typing import NamedTuple
 import click
 
 from synapse_git.base.errors import EXIT_REFUSED
-from synapse_git.cli import output, self_test
-from synapse_git.cli.command import Ended, command, run_program
-from synapse_git.cli.context import Context
+from synapse_git.cli import self_test
+from synapse_git.cli.common import output
+from synapse_git.cli.common.command import Ended, command, run_program
+from synapse_git.cli.common.context import Context
 from synapse_git.cli.install import way_to_keep
 
 _KEPT = ("LANG", "LC_ALL", "LC_CTYPE", "TERM", "TMPDIR", "TZ")

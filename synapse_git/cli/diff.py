@@ -12,9 +12,9 @@ import click
 from synapse_git.base import repo_paths, texts
 from synapse_git.changes import patches
 from synapse_git.changes.work import Counts, FileWork, Work, by, names_of
-from synapse_git.cli import output, pager, work_access
-from synapse_git.cli.command import complete_files, text
-from synapse_git.cli.context import Context
+from synapse_git.cli.common import output, pager, work_access
+from synapse_git.cli.common.command import complete_files, text
+from synapse_git.cli.common.context import Context
 
 
 @click.command(cls=work_access.WriterCommand)

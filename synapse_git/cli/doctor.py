@@ -18,9 +18,10 @@ from synapse_git.agents import agent_names
 from synapse_git.base import hub_process, repo_paths, shared_mounts, texts
 from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS
 from synapse_git.base.errors import EXIT_REFUSED, AnotherHub, CheckoutError, SynapseError
-from synapse_git.cli import history_findings, output, self_test, worktree_setup
-from synapse_git.cli.command import command
-from synapse_git.cli.context import Context
+from synapse_git.cli import history_findings, self_test
+from synapse_git.cli.common import output, worktree_setup
+from synapse_git.cli.common.command import command
+from synapse_git.cli.common.context import Context
 from synapse_git.cli.finding import Finding
 from synapse_git.client import hub_client
 from synapse_git.repo import checkout, checkout_ids, git, guard_settings

@@ -19,9 +19,10 @@ import click
 from synapse_git.base import files, hub_process, texts, trusted_programs
 from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS
 from synapse_git.base.errors import EXIT_BUG, EXIT_REFUSED, CheckoutError, HubUnreachable, SynapseError, UsageError
-from synapse_git.cli import legacy, output
-from synapse_git.cli.command import Ended, Group, complete_files, path, run_program
-from synapse_git.cli.context import Context
+from synapse_git.cli import legacy
+from synapse_git.cli.common import output
+from synapse_git.cli.common.command import Ended, Group, complete_files, path, run_program
+from synapse_git.cli.common.context import Context
 from synapse_git.cli.install import check_it_stays
 from synapse_git.client import hub_client
 

@@ -18,9 +18,9 @@ import click
 from synapse_git.agents import agent_names
 from synapse_git.base import files, hub_process, repo_paths, texts
 from synapse_git.base.errors import AnotherHub, CheckoutError, HubUnreachable, Refused, SynapseError, UsageError
-from synapse_git.cli import agent_setup, output, worktree_setup
-from synapse_git.cli.command import command
-from synapse_git.cli.context import Context
+from synapse_git.cli.common import agent_setup, output, worktree_setup
+from synapse_git.cli.common.command import command
+from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
 from synapse_git.history import location
 from synapse_git.landing import state as landing_state

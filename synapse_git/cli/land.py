@@ -12,9 +12,10 @@ from synapse_git.agents import agent_names, pending_calls
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, UsageError
 from synapse_git.base.interruptions import interruptible
-from synapse_git.cli import claims, land_hub, output
-from synapse_git.cli.command import command, path
-from synapse_git.cli.context import Context
+from synapse_git.cli import claims, land_hub
+from synapse_git.cli.common import output
+from synapse_git.cli.common.command import command, path
+from synapse_git.cli.common.context import Context
 from synapse_git.cli.land_branch import Lander
 from synapse_git.cli.land_checks import check_finished, check_main
 from synapse_git.landing import branches, state

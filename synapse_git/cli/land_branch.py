@@ -12,8 +12,9 @@ from contextlib import ExitStack, contextmanager, suppress
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError, SynapseError
 from synapse_git.base.interruptions import uninterrupted
-from synapse_git.cli import land_hub, output
-from synapse_git.cli.context import Context
+from synapse_git.cli import land_hub
+from synapse_git.cli.common import output
+from synapse_git.cli.common.context import Context
 from synapse_git.cli.land_checks import check_finished, check_main
 from synapse_git.landing import branches, combine, move_main, state, steps, submodules, testing, uncommitted_files
 from synapse_git.landing.branches import Branch

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.cli import land_hub
-from synapse_git.cli.context import Context
+from synapse_git.cli.common.context import Context
 from synapse_git.landing import state, uncommitted_files
 from synapse_git.landing.branches import Branch
 from synapse_git.landing.outcome import NotLanded

@@ -10,8 +10,9 @@ from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import LANDING, MAX_MESSAGE_BYTES, MINIMUM_TTL_SECONDS
 from synapse_git.base.errors import Refused, SynapseError
-from synapse_git.cli import claims, path_display, worktree_setup
-from synapse_git.cli.context import Context
+from synapse_git.cli import claims
+from synapse_git.cli.common import path_display, worktree_setup
+from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
 from synapse_git.landing.branches import Branch
 from synapse_git.landing.outcome import NotLanded
@@ -87,7 +88,7 @@ def check_claims(context: Context, main: Branch, paths: Sequence[str], authors: 
 
 def with_owners(context: Context, root: str, paths: Sequence[str]) -> str:
     """``a.py (claude-1), b.py (yours) and 3 more``. Without an edit history nobody is named."""
-    from synapse_git.cli.history_access import history_at
+    from synapse_git.cli.common.history_access import history_at
     from synapse_git.history.writers import names
 
     person = "the user's" if agent_names.by_agent(context.env) else "yours"

@@ -12,9 +12,9 @@ import click
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import MAX_BODY_BYTES
 from synapse_git.base.errors import HubUnreachable, UsageError
-from synapse_git.cli import worktree_setup
-from synapse_git.cli.command import command, complete_files, path, text
-from synapse_git.cli.context import Context
+from synapse_git.cli.common import worktree_setup
+from synapse_git.cli.common.command import command, complete_files, path, text
+from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
 
 # ---- checkpoint --file ----

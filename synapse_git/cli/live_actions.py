@@ -10,9 +10,9 @@ from collections.abc import Sequence
 from synapse_git.agents import agent_names, pending_calls
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import SynapseError
-from synapse_git.cli import output
-from synapse_git.cli.confirmation import confirm
-from synapse_git.cli.context import Context
+from synapse_git.cli.common import output
+from synapse_git.cli.common.confirmation import confirm
+from synapse_git.cli.common.context import Context
 from synapse_git.cli.live_screen import Row, Screen
 from synapse_git.repo import git
 

@@ -19,7 +19,7 @@ from rich.control import Control
 from rich.text import Text
 
 from synapse_git.base.errors import HubUnreachable
-from synapse_git.cli.context import Context
+from synapse_git.cli.common.context import Context
 from synapse_git.cli.live_actions import Actions
 from synapse_git.cli.live_screen import Row, Screen
 from synapse_git.cli.log import hub_grants

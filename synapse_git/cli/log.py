@@ -15,9 +15,9 @@ from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import HUB_AGENT
 from synapse_git.base.errors import HubUnreachable, Refused
-from synapse_git.cli import output, path_display
-from synapse_git.cli.command import command
-from synapse_git.cli.context import Context
+from synapse_git.cli.common import output, path_display
+from synapse_git.cli.common.command import command
+from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
 
 Event = Mapping[str, Any]

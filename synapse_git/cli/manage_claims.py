@@ -13,11 +13,12 @@ import click
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, Refused, UsageError
-from synapse_git.cli import legacy, output, path_display
-from synapse_git.cli.command import command, complete_files, duration, epoch_option, path, task_option, text
-from synapse_git.cli.context import Context
-from synapse_git.cli.output import Claim, refused
-from synapse_git.cli.own_claims import claim_on, claims_here, not_yours, own_claim, paths_of
+from synapse_git.cli import legacy
+from synapse_git.cli.common import output, path_display
+from synapse_git.cli.common.command import command, complete_files, duration, epoch_option, path, task_option, text
+from synapse_git.cli.common.context import Context
+from synapse_git.cli.common.output import Claim, refused
+from synapse_git.cli.common.own_claims import claim_on, claims_here, not_yours, own_claim, paths_of
 from synapse_git.client import hub_client
 from synapse_git.client.hub_client import Answer
 

@@ -13,8 +13,8 @@ from synapse_git.agents import agent_names
 from synapse_git.agents.agent_names import AgentSession
 from synapse_git.base import texts
 from synapse_git.base.errors import EXIT_REFUSED, UsageError
-from synapse_git.cli.command import command
-from synapse_git.cli.context import Context
+from synapse_git.cli.common.command import command
+from synapse_git.cli.common.context import Context
 
 _INSTRUCTIONS = (
     "Others work in the same Git checkout. Claim files before you edit them, and release them when you are done. What "

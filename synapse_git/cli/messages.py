@@ -16,9 +16,10 @@ from synapse_git.agents import agent_names
 from synapse_git.base import files, hub_process, repo_paths, texts
 from synapse_git.base.constants import HUB_AGENT
 from synapse_git.base.errors import UsageError
-from synapse_git.cli import legacy, log, output, path_display
-from synapse_git.cli.command import Group, command, complete_tasks, duration, text
-from synapse_git.cli.context import Context
+from synapse_git.cli import legacy, log
+from synapse_git.cli.common import output, path_display
+from synapse_git.cli.common.command import Group, command, complete_tasks, duration, text
+from synapse_git.cli.common.context import Context
 
 Message = Mapping[str, Any]
 

@@ -19,9 +19,9 @@ from websockets.sync.connection import Connection
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS, IDENTITY_CLOSE_CODE, NAME_OWNED_CLOSE_CODE
 from synapse_git.base.errors import HubUnreachable, Refused, UsageError
-from synapse_git.cli import output
-from synapse_git.cli.command import Group, text
-from synapse_git.cli.context import Context
+from synapse_git.cli.common import output
+from synapse_git.cli.common.command import Group, text
+from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
 from synapse_git.client.hub_client import Line
 

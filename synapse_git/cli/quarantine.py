@@ -12,9 +12,9 @@ import click
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError, HubUnreachable, Refused
 from synapse_git.base.read_access import ReadAccess
-from synapse_git.cli import output
-from synapse_git.cli.command import Group, text
-from synapse_git.cli.context import Context
+from synapse_git.cli.common import output
+from synapse_git.cli.common.command import Group, text
+from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
 from synapse_git.history import quarantine as store
 from synapse_git.history.quarantine import Entry

@@ -13,10 +13,10 @@ import click
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import EXIT_CHECKOUT, CheckoutError, UsageError
-from synapse_git.cli import output, patterns
-from synapse_git.cli.command import command
-from synapse_git.cli.context import Context
-from synapse_git.cli.history_access import Opened, OpenHistories, current_directory, history_at
+from synapse_git.cli.common import output, patterns
+from synapse_git.cli.common.command import command
+from synapse_git.cli.common.context import Context
+from synapse_git.cli.common.history_access import Opened, OpenHistories, current_directory, history_at
 from synapse_git.history import old_copies, periods, selection, upkeep
 from synapse_git.history.recover import Archive, Outcome, Recovered
 from synapse_git.history.versions import Version

@@ -14,8 +14,8 @@ from contextlib import contextmanager
 from synapse_git.agents.agent_names import PROOF
 from synapse_git.base.constants import MINIMUM_TTL_SECONDS
 from synapse_git.base.errors import CheckoutError
-from synapse_git.cli.command import run_program
-from synapse_git.cli.context import Context
+from synapse_git.cli.common.command import run_program
+from synapse_git.cli.common.context import Context
 from synapse_git.repo import checkout, git
 from synapse_git.repo.checkout import Checkout
 from synapse_hooks.git import install as git_hooks

@@ -13,21 +13,12 @@ from synapse_git.agents import agent_names
 from synapse_git.base import hub_process, repo_paths, texts
 from synapse_git.base.constants import NAMES_TREE
 from synapse_git.base.errors import CheckoutError
-from synapse_git.cli import (
-    agent_setup,
-    legacy,
-    log,
-    output,
-    path_display,
-    status_agents,
-    status_warnings,
-    team,
-    worktree_setup,
-)
-from synapse_git.cli.command import command, complete_tasks, text
-from synapse_git.cli.context import Context
-from synapse_git.cli.output import refused
-from synapse_git.cli.own_claims import claim_on
+from synapse_git.cli import legacy, log, status_agents, status_warnings, team
+from synapse_git.cli.common import agent_setup, output, path_display, worktree_setup
+from synapse_git.cli.common.command import command, complete_tasks, text
+from synapse_git.cli.common.context import Context
+from synapse_git.cli.common.output import refused
+from synapse_git.cli.common.own_claims import claim_on
 from synapse_git.client import hub_client
 from synapse_git.repo import checkout, checkout_ids
 from synapse_git.repo.checkout import Checkout

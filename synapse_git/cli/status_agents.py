@@ -12,8 +12,8 @@ from synapse_git.agents import agent_names, agent_states, pending_calls
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import AUTOMATIC
 from synapse_git.base.errors import SynapseError
-from synapse_git.cli import output
-from synapse_git.cli.context import Context
+from synapse_git.cli.common import output
+from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
 from synapse_git.history import location
 

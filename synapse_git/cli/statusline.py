@@ -13,8 +13,8 @@ import click
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import SynapseError
-from synapse_git.cli.command import command
-from synapse_git.cli.context import Context
+from synapse_git.cli.common.command import command
+from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
 
 _PATIENCE_S = 1.0

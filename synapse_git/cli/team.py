@@ -13,11 +13,11 @@ import click
 
 from synapse_git.base import hub_process, repo_paths, texts
 from synapse_git.base.errors import CheckoutError, UsageError
-from synapse_git.cli import output, worktree_setup
-from synapse_git.cli.command import Group, text
-from synapse_git.cli.context import Context
+from synapse_git.cli.common import output, worktree_setup
+from synapse_git.cli.common.command import Group, text
+from synapse_git.cli.common.context import Context
+from synapse_git.cli.common.output import Claim
 from synapse_git.cli.hub import journal as run_journal
-from synapse_git.cli.output import Claim
 from synapse_git.client import hub_client
 from synapse_git.repo import checkout
 

@@ -14,9 +14,9 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, HubUnreachable, UsageError
 from synapse_git.changes import index
 from synapse_git.changes.work import Work
-from synapse_git.cli import work_access
-from synapse_git.cli.command import complete_files, text
-from synapse_git.cli.context import Context
+from synapse_git.cli.common import work_access
+from synapse_git.cli.common.command import complete_files, text
+from synapse_git.cli.common.context import Context
 from synapse_git.history import replacing
 from synapse_git.history.writers import YOU
 

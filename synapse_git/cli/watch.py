@@ -7,9 +7,10 @@ from collections.abc import Mapping
 from typing import Any
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.cli import log, output
-from synapse_git.cli.command import command
-from synapse_git.cli.context import Context
+from synapse_git.cli import log
+from synapse_git.cli.common import output
+from synapse_git.cli.common.command import command
+from synapse_git.cli.common.context import Context
 from synapse_git.repo.checkout import Checkout
 
 # How long to wait for the hub to start its watcher, and how often to look.

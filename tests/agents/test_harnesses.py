@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from synapse_git.cli.agent_setup import asking
+from synapse_git.cli.common.agent_setup import asking
 from synapse_hooks.agents.coding_agents import CODING_AGENTS
 from tests.agents.agents import HARNESSES, KINDS, OpenCode, agent
 from tests.agents.harness import installed_as, named

@@ -11,7 +11,7 @@ import pytest
 
 from synapse_git.base.errors import EXIT_REFUSED, Refused
 from synapse_git.cli import app
-from synapse_git.cli.context import Context
+from synapse_git.cli.common.context import Context
 from synapse_hub.core.commands import BindName, EndSessions, ExtendLeases
 from synapse_hub.core.refusals import Refusal
 from synapse_hub.core.verdict import Question, Verdict

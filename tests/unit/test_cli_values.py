@@ -9,7 +9,8 @@ import pytest
 from hypothesis import strategies as st
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.cli import command, log, output
+from synapse_git.cli import log
+from synapse_git.cli.common import command, output
 from synapse_hub.core import events
 
 

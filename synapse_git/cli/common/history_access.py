@@ -11,9 +11,9 @@ from urllib.parse import quote
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import CheckoutError, HubUnreachable, Refused
 from synapse_git.base.read_access import ReadAccess
-from synapse_git.cli import output
-from synapse_git.cli.context import Context
-from synapse_git.cli.work_access import check_not_hidden
+from synapse_git.cli.common import output
+from synapse_git.cli.common.context import Context
+from synapse_git.cli.common.work_access import check_not_hidden
 from synapse_git.client import hub_client
 from synapse_git.history import location, moved_repository, old_copies, quarantine, recoveries
 from synapse_git.history.readable_archive import ReadableArchive

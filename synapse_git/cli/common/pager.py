@@ -9,7 +9,7 @@ import sys
 from collections.abc import Mapping
 from contextlib import suppress
 
-from synapse_git.cli import output
+from synapse_git.cli.common import output
 from synapse_git.repo import git
 
 _OFF = ("false", "no", "off", "0")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 import termios
 
-from synapse_git.cli import output
+from synapse_git.cli.common import output
 
 
 def is_interactive() -> bool:

@@ -15,9 +15,9 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError, HubUnreachable, Refused, UsageError
 from synapse_git.base.read_access import ReadAccess
 from synapse_git.changes.work import FileWork, Work, by, is_called, matches, names_of
-from synapse_git.cli import output
-from synapse_git.cli.command import Command
-from synapse_git.cli.context import Context
+from synapse_git.cli.common import output
+from synapse_git.cli.common.command import Command
+from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
 from synapse_git.history import location, moved_repository
 from synapse_git.history.git_objects import GitObjects

@@ -10,7 +10,7 @@ import click
 
 from synapse_git.base import durations
 from synapse_git.base.errors import Refused, SynapseError
-from synapse_git.cli import path_display
+from synapse_git.cli.common import path_display
 from synapse_git.client import hub_client
 
 

@@ -9,8 +9,8 @@ from typing import NamedTuple
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError, SynapseError
-from synapse_git.cli import output
-from synapse_git.cli.context import Context
+from synapse_git.cli.common import output
+from synapse_git.cli.common.context import Context
 from synapse_git.repo import checkout, checkout_ids, git
 from synapse_git.repo.checkout import Checkout
 

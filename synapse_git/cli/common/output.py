@@ -13,7 +13,7 @@ from typing import Any, TextIO
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import COMMAND
 from synapse_git.base.errors import EXIT_USAGE, Refused, SynapseError
-from synapse_git.cli import path_display
+from synapse_git.cli.common import path_display
 
 Claim = Mapping[str, Any]
 """A claim as the hub tells it."""

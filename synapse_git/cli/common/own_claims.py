@@ -8,9 +8,9 @@ from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import AUTOMATIC
 from synapse_git.base.errors import Refused, UsageError
-from synapse_git.cli import output
-from synapse_git.cli.context import Context
-from synapse_git.cli.output import Claim, refused
+from synapse_git.cli.common import output
+from synapse_git.cli.common.context import Context
+from synapse_git.cli.common.output import Claim, refused
 from synapse_git.client import hub_client
 
 

@@ -10,7 +10,7 @@ from functools import cached_property
 from synapse_git.agents import agent_names
 from synapse_git.base import texts
 from synapse_git.base.errors import CheckoutError, SynapseError
-from synapse_git.cli import output
+from synapse_git.cli.common import output
 from synapse_git.client import hub_client
 from synapse_git.client.hub_client import Answer
 from synapse_git.repo import checkout, checkout_ids

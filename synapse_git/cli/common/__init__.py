@@ -1,0 +1,1 @@
+"""What several commands share: options, context, output, and access to the history."""
