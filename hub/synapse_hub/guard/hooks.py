@@ -6,33 +6,52 @@ import asyncio
 import logging
 import os
 import threading
+import time
 from collections.abc import Callable
 
 from synapse_git.base import hub_process
 from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS, MAX_HOOK_PAYLOAD_BYTES
+from synapse_git.changes.undo import Outcome, Request
 from synapse_git.client import hook_protocol
-from synapse_git.repo import git
+from synapse_git.repo import checkout, git
 from synapse_hub.guard.calls import unchecked
 from synapse_hub.guard.calls.agent_hooks import AgentHooks
-from synapse_hub.guard.calls.command_calls import CommandCalls
-from synapse_hub.guard.calls.command_checks import AgentCommands
-from synapse_hub.guard.calls.edit_calls import EditCalls
+from synapse_hub.guard.calls.briefing import Briefing
+from synapse_hub.guard.calls.call_checks import CallChecks
+from synapse_hub.guard.calls.commit_hooks import CommitHooks
+from synapse_hub.guard.calls.deleted_branches import DeletedBranches
+from synapse_hub.guard.calls.edit_claims import EditClaims
+from synapse_hub.guard.calls.foreseen_commits import ForeseenCommits
+from synapse_hub.guard.calls.news import News
+from synapse_hub.guard.calls.open_calls import OpenCalls
+from synapse_hub.guard.calls.running_record import RunningRecords
+from synapse_hub.guard.calls.session_events import SessionEvents
 from synapse_hub.guard.calls.shared_files import SharedFiles
+from synapse_hub.guard.calls.tool_call import CallStages
+from synapse_hub.guard.claims import killed_commands
 from synapse_hub.guard.claims.after_commit import AfterCommit
-from synapse_hub.guard.claims.judge import Judge
+from synapse_hub.guard.claims.after_undo import AfterUndo
+from synapse_hub.guard.claims.checks import ClaimChecks
+from synapse_hub.guard.claims.claim_ends import ClaimEnds
+from synapse_hub.guard.claims.claimed_worktrees import ClaimedWorktrees
+from synapse_hub.guard.claims.guard_log import GuardLog
 from synapse_hub.guard.claims.loss_reports import LossReports
+from synapse_hub.guard.claims.presence import Presence
 from synapse_hub.guard.claims.publishing import Publisher
-from synapse_hub.guard.claims.undoing import Undoing
+from synapse_hub.guard.git.change_checks import ChangeChecks
 from synapse_hub.guard.git.git_hooks import GitHooks
-from synapse_hub.guard.rules.scene import Scenes
+from synapse_hub.guard.rules.scene import Guard
 from synapse_hub.guard.sessions.registry import Sessions
+from synapse_hub.guard.sessions.session_ends import SessionEnds
 from synapse_hub.guard.transport import hook_call
+from synapse_hub.guard.transport.event_loop import EventLoop
 from synapse_hub.guard.transport.first_answers import FirstAnswers
 from synapse_hub.guard.transport.hook_call import HookCall, Malformed
 from synapse_hub.guard.transport.hook_pipes import HookPipes
 from synapse_hub.guard.work.authorship import Authorship
-from synapse_hub.guard.work.call_recording import CallRecording
+from synapse_hub.guard.work.checkouts import Checkouts
 from synapse_hub.guard.work.work_owners import WorkOwners
+from synapse_hub.service import undoing
 from synapse_hub.service.services import Services
 from synapse_hub.watch.histories import Histories
 
@@ -52,25 +71,49 @@ class Hooks:
         self, services: Services, state: str, loop: asyncio.AbstractEventLoop, on_old_hook: Callable[[str], None]
     ) -> None:
         self._on_old_hook = on_old_hook
-        judge = Judge(services, state, loop)
-        sessions = Sessions(services, state, loop)
-        self._reports = reports = LossReports(judge, sessions)
-        publisher = Publisher(judge, reports)
+        event_loop = EventLoop(loop)
+        state_env = {"XDG_STATE_HOME": os.path.dirname(state)}
+        self._checkouts = checkouts = Checkouts(services.hub)
+        sessions = Sessions(services, state_env)
+        running = RunningRecords(state_env)
+        self._reports = LossReports(services.hub, checkouts, sessions, running.had_yes)
+        publisher = Publisher(services, event_loop, checkouts, self._reports)
         self.histories = Histories(state, os.environ, publisher.publish)
-        work = WorkOwners(self.histories, sessions)
-        authorship = Authorship(self.histories, sessions)
-        recording = CallRecording(self.histories, sessions, authorship)
-        self._after_commit = after_commit = AfterCommit(judge, sessions, work, authorship)
-        scenes = Scenes(judge, sessions, work, authorship)
-        self._git_hooks = GitHooks(scenes, after_commit, recording)
-        commands = AgentCommands(scenes, after_commit, self._git_hooks)
-        shared = SharedFiles(sessions, work, recording)
-        edits = EditCalls(judge, sessions, work, after_commit, commands, recording, shared)
-        command_calls = CommandCalls(judge, commands, recording, shared)
-        self._agent_hooks = AgentHooks(
-            judge, sessions, work, after_commit, command_calls, edits, recording, reports, publisher
+        work, authorship = WorkOwners(self.histories, sessions), Authorship(self.histories, sessions)
+
+        presence = Presence(services, event_loop)
+        claims = ClaimChecks(services, event_loop, presence, state_env)
+        claim_ends = ClaimEnds(services, event_loop, work)
+        guard_log = GuardLog(services, event_loop)
+        after_commit = AfterCommit(services, event_loop, sessions, work, authorship, claim_ends)
+        self._after_undo = AfterUndo(sessions, work, claim_ends)
+        self._claimed_worktrees = ClaimedWorktrees(services, checkouts, after_commit)
+        guard = Guard(services, checkouts, sessions, work, authorship, presence, claims)
+
+        change_checks, shared_files, briefing = (
+            ChangeChecks(guard, guard_log),
+            SharedFiles(sessions, work),
+            Briefing(guard),
         )
-        self.undo = Undoing(judge, sessions, self.histories).undo
+        stages = CallStages(
+            guard,
+            CommitHooks(),
+            shared_files,
+            CallChecks(guard, after_commit, ForeseenCommits(change_checks, after_commit)),
+            EditClaims(claims, claim_ends, presence, work, shared_files),
+            claim_ends,
+            DeletedBranches(guard),
+            briefing,
+            running,
+            guard_log,
+        )
+        calls = OpenCalls(stages)
+        session_ends = SessionEnds(services, event_loop, sessions, running.forget)
+        self._sessions = SessionEvents(sessions, session_ends, self.histories, calls, claim_ends)
+        news = News(guard, briefing, self._reports, publisher)
+        self._agent_hooks = AgentHooks(guard, after_commit, self._sessions, calls, news, guard_log)
+        self._git_hooks = GitHooks(guard, change_checks, after_commit, guard_log, calls.mark_running)
+
         self._hub = services.hub
         self._log = hub_process.log_file(state)
         self._first_answers = FirstAnswers()
@@ -81,9 +124,10 @@ class Hooks:
         self.pipes.announce()  # hooks stay away from a hub that hung
         self.pipes.free()
         self._first_answers.expire()
-        self._agent_hooks.end_those_gone()
+        killed_commands.release_names(self._hub)
+        self._sessions.tend()
         self.histories.tend()
-        threading.Thread(target=self._after_commit.look_everywhere, daemon=True).start()
+        threading.Thread(target=self._claimed_worktrees.poll, daemon=True).start()
 
     def sync_history(self, root: str) -> bool:
         """Is the checkout at ``root`` recorded? Then its history is up to date now. Raises: SynapseError."""
@@ -97,6 +141,13 @@ class Hooks:
                     one.wake()
                 return True
         return False
+
+    def undo(self, root: str, request: Request) -> Outcome:
+        """Not for the event loop. Raises: SynapseError."""
+        here, began = self._checkouts.opened(checkout.find(root, os.environ)), time.time()
+        outcome = undoing.undo_in(self.histories, here, request)
+        self._after_undo.follow(here, request, outcome, began)
+        return outcome
 
     def answer(self, raw: bytes) -> str:
         """The answer to a request on the socket, '' where another hub is to be asked. Not for the event loop.

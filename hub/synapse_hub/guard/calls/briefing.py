@@ -13,11 +13,8 @@ from synapse_git.repo import checkout, guard_settings
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
 from synapse_hub.core.claim import Claim
-from synapse_hub.guard.claims.guarded_checkouts import guarded
-from synapse_hub.guard.claims.judge import Author, Judge
-from synapse_hub.guard.sessions.registry import Sessions
-from synapse_hub.guard.work.call_recording import CallRecording
-from synapse_hub.guard.work.work_owners import WorkOwners
+from synapse_hub.guard.calls.hook_run import HookRun
+from synapse_hub.guard.rules.scene import Guard
 
 # How long a conflict has to last before agents are told of it: many are over soon.
 CONFLICT_LASTS_S = 60.0
@@ -28,67 +25,83 @@ _MOST_OTHERS, _MOST_PATHS = 3, 3
 class Briefing:
     """Except for `others_at_work`, methods add to the agent's notices. They may raise `CheckoutError`."""
 
-    def __init__(self, judge: Judge, sessions: Sessions, work: WorkOwners, recording: CallRecording) -> None:
-        self._judge = judge
-        self._services = judge.services
-        self._sessions = sessions
-        self._notices = sessions.notices
-        self._work = work
-        self._recording = recording
+    def __init__(self, guard: Guard) -> None:
+        self._services = guard.services
+        self._sessions = guard.sessions
+        self._notices = guard.sessions.notices
+        self._work = guard.work
 
-    def problems(self, author: Author, here: Checkout) -> None:
+    def after_call(self, run: HookRun, edits: Sequence[str], named: Sequence[str]) -> None:
+        """``edits``: the absolute paths that an edit has changed; ``named``: those that the call has named."""
+        for here, _ in run.checkouts.locate(edits):
+            self._edited_elsewhere(run.agent, here, edits)
+            if here is not run.home:
+                self.conflicts(run.agent, here)
+        for here, _ in run.checkouts.locate(named):
+            self._uncopied(run.agent, here, named)
+
+    def problems(self, agent: str, here: Checkout) -> None:
         """Say once what makes the guard protect less than it should."""
         problems = [f"a setting is wrong, so its default holds. {one}" for one in guard_settings.read(here).problems]
         if problem := self._work.checkout(here).recorder.problem:
             problems.append(f"work that is lost now cannot be recovered: {problem}")
         for problem in problems:
-            if self._notices.first(author.name, problem):
-                self._notices.add(author.name, f"synapse-git: {problem}")
+            if self._notices.first(agent, problem):
+                self._notices.add(agent, f"synapse-git: {problem}")
 
-    def uncopied(self, author: Author, home: Checkout | None, paths: Sequence[str]) -> None:
-        for here, _ in guarded(self._judge, paths, home):
-            one = self._work.checkout(here)
-            for path in self._recording.files(here, paths):
-                state = one.recorder.store.file(one.recorder.id, path)
-                if state and upkeep.is_too_large(path, state) and self._notices.first(author.name, f"large {path}"):
-                    text = f"{repo_paths.show(path)} has {texts.size(state.copy.size)}, so no copy of it is kept."
-                    self._notices.add(author.name, f"synapse-git: {text} If it is lost, it cannot be recovered.")
-
-    def others_at_work(self, author: Author, home: Checkout) -> list[str]:
+    def others_at_work(self, agent: str, home: Checkout) -> list[str]:
         """A session begins: what others work on there."""
         others = defaultdict[str, list[Claim]](list)
         for claim in self._services.hub.claims_in(home.tree()):
-            if not agent_names.related(claim.owner, author.name):
+            if not agent_names.related(claim.owner, agent):
                 others[claim.owner].append(claim)
         if not others:
             return []
         now = self._services.hub.now()
-        told = [f"You are {author.name} here. Others work in this checkout; what they have claimed is refused:"]
+        told = [f"You are {agent} here. Others work in this checkout; what they have claimed is refused:"]
         spelling = Spelling(home)
         told += [f"  {_holding(claims, now, spelling)}" for claims in list(others.values())[:_MOST_OTHERS]]
         more = len(others) - _MOST_OTHERS
         return told + [f"  and {more} more: synapse-git status"] * (more > 0)
 
-    def conflicts(self, author: Author, here: Checkout) -> None:
+    def conflicts(self, agent: str, here: Checkout) -> None:
         """Say once of each file that the work in ``here`` conflicts with another worktree, or with the main branch."""
         state, now, tree = self._services.hub.state, self._services.hub.now(), here.outer.tree()
         for other, files in self._services.checkouts.conflicts(tree):
             pair = " ".join(sorted((tree, other)))
             lasting = [path for path, since in files.items() if since <= now - CONFLICT_LASTS_S]
-            new = [repo_paths.show(path) for path in lasting if self._notices.first(author.name, f"{pair} {path}")]
+            new = [repo_paths.show(path) for path in lasting if self._notices.first(agent, f"{pair} {path}")]
             if not new:
                 continue
             text = f"{texts.few(new)} will conflict when your work is merged: "
             if entry := state.worktrees.get(other):
                 root = from_wire(entry.root)
-                there = [one for one in self._sessions.in_checkout(root) if not agent_names.related(one, author.name)]
+                there = [one for one in self._sessions.in_checkout(root) if not agent_names.related(one, agent)]
                 text += f"the same is changed on {checkout.branch(checkout.at(root)) or 'no branch'} in "
                 text += f"{repo_paths.show(root)}. "
                 text += "Whoever merges second has to resolve it. Agree now"
                 text += f": synapse-git send --to {texts.shell(there[0])} TEXT" if there else "."
             else:
                 text += "the main branch has changed the same. Commit, and merge it now."
-            self._notices.add(author.name, text)
+            self._notices.add(agent, text)
+
+    def _edited_elsewhere(self, agent: str, here: Checkout, paths: Sequence[str]) -> None:
+        """Say once who edits the same file in another worktree."""
+        for path in self._work.files(here, paths):
+            for who, branch in self._work.elsewhere(here, path):
+                text = f"{who or 'The person you work for'} edits {repo_paths.show(path)} as well, "
+                text += f"on {branch or 'no branch'} in another worktree. "
+                text += "You may go on; the merge is easier if you agree now."
+                if not agent_names.related(who, agent) and self._notices.first(agent, text):
+                    self._notices.add(agent, text)
+
+    def _uncopied(self, agent: str, here: Checkout, paths: Sequence[str]) -> None:
+        recorder = self._work.checkout(here).recorder
+        for path in self._work.files(here, paths):
+            state = recorder.store.file(recorder.id, path)
+            if state and upkeep.is_too_large(path, state) and self._notices.first(agent, f"large {path}"):
+                text = f"{repo_paths.show(path)} has {texts.size(state.copy.size)}, so no copy of it is kept."
+                self._notices.add(agent, f"synapse-git: {text} If it is lost, it cannot be recovered.")
 
 
 def _holding(claims: Sequence[Claim], now: float, spelling: Spelling) -> str:

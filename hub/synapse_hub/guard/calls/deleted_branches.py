@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from functools import lru_cache
 from typing import NamedTuple
 
@@ -14,16 +14,17 @@ from synapse_git.repo import git, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.events import WorkLost
-from synapse_hub.guard.claims.judge import Author
+from synapse_hub.guard.calls.intent import Intent
 from synapse_hub.guard.rules import ref_lookups
 from synapse_hub.guard.rules.facts import OWN, DroppedCommits
-from synapse_hub.guard.rules.scene import Scenes
-from synapse_hub.guard.shell.effects import UNKNOWN_REVISION, MovesBranch, Step, Unknown
+from synapse_hub.guard.rules.scene import Guard
+from synapse_hub.guard.sessions.authors import Author
+from synapse_hub.guard.shell.effects import UNKNOWN_REVISION, MovesBranch, Unknown
 
 _MAX_REMEMBERED = 1000
 
 
-class _Snapshot(NamedTuple):
+class BranchTips(NamedTuple):
     """``tips``: the commit of each branch before the call."""
 
     home: Checkout
@@ -33,34 +34,30 @@ class _Snapshot(NamedTuple):
 class DeletedBranches:
     """Methods may raise `CheckoutError`."""
 
-    def __init__(self, scenes: Scenes) -> None:
-        self._scenes = scenes
-        self._snapshots: dict[tuple[str, str], _Snapshot] = {}
+    def __init__(self, guard: Guard) -> None:
+        self._guard = guard
         # By repository and branch, the tip at which a deletion was judged before it ran.
         self._judged: dict[tuple[str, str], str] = {}
 
-    def before(self, agent: str, call: str, home: Checkout, steps: Sequence[Step], *, writes_anything: bool) -> None:
-        effects = [effect for step in steps for effect in step.effects]
+    def before(self, home: Checkout, intent: Intent) -> BranchTips | None:
+        """What `after` needs; None if the call's words show all branches that it can delete."""
+        effects = [effect for step in intent.steps for effect in step.effects]
         named = {effect.branch for effect in effects if isinstance(effect, MovesBranch) and not effect.to}
-        if UNKNOWN_REVISION in named or (writes_anything and any(isinstance(one, Unknown) for one in effects)):
-            self._snapshots[agent, call] = _Snapshot(home, _tips(home.common_dir))
-            trim(self._snapshots, _MAX_REMEMBERED)
-        else:
-            self._snapshots.pop((agent, call), None)
         for branch in named:
             self._judged[home.common_dir, branch] = _tips(home.common_dir).get(branch, "")
         trim(self._judged, _MAX_REMEMBERED)
+        runs_anything = intent.writes == "anything" and any(isinstance(effect, Unknown) for effect in effects)
+        return BranchTips(home, _tips(home.common_dir)) if UNKNOWN_REVISION in named or runs_anything else None
 
-    def after(self, author: Author, call: str) -> None:
-        snapshot = self._snapshots.pop((author.name, call), None)
-        if not snapshot or not os.path.isdir(snapshot.home.git_dir):
+    def after(self, author: Author, before: BranchTips) -> None:
+        home = before.home
+        if not os.path.isdir(home.git_dir):
             return
-        home = snapshot.home
-        for branch in sorted(snapshot.tips.keys() - _tips(home.common_dir).keys()):
-            tip = snapshot.tips[branch]
+        for branch in sorted(before.tips.keys() - _tips(home.common_dir).keys()):
+            tip = before.tips[branch]
             if self._judged.get((home.common_dir, branch)) == tip or not git.commit_id(home.root, tip):
                 continue
-            for dropped in ref_lookups.branch_left(self._scenes.open(author, home), home, branch, tip):
+            for dropped in ref_lookups.branch_left(self._guard.scene(author, home), home, branch, tip):
                 self._report(author.name, home, dropped, tip)
 
     def _report(self, agent: str, home: Checkout, dropped: DroppedCommits, tip: str) -> None:
@@ -68,7 +65,7 @@ class DeletedBranches:
         whose = " and ".join(texts.said(name) or "somebody else" for name in owners)
         way = f"To bring it back:  git branch {texts.shell(dropped.branch)} {tip[:12]}"
         what = f"The branch {texts.said(dropped.branch)} was deleted"
-        notices = self._scenes.sessions.notices
+        notices = self._guard.sessions.notices
         notices.add(
             agent,
             f"synapse-git: {what} during this call. It had commits of {whose} that are on no other branch. "
@@ -89,7 +86,7 @@ class DeletedBranches:
             fix=texts.said(way, most=None),
             entry=0,
         )
-        self._scenes.judge.services.hub.transact(RecordEvent(event))
+        self._guard.services.hub.transact(RecordEvent(event))
 
 
 def _tips(common_dir: str) -> Mapping[str, str]:

@@ -13,8 +13,11 @@ from contextlib import suppress
 
 from synapse_git.repo import git, refs
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.git.git_hooks import GitHooks
+from synapse_hub.guard.calls.staging_notes import GitSteps
+from synapse_hub.guard.claims.after_commit import AfterCommit
+from synapse_hub.guard.git.change_checks import ChangeChecks
 from synapse_hub.guard.rules.scene import Scene
+from synapse_hub.guard.sessions.approvals import Approval
 from synapse_hub.guard.shell.effects import (
     Cleans,
     Commits,
@@ -27,14 +30,16 @@ from synapse_hub.guard.shell.effects import (
     Unstages,
     Writes,
 )
+from synapse_hub.guard.transport.hook_call import HookCall
 
 
 class ForeseenCommits:
-    def __init__(self, git_hooks: GitHooks) -> None:
-        self._git_hooks = git_hooks
+    def __init__(self, checks: ChangeChecks, after_commit: AfterCommit) -> None:
+        self._checks = checks
+        self._after_commit = after_commit
 
-    def check(self, scene: Scene, steps: Sequence[tuple[Checkout, Step]], *, hookless: bool) -> None:
-        """``steps``: those of Git, each with its checkout. Raises: Objection."""
+    def check(self, scene: Scene, steps: GitSteps, approval: Approval, *, hookless: bool) -> None:
+        """``hookless``: no hook of Git will ask again. Raises: Objection."""
         since_commit: dict[str, list[Step]] = {}
         committed = set[str]()
         for here, step in steps:
@@ -45,11 +50,16 @@ class ForeseenCommits:
                 continue
             if hookless or (here.root not in committed and _is_worth_it(scene, here, leading)):
                 from_head = commit.only or here.root in committed
-                self._check(scene, here, [step] if commit.only else leading, from_head=from_head, hookless=hookless)
+                paths = self._check(scene, here, [step] if commit.only else leading, approval, from_head=from_head)
+                if hookless:
+                    self._after_commit.expect(here, scene.author, paths)
             committed.add(here.root)
             del since_commit[here.root]
 
-    def _check(self, scene: Scene, here: Checkout, steps: Sequence[Step], *, from_head: bool, hookless: bool) -> None:
+    def _check(
+        self, scene: Scene, here: Checkout, steps: Sequence[Step], approval: Approval, *, from_head: bool
+    ) -> list[str]:
+        """Returns the files that the commit will change."""
         effects = [(step.directory, effect) for step in steps for effect in step.effects]
         stages = any(isinstance(effect, Stages) for _, effect in effects)
         # Named as Git names the index of such a commit, since the advice in a refusal depends on that.
@@ -64,8 +74,10 @@ class ForeseenCommits:
                     shutil.copy2(f"{here.git_dir}/index", index)
             for directory, effect in effects:
                 _apply(directory, effect, env, new_files=from_head)
-            prefix = steps[-1].directory.removeprefix(here.root)
-            self._git_hooks.foresee(scene.author, here, index, prefix, hookless=hookless)
+            hook = HookCall("prepare-commit-msg", (), os.getpid(), here.root, {"GIT_INDEX_FILE": index}, b"")
+            root = "" if steps[-1].directory == here.root else here.root
+            _, changed = self._checks.check_commit(hook, scene.author, here, root, approval)
+        return changed.shared
 
 
 def _is_worth_it(scene: Scene, here: Checkout, steps: Sequence[Step]) -> bool:
@@ -79,7 +91,7 @@ def _is_worth_it(scene: Scene, here: Checkout, steps: Sequence[Step]) -> bool:
         return True
     added = (effect for step in steps[:-1] for effect in step.effects)
     sweeps = any(isinstance(effect, Stages) and not effect.named for effect in added)
-    return sweeps and (bool(scene.files_of(here, "agent")) or scene.judge.anybody_else(scene.author, here))
+    return sweeps and (bool(scene.files_of(here, "agent")) or scene.claims.anybody_else(scene.author, here))
 
 
 def _is_unforeseeable(scene: Scene, here: Checkout, effect: Effect) -> bool:

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.bounded import trim
+from synapse_git.base.errors import CheckoutError
 from synapse_git.history import line_owners, sharing
 from synapse_git.history.attribution import EDIT, Call
 from synapse_git.history.records import Entry
@@ -24,11 +25,12 @@ from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls import edit_preview, sed_preview
 from synapse_hub.guard.calls.edit_preview import Touched
+from synapse_hub.guard.calls.intent import Intent
 from synapse_hub.guard.dialects.agent_event import AgentEvent
-from synapse_hub.guard.sessions.registry import Sessions, top
+from synapse_hub.guard.objection import Objection
+from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.shell.command import Command
-from synapse_hub.guard.verdicts import Objection
-from synapse_hub.guard.work.call_recording import CallRecording, resolved
+from synapse_hub.guard.work.named_paths import resolved
 from synapse_hub.guard.work.work_owners import WorkOwners
 
 # How long a write waits for its turn before it is denied.
@@ -55,10 +57,9 @@ class SharedFile(NamedTuple):
 class SharedFiles:
     """Safe for several threads. Methods may raise `CheckoutError`."""
 
-    def __init__(self, sessions: Sessions, work: WorkOwners, recording: CallRecording) -> None:
+    def __init__(self, sessions: Sessions, work: WorkOwners) -> None:
         self._sessions = sessions
         self._work = work
-        self._recording = recording
         self._lock = threading.Lock()
         # Files whose write is being checked, so that its call is not open yet, with the agent that asks.
         self._reserved: dict[str, str] = {}
@@ -66,14 +67,17 @@ class SharedFiles:
         self._reported_until: dict[str, float] = {}
 
     def among(self, checkouts: Iterable[Checkout], paths: Sequence[str]) -> list[SharedFile]:
-        """The shared files among the absolute ``paths``."""
-        found = []
-        for here in checkouts if paths else ():
-            rules, prefix = sharing.read(here), here.prefix and f"{here.prefix}/"
-            tree = self._work.checkout(here).recorder.tree
-            shared = (path for path in self._recording.files(here, paths) if rules.covers(prefix + path))
-            found += [SharedFile(here, path, tree.full(path)) for path in shared]
-        return found
+        """The shared files among the absolute ``paths``. Without a history there are none: claims protect them all."""
+        files = []
+        try:
+            for here in checkouts if paths else ():
+                rules, prefix = sharing.read(here), here.prefix and f"{here.prefix}/"
+                tree = self._work.checkout(here).recorder.tree
+                shared = (path for path in self._work.files(here, paths) if rules.covers(prefix + path))
+                files += [SharedFile(here, path, tree.full(path)) for path in shared]
+        except CheckoutError:
+            return []
+        return files
 
     @contextmanager
     def turn(self, agent: str, files: Collection[SharedFile]) -> Iterator[None]:
@@ -97,8 +101,18 @@ class SharedFiles:
                 for file in files:
                     self._reserved.pop(file.full, None)
 
-    def check(self, agent: str, file: SharedFile, event: AgentEvent) -> None:
-        """Deny an edit of another live agent's uncommitted lines. The history is up to date. Raises: Objection."""
+    def check(self, agent: str, files: Collection[SharedFile], intent: Intent, event: AgentEvent) -> None:
+        """Deny a change of another live agent's uncommitted lines. The history is up to date. Raises: Objection."""
+        for file in files:
+            if any(_is_file("/", path, file) for path in intent.edits):
+                self._check_edit(agent, file, event.arguments, intent.edit_directory)
+            if intent.commands:
+                self._check_commands(agent, file, intent.commands)
+        for file in files:
+            self._tell_changes(agent, file)
+
+    def _check_edit(self, agent: str, file: SharedFile, arguments: object, directory: str) -> None:
+        """``arguments``: the tool's input, in which paths are relative to ``directory``."""
         recorder = self._work.checkout(file.here).recorder
         state = recorder.store.file(recorder.id, file.path)
         others = self._others(agent, state.ownership.owners) if state else []
@@ -106,7 +120,7 @@ class SharedFiles:
             return
         shown = repo_paths.show(file.path)
         lines = recorder.owned(state).lines
-        edit = edit_preview.steps(event.arguments, lambda path: _is_file(event.directory, path, file))
+        edit = edit_preview.steps(arguments, lambda path: _is_file(directory, path, file))
         if lines is None or edit is None:
             way = "Use an edit that quotes the text which it replaces, or wait" if lines else "Wait"
             raise Objection(
@@ -115,7 +129,7 @@ class SharedFiles:
             )
         self._deny(agent, file, edit_preview.touched(lines, Writer((agent,)), edit))
 
-    def check_commands(self, agent: str, file: SharedFile, commands: Sequence[Command]) -> None:
+    def _check_commands(self, agent: str, file: SharedFile, commands: Sequence[Command]) -> None:
         """The same for shell commands whose result can be foreseen. `tell_rewordings` covers the others."""
         recorder = self._work.checkout(file.here).recorder
         state = recorder.store.file(recorder.id, file.path)
@@ -127,6 +141,8 @@ class SharedFiles:
 
     def tell_rewordings(self, agent: str, here: Checkout) -> None:
         """After a command, tell both sides if it has reworded another live agent's lines. A removal is a loss."""
+        if not os.path.isdir(here.git_dir):
+            return
         recorder = self._work.checkout(here).recorder
         with self._lock:
             since = self._reported_until.get(agent, math.inf)
@@ -143,7 +159,7 @@ class SharedFiles:
             if lines is not None and before is not None:
                 self._tell_reworded(agent, file, edit_preview.reworded(lines, before))
 
-    def tell_changes(self, agent: str, file: SharedFile) -> None:
+    def _tell_changes(self, agent: str, file: SharedFile) -> None:
         """Tell ``agent``, which is about to write ``file``, who has changed it since it last did."""
         recorder = self._work.checkout(file.here).recorder
         where, path = "path = ? AND worktree = ?", repo_paths.to_bytes(file.path)
@@ -174,7 +190,7 @@ class SharedFiles:
         for owner in self._others(agent, (owner for one in touched for owner in one.owners)):
             quoted = _quoted([one for one in touched if owner in names(one.owners)])
             notices.add(
-                owner if self._sessions.has_hooks(owner) else top(owner),
+                self._sessions.listener(owner),
                 f"synapse-git: a command of {agent} has changed your uncommitted lines in {shown}:\n{quoted}"
                 f"Read the file again. Earlier versions: synapse-git recover --list {texts.shell_path(file.full)}",
             )

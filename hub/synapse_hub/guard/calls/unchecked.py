@@ -16,7 +16,7 @@ from synapse_git.base import texts
 from synapse_git.base.constants import MAX_HOOK_PAYLOAD_BYTES
 from synapse_git.base.layout import guarded_root
 from synapse_hub.guard.dialects import DIALECTS, dialect_of
-from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect, decode, encode
+from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect, Moment, decode, encode
 from synapse_hub.guard.rules import table
 from synapse_hub.guard.shell.parser import TooComplex, read
 
@@ -37,11 +37,11 @@ def answer(arguments: Sequence[str], payload: bytes, directory: str, why: str) -
         dialect = dialect_of(harness, document)
         found = dialect.read(document, event)
         found = found._replace(directory=os.path.realpath(found.directory or directory))
-        discards = found.moment == "before" and _may_discard(found)
+        discards = found.moment is Moment.BEFORE and _may_discard(found)
     except Exception:  # noqa: BLE001 - this is the last resort, and must answer whatever happened
-        found = AgentEvent(harness, dialect.moments.get(event, "other"), "", directory)
+        found = AgentEvent(harness, dialect.moments.get(event, Moment.OTHER), "", directory)
         suspect = _DISCARDING_WORDS.search(payload) or _is_cut_off(payload)
-        discards = found.moment == "before" and bool(suspect) and bool(guarded_root(directory))
+        discards = found.moment is Moment.BEFORE and bool(suspect) and bool(guarded_root(directory))
     return encode(_answer(dialect, found, event, texts.said(why, most=None), discards=discards))
 
 
@@ -52,11 +52,11 @@ def _answer(dialect: Dialect, found: AgentEvent, event: str, why: str, *, discar
             "Nothing was changed. If that persists, tell the person you work for. To find the cause: synapse-git doctor"
         )
     root = guarded_root(found.directory)
-    if root and found.moment == "before":
+    if root and found.moment is Moment.BEFORE:
         unchecked_calls.record(os.environ, root, why)
-    if root and found.moment == ("before" if dialect.tells_before else "after"):
+    if root and found.moment == (Moment.BEFORE if dialect.tells_before else Moment.AFTER):
         return dialect.tell(f"synapse-git: this call was not checked against the work of others: {why}", event)
-    return dialect.allow() if found.moment == "before" else {}
+    return dialect.allow() if found.moment is Moment.BEFORE else {}
 
 
 def _is_cut_off(payload: bytes) -> bool:

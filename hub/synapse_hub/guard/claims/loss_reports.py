@@ -6,9 +6,8 @@ import logging
 import os
 import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Collection, Sequence
 
-from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import MAX_NAMED_CONFLICTS
 from synapse_git.base.errors import CheckoutError, SynapseError
@@ -17,14 +16,15 @@ from synapse_git.history.attribution import EDIT
 from synapse_git.history.losses import Loss
 from synapse_git.history.store import OPEN, REPORTED, UNREPORTED, Stored
 from synapse_git.history.write_back import write_back
-from synapse_git.repo import checkout, git, guard_settings
+from synapse_git.repo import checkout, guard_settings
 from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.events import WorkLost
-from synapse_hub.guard.claims.judge import Judge
 from synapse_hub.guard.sessions.registry import Sessions
+from synapse_hub.guard.work.checkouts import Checkouts
 from synapse_hub.watch import other_processes
 from synapse_hub.watch.repository_history import RepositoryHistory
 from synapse_hub.watch.watched_checkout import WatchedCheckout
+from synapse_hub.writer import Hub
 
 # An editor may empty a file before it writes it.
 _SAVE_S = 0.5
@@ -38,8 +38,14 @@ log = logging.getLogger("synapse_hub")
 
 
 class LossReports:
-    def __init__(self, judge: Judge, sessions: Sessions) -> None:
-        self._judge = judge
+    """``had_yes``: was a call of one of these agents running with the person's yes at that Unix time?"""
+
+    def __init__(
+        self, hub: Hub, checkouts: Checkouts, sessions: Sessions, had_yes: Callable[[Collection[str], float], bool]
+    ) -> None:
+        self._hub = hub
+        self._checkouts = checkouts
+        self._had_yes = had_yes
         self._sessions = sessions
         self._lock = threading.Lock()
 
@@ -96,7 +102,7 @@ class LossReports:
         how = f" ({loss.reason})" if loss.reason else ""
         caution = _SAVED_OVER if _was_saved_over(loss) else ""
         self._tell(listeners, loss, f"{by} has taken away your uncommitted work in {loss.files()}{how}. {caution}{way}")
-        if listeners or not self._sessions.approvals.had_yes(loss.writer.agents, loss.at):
+        if listeners or not self._had_yes(loss.writer.agents, loss.at):
             self._tell_causer(loss, listeners, way, restored=restored)
         self._log(loss, restored=restored)
 
@@ -111,8 +117,7 @@ class LossReports:
 
     def _tell(self, agents: Sequence[str], loss: Loss, text: str) -> None:
         for agent in agents:
-            listener = agent if self._sessions.has_hooks(agent) else agent.partition(agent_names.SUBAGENT)[0]
-            self._sessions.notices.add(listener, f"synapse-git: {text}", lost=loss.paths)
+            self._sessions.notices.add(self._sessions.listener(agent), f"synapse-git: {text}", lost=loss.paths)
 
     def _restore(self, history: RepositoryHistory, one: WatchedCheckout, loss: Loss) -> bool:
         """Put it all back, if the policy says so and an agent's command took it, and nothing has happened since."""
@@ -132,7 +137,7 @@ class LossReports:
                 write_back(history.store, loss.root, version)
 
         try:
-            here = self._judge.opened(checkout.around_hook(loss.root, git.scrubbed(os.environ)))
+            here = self._checkouts.at(loss.root)
             if guard_settings.read(here).policy.on_conflict != "restore":
                 return False
             history.restore(one, [*earliest], write)
@@ -142,7 +147,7 @@ class LossReports:
         return True
 
     def _log(self, loss: Loss, *, restored: bool) -> None:
-        state = self._judge.services.hub.state
+        state = self._hub.state
         known = (
             one for one in state.worktrees.values() if os.path.realpath(repo_paths.from_wire(one.root)) == loss.root
         )
@@ -160,7 +165,7 @@ class LossReports:
             fix="" if restored else texts.said(loss.way_back(), most=None),
             entry=loss.entries[0].id,
         )
-        self._judge.services.hub.transact(RecordEvent(event))
+        self._hub.transact(RecordEvent(event))
 
 
 def _was_saved_over(loss: Loss) -> bool:

@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
-import os
 import time
 from weakref import WeakKeyDictionary
 
 from synapse_git.history import losses
 from synapse_git.history.git_objects import GITLINK
 from synapse_git.history.recorder import Change
-from synapse_git.repo import checkout, git
 from synapse_hub.core.foreign_edits import Seen
-from synapse_hub.guard.claims.judge import Judge
 from synapse_hub.guard.claims.loss_reports import LONGEST_HOOKS_S, LossReports
+from synapse_hub.guard.transport.event_loop import EventLoop
+from synapse_hub.guard.work.checkouts import Checkouts
 from synapse_hub.service import claimed_files
+from synapse_hub.service.services import Services
 from synapse_hub.watch import other_processes
 from synapse_hub.watch.repository_history import RepositoryHistory
 from synapse_hub.watch.watched_checkout import WatchedCheckout
@@ -23,8 +23,10 @@ _RECOUNT_LOSSES_S = 300.0
 
 
 class Publisher:
-    def __init__(self, judge: Judge, reports: LossReports) -> None:
-        self._judge = judge
+    def __init__(self, services: Services, loop: EventLoop, checkouts: Checkouts, reports: LossReports) -> None:
+        self._services = services
+        self._loop = loop
+        self._checkouts = checkouts
         self._reports = reports
         self._counted: WeakKeyDictionary[WatchedCheckout, tuple[int, float]] = WeakKeyDictionary()
 
@@ -51,9 +53,9 @@ class Publisher:
             changes, one.edits = [*one.edits.values()], {}
         changes = [change for change in changes if _is_an_edit(change)]
         if changes and one.recorder.tree.exists():
-            here = self._judge.opened(checkout.around_hook(one.root, git.scrubbed(os.environ)))
+            here = self._checkouts.at(one.root)
             seen = [_seen(here.spell(change.path), change) for change in changes]
-            self._judge.wait(claimed_files.judge(self._judge.services, here.namespace(), here.tree(), seen))
+            self._loop.wait(claimed_files.judge(self._services, here.namespace(), here.tree(), seen))
         return True
 
 

@@ -7,11 +7,11 @@ import math
 import os
 import re
 from collections.abc import Mapping
-from typing import Any, ClassVar, Literal, NamedTuple
+from enum import StrEnum
+from typing import Any, ClassVar, NamedTuple
 
 import msgspec
 
-Moment = Literal["before", "after", "batch end", "start", "prompt", "turn end", "subagent end", "end", "other"]
 _PATCHED = ("*** Add File: ", "*** Update File: ", "*** Delete File: ", "*** Move to: ")
 PATCH = "*** Begin Patch"
 # Arguments by which an edit tool quotes the text that it replaces.
@@ -20,6 +20,20 @@ _IN_BACKGROUND = ("run_in_background", "is_background", "background", "detach")
 _PATH_ARGUMENTS = ("path", "file_path", "filePath", "file", "destination")
 _WRITING = frozenset({"write", "edit", "create", "replace", "insert", "delete", "move", "rename", "update", "apply"})
 _READING = frozenset({"get", "list", "read", "search", "find", "query", "fetch", "view", "describe", "resolve"})
+
+
+class Moment(StrEnum):
+    """When a hook runs: before or after a tool, after a batch of tools, or at a point of the session."""
+
+    BEFORE = "before"
+    AFTER = "after"
+    BATCH_END = "batch end"
+    START = "start"
+    PROMPT = "prompt"
+    TURN_END = "turn end"
+    SUBAGENT_END = "subagent end"
+    END = "end"
+    OTHER = "other"
 
 
 class Malformed(ValueError):
@@ -94,7 +108,7 @@ class Dialect:
         """Raises: Malformed."""
         found = AgentEvent(
             self.name,
-            self.moments.get(event, "other"),
+            self.moments.get(event, Moment.OTHER),
             text(payload, "session_id"),
             text(payload, "cwd"),
             text(payload, "agent_id"),

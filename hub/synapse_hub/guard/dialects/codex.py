@@ -14,12 +14,12 @@ class Codex(Claude):
 
     name = "codex"
     moments: ClassVar[Mapping[str, Moment]] = {
-        "PreToolUse": "before",
-        "PostToolUse": "after",
-        "SessionStart": "start",
-        "Stop": "turn end",
-        "SubagentStop": "subagent end",
-        "SessionEnd": "end",
+        "PreToolUse": Moment.BEFORE,
+        "PostToolUse": Moment.AFTER,
+        "SessionStart": Moment.START,
+        "Stop": Moment.TURN_END,
+        "SubagentStop": Moment.SUBAGENT_END,
+        "SessionEnd": Moment.END,
     }
     edits: ClassVar[Mapping[str, str]] = {"Edit": "file_path", "Write": "file_path"}
     shells: tuple[str, ...] = ("Bash",)
@@ -29,6 +29,6 @@ class Codex(Claude):
         command = given.get("command")
         if isinstance(command, list) and all(isinstance(word, str) for word in command):
             command = command[-1] if command else ""  # the words of a command: a shell's script is the last of them
-        if isinstance(command, str) and PATCH in command and "apply_patch" in (tool, *command.split()):
-            return found._replace(edits=patched(command), exact=True)
+        if isinstance(command, str) and PATCH in command and tool in ("apply_patch", *self.shells):
+            found = found._replace(edits=patched(command), exact=True)  # a command line may do more than patch
         return super().with_tool(found, tool, {**given, "command": command})

@@ -18,14 +18,14 @@ _SEVERAL = {"multi_replace_string_in_file": "replacements", "editfiles": "files"
 class Copilot(Dialect):
     name = "copilot"
     moments: ClassVar[Mapping[str, Moment]] = {
-        "preToolUse": "before",
-        "postToolUse": "after",
-        "postToolUseFailure": "after",
-        "sessionStart": "start",
-        "userPromptSubmitted": "prompt",
-        "agentStop": "turn end",
-        "sessionEnd": "end",
-        "subagentStop": "subagent end",
+        "preToolUse": Moment.BEFORE,
+        "postToolUse": Moment.AFTER,
+        "postToolUseFailure": Moment.AFTER,
+        "sessionStart": Moment.START,
+        "userPromptSubmitted": Moment.PROMPT,
+        "agentStop": Moment.TURN_END,
+        "sessionEnd": Moment.END,
+        "subagentStop": Moment.SUBAGENT_END,
     }
     edits: ClassVar[Mapping[str, str]] = dict.fromkeys(
         (
@@ -42,7 +42,7 @@ class Copilot(Dialect):
         session, agent = text(payload, "sessionId", "session_id"), text(payload, "agentId", "agent_id")
         top = text(payload, "parentAgentId", "parent_agent_id") or session
         subagent = agent if agent != top else ""
-        found = AgentEvent(self.name, self.moments.get(event, "other"), top, text(payload, "cwd"), subagent)
+        found = AgentEvent(self.name, self.moments.get(event, Moment.OTHER), top, text(payload, "cwd"), subagent)
         # Only the command line sends this spelling. VS Code has not been seen to ask.
         prompts = event == "preToolUse" and "toolName" in payload
         found = self.with_session(found, payload, event)._replace(prompts=prompts)

@@ -14,13 +14,13 @@ _PATH = "file_path path target_file target_notebook"
 class Cursor(Dialect):
     name = "cursor"
     moments: ClassVar[Mapping[str, Moment]] = {
-        "preToolUse": "before",
-        "postToolUse": "after",
-        "postToolUseFailure": "after",
-        "sessionStart": "start",
-        "beforeSubmitPrompt": "prompt",
-        "stop": "turn end",
-        "sessionEnd": "end",
+        "preToolUse": Moment.BEFORE,
+        "postToolUse": Moment.AFTER,
+        "postToolUseFailure": Moment.AFTER,
+        "sessionStart": Moment.START,
+        "beforeSubmitPrompt": Moment.PROMPT,
+        "stop": Moment.TURN_END,
+        "sessionEnd": Moment.END,
     }
     edits: ClassVar[Mapping[str, str]] = dict.fromkeys(
         ("Write", "Edit", "MultiEdit", "StrReplace", "Delete", "EditNotebook", "NotebookEdit", "search_replace"), _PATH
@@ -39,7 +39,7 @@ class Cursor(Dialect):
         return {"permission": "deny", "user_message": reason.partition("\n")[0], "agent_message": reason}
 
     def proceed(self, moment: Moment) -> dict[str, Any]:
-        return {"continue": True} if moment == "prompt" else {}
+        return {"continue": True} if moment is Moment.PROMPT else {}
 
     def allow(self) -> dict[str, Any]:
         """Cursor blocks the tool when the answer does not match its schema, which has ``permission``."""

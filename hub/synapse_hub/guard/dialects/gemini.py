@@ -15,12 +15,12 @@ _HOOK_CONTEXT = re.compile(r"\A\s*<hook_context>.*?</hook_context>\s*", re.DOTAL
 class Gemini(Dialect):
     name = "gemini"
     moments: ClassVar[Mapping[str, Moment]] = {
-        "BeforeTool": "before",
-        "AfterTool": "after",
-        "SessionStart": "start",
-        "BeforeAgent": "prompt",
-        "AfterAgent": "turn end",
-        "SessionEnd": "end",
+        "BeforeTool": Moment.BEFORE,
+        "AfterTool": Moment.AFTER,
+        "SessionStart": Moment.START,
+        "BeforeAgent": Moment.PROMPT,
+        "AfterAgent": Moment.TURN_END,
+        "SessionEnd": Moment.END,
     }
     edits: ClassVar[Mapping[str, str]] = {"write_file": "file_path", "replace": "file_path"}
     shells = ("run_shell_command",)

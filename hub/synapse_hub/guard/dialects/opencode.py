@@ -11,12 +11,12 @@ from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect, Moment, 
 class OpenCode(Dialect):
     name = "opencode"
     moments: ClassVar[Mapping[str, Moment]] = {
-        "tool.execute.before": "before",
-        "tool.execute.after": "after",
-        "session.created": "start",
-        "session.deleted": "end",
-        "chat.message": "prompt",
-        "session.idle": "turn end",
+        "tool.execute.before": Moment.BEFORE,
+        "tool.execute.after": Moment.AFTER,
+        "session.created": Moment.START,
+        "session.deleted": Moment.END,
+        "chat.message": Moment.PROMPT,
+        "session.idle": Moment.TURN_END,
     }
     edits: ClassVar[Mapping[str, str]] = dict.fromkeys(("edit", "multiedit", "write"), "filePath path")
     shells = ("bash", "shell")
@@ -25,7 +25,9 @@ class OpenCode(Dialect):
     def read(self, payload: Mapping[str, Any], event: str) -> AgentEvent:
         found = super().read(payload, event)
         # A subagent has one turn only.
-        return found._replace(moment="subagent end") if found.moment == "turn end" and found.subagent else found
+        return (
+            found._replace(moment=Moment.SUBAGENT_END) if found.moment is Moment.TURN_END and found.subagent else found
+        )
 
     def with_tool(self, found: AgentEvent, tool: str, given: Mapping[str, Any]) -> AgentEvent:
         if tool in ("patch", "apply_patch"):

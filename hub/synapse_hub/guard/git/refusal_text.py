@@ -149,16 +149,6 @@ def brief(problem: Mapping[str, Any], here: Checkout) -> str:
     return f"{texts.said(conflicts[0]['owner'])} is working on {path}{more}"
 
 
-def edit_text(problem: Mapping[str, Any]) -> str:
-    """What an agent reads whose tool was refused: who works on what until when, and what it can do instead."""
-    lines = [*texts.refusal(problem), "Nothing was changed."]
-    if conflicts := problem.get("conflicts"):
-        holder = texts.shell(str(conflicts[0]["owner"]))
-        lines.append(f"Work on other files meanwhile, or ask for it:  synapse-git send --to {holder} TEXT")
-        lines.append("Wait until you can edit it:  synapse-git check --wait 100s PATH")
-    return "\n".join(lines)
-
-
 def _without_them(held: Collection[str], problem: Mapping[str, Any], change: Refused) -> str:
     """How to commit the rest, in one command that works."""
     kind, total = os.path.basename(change.index_file), problem.get("changed_total", 0)

@@ -8,7 +8,6 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import takewhile
 
 from synapse_git.base import repo_paths
-from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS
 from synapse_git.base.repo_paths import from_wire
 from synapse_git.history import selection
 from synapse_git.history.git_objects import GITLINK
@@ -16,7 +15,6 @@ from synapse_git.history.records import FileState
 from synapse_git.repo import git, refs, uncommitted
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
-from synapse_hub.guard.claims.guarded_checkouts import guarded, worktrees
 from synapse_hub.guard.rules import git_dir_lookups, pathspecs, unbranched_commits
 from synapse_hub.guard.rules.facts import PERSON, Fact, File, ForeignWorktree, Loss, UsedWorktree
 from synapse_hub.guard.rules.scene import Scene, hidden_files, listed_paths
@@ -31,7 +29,7 @@ from synapse_hub.guard.shell.effects import (
     Stages,
     Writes,
 )
-from synapse_hub.guard.work.call_recording import files_in
+from synapse_hub.guard.work.named_paths import files_in
 
 # None for a file that differs from HEAD only in the index.
 States = Mapping[str, FileState | None]
@@ -47,15 +45,14 @@ def place(scene: Scene, here: Checkout, path: str) -> Iterator[Fact]:
     home = scene.home
     if not home or here.common_dir != home.common_dir or scene.sessions.may_work(scene.agent, here.root):
         return
-    active = scene.judge.with_activity(here, lambda activity, _: scene.agent in activity.active)
-    if active.result(CLIENT_DEADLINE_SECONDS):
+    if scene.presence.has_worked_in(scene.agent, here):
         return
     if home.git_dir != home.common_dir or scene.sessions_in(here) or any(scene.at_work(here)):
         yield ForeignWorktree(path, here.root, home.root, os.path.join(home.root, os.path.relpath(path, here.root)))
 
 
 def written(scene: Scene, effect: Writes) -> Iterator[Fact]:
-    for here, inner in guarded(scene.judge, [effect.path], scene.home):
+    for here, inner in scene.checkouts.locate([effect.path]):
         scene.touch(here, inner, spelled=True)
         yield from place(scene, here, effect.path)
         if not effect.in_place and os.path.isfile(effect.path):
@@ -68,7 +65,7 @@ def removed(scene: Scene, effect: Removes) -> Iterator[Fact]:
     full = git_dir_lookups.unlinked(effect.paths)
     folders = [path for path in full if os.path.isdir(path) and not os.path.islink(path)]
     nested = list(_checkouts_in(scene, folders))
-    for here, inner in guarded(scene.judge, full, scene.home, follows=False):
+    for here, inner in scene.checkouts.locate(full, follows=False):
         scene.touch(here, inner, spelled=True)
         root = os.path.realpath(here.root)
         paths = [os.path.relpath(path, root) for path in full if path.startswith(f"{root}/")]
@@ -210,9 +207,9 @@ def _checkouts_in(scene: Scene, folders: Collection[str]) -> Iterator[Checkout]:
     """The guarded checkouts that lie in ``folders``, as far as they are known."""
     if not folders:
         return
-    known = [from_wire(entry.root) for entry in scene.judge.services.hub.state.worktrees.values()]
+    known = [from_wire(entry.root) for entry in scene.hub.state.worktrees.values()]
     if home := scene.home:
-        known += [there.root for there in worktrees(scene.judge, home)]
+        known += [there.root for there in scene.checkouts.worktrees(home)]
         known += [one.root for one in scene.work.histories.of(home).checkouts()]
     for root in dict.fromkeys([*folders, *map(os.path.realpath, known)]):
         goes = any(repo_paths.covers(folder, root) for folder in folders) and os.path.lexists(f"{root}/.git")

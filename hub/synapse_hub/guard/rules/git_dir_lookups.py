@@ -15,8 +15,8 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.guard.rules.facts import Damage, Fact, Operation
 from synapse_hub.guard.rules.scene import Scene
-from synapse_hub.guard.work.call_recording import resolved
 from synapse_hub.guard.work.git_operation import rebase_key
+from synapse_hub.guard.work.named_paths import resolved
 from synapse_hub.watch.other_processes import START_PRECISION_S
 
 # Where agents find our hooks in a checkout. Git ignores these files, so it cleans them away.

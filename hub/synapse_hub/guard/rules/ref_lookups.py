@@ -10,7 +10,6 @@ from typing import NamedTuple
 from synapse_git.repo import git, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import merge_conflicts, merged_branches
-from synapse_hub.guard.claims.guarded_checkouts import worktrees
 from synapse_hub.guard.rules import file_lookups, git_dir_lookups, unbranched_commits
 from synapse_hub.guard.rules.facts import (
     INHERITED,
@@ -133,7 +132,7 @@ def branch_moved(scene: Scene, here: Checkout, effect: MovesBranch) -> Iterator[
     to = git.commit_id(here.root, effect.to) if effect.to else ""
     if not tip or tip == to:
         return
-    for there in worktrees(scene.judge, here) if effect.unchecked else ():
+    for there in scene.checkouts.worktrees(here) if effect.unchecked else ():
         if refs.branch(there.git_dir) == effect.branch and there.root != there.git_dir:
             if there.root != here.root or not effect.to:
                 yield CheckedOutBranch(effect.branch, to, there.root)
@@ -218,8 +217,8 @@ def stash_taken(scene: Scene, here: Checkout, effect: TakesStash) -> Iterator[Fa
         if effect.verb in ("pop", "apply"):
             scene.touch(here, paths)
         if owners.get(entry) == PERSON:  # it may be the work of somebody without hooks, whose claims tell
-            for there in worktrees(scene.judge, here):
-                claims = scene.judge.services.hub.claims_in(there.tree())
+            for there in scene.checkouts.worktrees(here):
+                claims = scene.hub.claims_in(there.tree())
                 if any(not scene.sessions.has_hooks(claim.owner) for claim in claims):
                     scene.touch(there, paths)
 

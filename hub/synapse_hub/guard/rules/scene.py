@@ -15,26 +15,33 @@ from synapse_git.history.writers import Writer
 from synapse_git.repo import git, uncommitted
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
-from synapse_hub.guard.claims.guarded_checkouts import guarded
-from synapse_hub.guard.claims.judge import Author, Judge
+from synapse_hub.guard.claims.checks import ClaimChecks
+from synapse_hub.guard.claims.presence import Presence
 from synapse_hub.guard.rules.facts import INHERITED, OWN, PERSON, AtWork, Owner, Place, owner_of
+from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.sessions.registry import Sessions, top
 from synapse_hub.guard.shell.effects import Effect, Keeps, MovesBranch, Step
 from synapse_hub.guard.work.authorship import Authorship, Kind
+from synapse_hub.guard.work.checkouts import CheckoutLookup, Checkouts
 from synapse_hub.guard.work.work_owners import WorkOwners, changed_lately
+from synapse_hub.service.services import Services
 
 
 @dataclass(frozen=True)
-class Scenes:
-    """The parts of the hub that the look-ups ask."""
+class Guard:
+    """The parts of the hub that the look-ups, and the layers above them, ask."""
 
-    judge: Judge
+    services: Services
+    checkouts: Checkouts
     sessions: Sessions
     work: WorkOwners
     authorship: Authorship
+    presence: Presence
+    claims: ClaimChecks
 
-    def open(self, author: Author, home: Checkout | None, directory: str = "", began: float = math.inf) -> Scene:
-        return Scene(self, author, home, directory, began)
+    def scene(self, author: Author, here: Checkout) -> Scene:
+        """For a check that has no tool call of its own, such as that of a Git hook."""
+        return Scene(self, author, here, CheckoutLookup(self.checkouts, here))
 
 
 class Scene:
@@ -45,10 +52,21 @@ class Scene:
     checkouts and the paths that the call changes, as claims spell them. Methods may raise `CheckoutError`.
     """
 
-    def __init__(self, hub: Scenes, author: Author, home: Checkout | None, directory: str, began: float) -> None:
-        self.judge = hub.judge
-        self.sessions = hub.sessions
-        self.work = hub.work
+    def __init__(
+        self,
+        guard: Guard,
+        author: Author,
+        home: Checkout | None,
+        checkouts: CheckoutLookup,
+        directory: str = "",
+        began: float = math.inf,
+    ) -> None:
+        self.hub = guard.services.hub
+        self.sessions = guard.sessions
+        self.work = guard.work
+        self.presence = guard.presence
+        self.claims = guard.claims
+        self.checkouts = checkouts
         self.author = author
         self.agent = author.name
         self.home = home
@@ -56,7 +74,7 @@ class Scene:
         self.current = Step("", "", ())
         self.git_refuses = False
         self.touched: dict[str, tuple[Checkout, dict[str, None]]] = {}
-        self.authorship = hub.authorship
+        self.authorship = guard.authorship
         self._directory = directory
         self._began = began
         self._unfinished: dict[str, dict[str, FileState]] = {}
@@ -65,8 +83,7 @@ class Scene:
     def checkout(self, directory: str) -> Checkout | None:
         """The guarded checkout around ``directory``."""
         if directory not in self._checkouts:
-            found = guarded(self.judge, [f"{directory}/."], self.home)
-            self._checkouts[directory] = found[0][0] if found else None
+            self._checkouts[directory] = self.checkouts.around(directory)
         return self._checkouts[directory]
 
     def place(self, here: Checkout) -> Place:
@@ -137,7 +154,7 @@ class Scene:
                 agents.update(one.name for one in others if one.name)
                 if PERSON in others and state.base and state.copy.mode != GITLINK:
                     edited.append(path)
-        claims = self.judge.services.hub.claims_in(here.tree())
+        claims = self.hub.claims_in(here.tree())
         holders = {claim.owner for claim in claims if not agent_names.related(claim.owner, self.agent)}
         agents.update(agent_names.at_work(holders, self.sessions.env) if holders else ())
         hidden = hidden_files(here, edited)

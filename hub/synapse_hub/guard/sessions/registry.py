@@ -1,60 +1,45 @@
-"""Sessions of coding agents: where each one works, and what ends with it.
+"""Sessions of coding agents: which there are, in which process each runs, and where it works.
 
 Their names and processes are written down (`synapse_git.agents.agent_names`), so that they outlast the hub.
 """
 
 from __future__ import annotations
 
-import asyncio
-import os
 import threading
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
-from synapse_git.agents import agent_names, agent_tasks, pending_calls
+from synapse_git.agents import agent_names, agent_tasks
 from synapse_git.agents.agent_names import OVER, AgentSession
-from synapse_git.base import processes
 from synapse_git.base.bounded import trim
-from synapse_git.base.constants import AUTOMATIC, COMMAND, LANDING, NAMES_TREE
 from synapse_git.base.repo_paths import from_wire
-from synapse_git.base.versioned_files import NewerFormat
-from synapse_hub.core.claim import peer_of
-from synapse_hub.core.commands import Acknowledge, HandOff, ReleaseClaim, YieldClaims
-from synapse_hub.guard.sessions.approvals import Approvals
 from synapse_hub.guard.sessions.notices import Notices
 from synapse_hub.service.services import Services
 
 _MAX_ENDED = 1000
-# Freeing names reads every session's file. It runs at each round for a while after a session has begun or ended.
-_FREE_EAGERLY_S = 60.0
-_FREE_INTERVAL_S = 30.0
 
 
 class Sessions:
-    """``state``: the hub's directory; ``loop``: where ``services`` is at home."""
+    """``env`` leads to the hub's state directory."""
 
-    def __init__(self, services: Services, state: str, loop: asyncio.AbstractEventLoop) -> None:
-        self._loop = loop
-        self.env = {"XDG_STATE_HOME": os.path.dirname(state)}
-        self._services = services
-        # Whoever finds the name of a session has it until `seen`: what is over is ended, and its name given away.
+    def __init__(self, services: Services, env: Mapping[str, str]) -> None:
+        self.env = env
+        # Hold it from finding a session's name until `seen`. Otherwise the name may be freed in between.
         self.turn = threading.RLock()
         self._known = {one.name: one for one in agent_names.sessions(self.env)}
         self._latest: dict[int, str] = {}
         self._ended: dict[str, None] = {}
-        self._changed_at = self._freed_at = time.monotonic()
         self.notices = Notices()
-        self.approvals = Approvals(self.env)
         agent_names.pinned_host(self.env)
-        self._resume()
+        self._resume(services)
 
-    def _resume(self) -> None:
+    def _resume(self, services: Services) -> None:
         """Sessions that have outlasted the hub are still at work where they were."""
-        trees = {from_wire(entry.root): tree for tree, entry in self._services.hub.state.worktrees.items()}
+        trees = {from_wire(entry.root): tree for tree, entry in services.hub.state.worktrees.items()}
         for one in (one for one in self.known() if one.pid != OVER):
             for tree in filter(None, map(trees.get, one.places)):
-                self._services.checkouts.activity(("", tree)).enter(one.name, one.written)
+                services.checkouts.activity(("", tree)).enter(one.name, one.written)
 
     def known(self) -> list[AgentSession]:
         return list(self._known.values())
@@ -136,81 +121,28 @@ class Sessions:
         """Did ``agent`` tell of what it does? Else nobody knows what it wrote."""
         return agent in self._known and self._known[agent].pid != 0
 
+    def listener(self, agent: str) -> str:
+        """Who gets the notices for ``agent``: its session, if it is a subagent that has finished."""
+        return agent if self.has_hooks(agent) else top(agent)
+
     def in_checkout(self, root: str) -> list[str]:
         """The agents that were started in the checkout at ``root``."""
         return [one.name for one in self.known() if root in one.places and one.pid != OVER]
 
-    def end(self, agent: str, heir: str = "") -> None:
-        """The session of ``agent`` is over: its automatic claims end, or all go to ``heir``, for whom it worked."""
-        state, now = self._services.hub.state, self._services.hub.now()
-        owners = (
-            [agent] if heir else [one for one in state.by_owner if one == agent or agent_names.acts_for(agent, one)]
-        )
-        for claim in [claim for owner in owners for claim in state.owned(owner, now)]:
-            if claim.task_id.startswith(AUTOMATIC) or (heir and not claim.task_id.startswith(COMMAND)):
-                owner, namespace, task = claim.owner, claim.namespace, claim.task_id
-                self._services.hub.transact(
-                    HandOff(agent=owner, namespace=namespace, task_id=task, to=heir)
-                    if heir
-                    else ReleaseClaim(agent=owner, namespace=namespace, task_id=task)
-                )
+    def mark_ended(self, agent: str) -> AgentSession:
+        """``agent`` and its subagents are over. Returns the session as it was."""
         session = self._known.pop(agent, AgentSession(agent))
         if session.id:
             self.put(session._replace(pid=OVER, start=""))
-            self.free_names_soon()
-        with suppress(OSError, NewerFormat):
-            self.approvals.forget(agent)
-        if heir:
-            self.made(heir, [root for root in session.places if not self.may_work(heir, root)])
-            self._loop.call_soon_threadsafe(self._services.checkouts.leave, agent)
-        else:
+        if agent == top(agent):
             for name in self.subagents_of(agent):
                 self._known.pop(name, None)
-            pending_calls.end_session(self.env, agent)
             self._ended[agent] = None
             trim(self._ended, _MAX_ENDED)
-            self._loop.call_soon_threadsafe(self._services.checkouts.leave, agent)
+        return session
 
-    def end_those_gone(self, has_work: Callable[[str], bool]) -> list[str]:
-        """End the sessions whose process has ended without a word, and return their names.
-
-        The name of an ended session is free for another, unless it ``has_work``: uncommitted lines.
-        """
-        self._end_commands()
-        with self.turn:
-            gone = [one.name for one in self.known() if one.pid > 0 and agent_names.is_over(one)]
-            for name in gone:
-                self.end(name)
-            now = time.monotonic()
-            if now < self._changed_at + _FREE_EAGERLY_S or now > self._freed_at + _FREE_INTERVAL_S:
-                self._freed_at = now
-                for one in agent_names.sessions(self.env):
-                    if agent_names.is_over(one) and not has_work(one.name):
-                        self._free(one.name)
-            return gone
-
-    def free_names_soon(self) -> None:
-        self._changed_at = time.monotonic()
-
-    def _end_commands(self) -> None:
-        """Give back the names that commands had which were killed together with their `synapse-git with`."""
-        state, now = self._services.hub.state, self._services.hub.now()
-        held = [claim for tree in state.trees if tree[1] == NAMES_TREE for claim in state.live_in(tree, now)]
-        for claim in (claim for claim in held if claim.task_id.startswith(COMMAND)):
-            pid, _, start = claim.task_id.removeprefix(COMMAND).partition(":")
-            own = pid.isdigit() and not peer_of(claim.principal)
-            if own and not processes.is_running(int(pid), start):
-                self._services.hub.transact(YieldClaims(tasks=(claim.key,)))
-
-    def _free(self, name: str) -> None:
-        """Free the name, unless it still has a claim or a message."""
-        state, now = self._services.hub.state, self._services.hub.now()
-        box = state.mail.box(name)
-        letters = (one for one in box if not one.notice and not (one.sent.client_msg_id or "").startswith(LANDING))
-        if any(letters) or any(state.owned(name, now)):
-            return
-        if box:
-            self._services.hub.transact(Acknowledge(agent=name, seq=box[-1].seq))
+    def forget(self, name: str) -> None:
+        """The name of an ended session is free for another."""
         with suppress(OSError):
             agent_names.forget_session(name, self.env)
         agent_tasks.forget(self.env, name)

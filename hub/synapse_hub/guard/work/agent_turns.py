@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 import time
 from collections.abc import Mapping
 from contextlib import suppress
@@ -39,9 +40,9 @@ class AgentTurns:
             unknown = event.harness == "codex" and not (known and known.task)
             self._work(agent, _first_prompt(event.transcript) if unknown else "", home, is_turn=True)
 
-    def stopped(self, agent: str) -> None:
+    def stopped(self, agent: str, *, if_begun_before: float = math.inf) -> None:
         known = agent_tasks.of(self._env, agent)
-        if known and known.working:
+        if known and known.working and known.since <= if_begun_before:
             agent_tasks.put(self._env, agent, known._replace(working=False, since=time.time()))
 
     def _work(self, agent: str, prompt: str, home: Checkout | None, *, is_turn: bool) -> None:

@@ -20,6 +20,7 @@ from synapse_git.history.writers import Writer
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.dialects.agent_event import AgentEvent
 from synapse_hub.guard.sessions.registry import Sessions, top
+from synapse_hub.guard.sessions.session_ends import SessionEnds
 from synapse_hub.guard.work.git_operation import rebase_key
 from synapse_hub.watch.histories import Histories
 from synapse_hub.watch.watched_checkout import WatchedCheckout
@@ -34,8 +35,9 @@ log = logging.getLogger("synapse_hub")
 class Succession:
     """Callers hold `Sessions.turn`, except for `finish_subagents`. Methods may raise `CheckoutError`."""
 
-    def __init__(self, sessions: Sessions, histories: Histories) -> None:
+    def __init__(self, sessions: Sessions, ends: SessionEnds, histories: Histories) -> None:
         self._sessions = sessions
+        self._ends = ends
         self._histories = histories
         # By process: the session that has reported its end because that process goes on with another.
         self._replaced: dict[int, str] = {}
@@ -54,12 +56,12 @@ class Succession:
         is_known = self._sessions.with_id(event.harness, event.session)
         if not is_known and (cleared := self._cleared_from(event, replaced)):
             if replaced and replaced.name != cleared.name:
-                self._sessions.end(replaced.name)
+                self._ends.end(replaced.name)
             self._sessions.put(cleared._replace(id=event.session, pid=process, start=start))
             return
         if event.source not in ("clear", "fork") or is_known:
             if replaced and replaced.id != event.session:
-                self._sessions.end(replaced.name)
+                self._ends.end(replaced.name)
             return
         earlier = replaced or self._sessions.latest_in(process)
         if not earlier and event.source == "fork" and home:
@@ -88,7 +90,7 @@ class Succession:
         idle = [one for one in others if one.id != event.session and self._is_idle(one.name)]
         if idle and processes.has_terminal(process) and _SERVING.isdisjoint(processes.command_line(process)):
             for one in idle:
-                self._sessions.end(one.name)
+                self._ends.end(one.name)
 
     def _is_idle(self, session: str) -> bool:
         task = agent_tasks.of(self._sessions.env, session)
@@ -190,7 +192,7 @@ class Succession:
     def finish_subagents(self, session: str, finished: Collection[str], home: Checkout | None) -> None:
         """The lines, commits, stash entries and claims of these subagents are their session's from now on."""
         for name in finished:
-            self._sessions.end(name, heir=session)
+            self._ends.end_subagent(name, heir=session)
 
         def change(owner: Writer) -> Writer:
             if not any(name in finished for name in owner.agents):

@@ -17,6 +17,7 @@ from synapse_git.repo import git, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.work.agent_staging import AgentStaging
+from synapse_hub.guard.work.named_paths import files_in
 from synapse_hub.watch.histories import Histories
 from synapse_hub.watch.watched_checkout import WatchedCheckout
 
@@ -36,6 +37,10 @@ class WorkOwners:
 
     def checkout(self, here: Checkout) -> WatchedCheckout:
         return self.histories.of(here).checkout(here)
+
+    def files(self, here: Checkout, paths: Sequence[str]) -> list[str]:
+        """Those of the absolute ``paths`` that lie in ``here``."""
+        return files_in(self.histories.of(here), here, paths)
 
     def owners(self, here: Checkout, paths: Collection[str]) -> dict[str, Writers]:
         """Who has uncommitted changes in each of ``paths``, which all differ from HEAD in the index or on the disk."""

@@ -1,0 +1,108 @@
+"""May the call run? Look up what it would touch, decide by the rules and the claims, and act on the verdict."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.calls import staging_notes
+from synapse_hub.guard.calls.foreseen_commits import ForeseenCommits
+from synapse_hub.guard.calls.hook_run import HookRun
+from synapse_hub.guard.calls.intent import Intent
+from synapse_hub.guard.calls.staging_notes import GitSteps
+from synapse_hub.guard.claims.after_commit import AfterCommit
+from synapse_hub.guard.claims.checks import enforce_edit, is_decided
+from synapse_hub.guard.objection import Objection
+from synapse_hub.guard.rules import advice, file_lookups, git_dir_lookups, lookup, ref_lookups, resolve
+from synapse_hub.guard.rules.decision import Allow, Ask, Deny, Verdict, decide
+from synapse_hub.guard.rules.enforcement import enforce
+from synapse_hub.guard.rules.facts import Claimed, Finding
+from synapse_hub.guard.rules.scene import Guard, Scene
+from synapse_hub.guard.sessions.approvals import Approval
+from synapse_hub.guard.shell.effects import TakesStash, Unknown
+
+
+class Reach(NamedTuple):
+    """``places``: where the call may write; ``unstashed``: the absolute paths that it brings back from the stash."""
+
+    places: list[Checkout]
+    unstashed: list[str]
+
+
+class CallChecks:
+    def __init__(self, guard: Guard, after_commit: AfterCommit, commits: ForeseenCommits) -> None:
+        self._guard = guard
+        self._after_commit = after_commit
+        self._commits = commits
+
+    def check(self, run: HookRun, intent: Intent, approval: Approval, synced_at: float) -> Reach:
+        """``synced_at``: when the call's sync point began, 0 if it has failed.
+
+        Raises:
+            Objection: the call must not run.
+            SynapseError: it cannot be checked.
+        """
+        event = run.event
+        scene = Scene(self._guard, run.author, run.home, run.checkouts, event.directory, synced_at)
+        findings = self._edit_findings(scene, intent)
+        git_steps = []
+        for step in resolve.settled(intent.steps):
+            is_known = any(not isinstance(effect, Unknown) for effect in step.effects)
+            if is_known and step.is_git and step.directory and (here := scene.checkout(step.directory)):
+                self._after_commit.look(here)
+                git_steps.append((here, step))
+            findings += lookup.findings(scene, step)
+        try:
+            self._judge(scene, findings, git_steps, approval, hookless=run.hookless)
+        except Objection as objection:
+            # Codex does not tell hooks in which directory a command runs.
+            if event.harness == "codex" and any(step.directory == event.directory for _, step in git_steps):
+                raise Objection(f"{objection}\n{advice.OTHER_DIRECTORY}", is_logged=objection.is_logged) from None
+            raise
+        staging_notes.note_staged(scene, git_steps)
+        places = dict.fromkeys(here for here, _ in (*git_steps, *scene.touched.values()))
+        return Reach([*places], _unstashed(git_steps))
+
+    def _edit_findings(self, scene: Scene, intent: Intent) -> list[Finding]:
+        """What stands against the files that a tool or a patch names."""
+        if not intent.edits:
+            return []
+        facts = [*git_dir_lookups.changed(scene, intent.edits, removes=False)]
+        for here, paths in scene.checkouts.locate(intent.edits):
+            if here is not scene.home:
+                self._after_commit.look(here)
+            facts += file_lookups.place(scene, here, intent.edits[0])
+            if not intent.is_edit:  # a plain edit meets the claims when it takes its own
+                scene.touch(here, paths, spelled=True)
+        return [Finding("this edit", fact) for fact in facts]
+
+    def _judge(
+        self, scene: Scene, findings: Sequence[Finding], git_steps: GitSteps, approval: Approval, *, hookless: bool
+    ) -> None:
+        """The person is asked last, so only about a call that nothing else stops."""
+        verdict = self._with_claims(scene, findings)
+        if not isinstance(verdict, Deny):
+            staging_notes.note_names(scene, git_steps, may_not_run=isinstance(verdict, Ask) or scene.git_refuses)
+            self._commits.check(scene, git_steps, approval, hookless=hookless)
+        enforce(verdict, approval)
+
+    def _with_claims(self, scene: Scene, findings: Sequence[Finding]) -> Verdict:
+        """The verdict once claims count too. What is known here needs no answer of another hub."""
+        local = decide(findings)
+        claimed = []
+        for here, paths in scene.touched.values():
+            if isinstance(local, Deny) and here.owned_elsewhere():
+                continue
+            problem = self._guard.claims.judge_edit(scene.agent, here, [*paths])
+            if isinstance(local, Allow):
+                enforce_edit(problem)
+            elif problem and (is_decided(problem) or isinstance(local, Ask)):
+                claimed.append(Finding("", Claimed(problem)))
+        return decide([*findings, *claimed]) if claimed else local
+
+
+def _unstashed(steps: GitSteps) -> list[str]:
+    taken = ((here, effect) for here, step in steps for effect in step.effects if isinstance(effect, TakesStash))
+    applied = [(here, effect.entry) for here, effect in taken if effect.verb in ("pop", "apply")]
+    return [f"{here.root}/{path}" for here, entry in applied for path in ref_lookups.stashed_files(here, entry)]

@@ -1,0 +1,57 @@
+"""Hold writes back while the hooks of a commit have put uncommitted work aside.
+
+pre-commit, lint-staged and lefthook take unstaged changes out, run their checks, and put the changes back. If that
+does not apply, or a check fails, they reset every tracked file first. Whatever was written meanwhile is gone then.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterable
+from weakref import WeakKeyDictionary
+
+from synapse_git.history.attribution import EDIT
+from synapse_git.repo import git
+from synapse_hub.guard.claims.loss_reports import LONGEST_HOOKS_S
+from synapse_hub.guard.objection import Objection
+from synapse_hub.watch import other_processes
+from synapse_hub.watch.watched_checkout import WatchedCheckout
+
+# Maximum time that a write waits before it is denied.
+_WAIT_S = 4.5
+_POLL_S = 0.1
+
+
+class CommitHooks:
+    def __init__(self) -> None:
+        # The newest removal that no running hook can have made. This saves reading the process table at each call.
+        self._cleared: WeakKeyDictionary[WatchedCheckout, int] = WeakKeyDictionary()
+
+    def wait_until_work_is_back(self, checkouts: Iterable[WatchedCheckout]) -> bool:
+        """Did it have to wait? The history must be up to date. Raises: Objection, CheckoutError."""
+        deadline = time.monotonic() + min(_WAIT_S, git.time_left() - 1)
+        waited = False
+        for watched in checkouts:
+            removal = _newest_removal(watched)
+            if removal <= self._cleared.get(watched, 0):
+                continue
+            while other_processes.hooks_are_running(watched.root, watched.recorder.tree.git_dir):
+                if time.monotonic() > deadline:
+                    raise Objection(
+                        "the hooks of a commit have put the uncommitted work in this checkout aside, and may drop what "
+                        "is written now. Nothing was changed. Wait until that commit is done, read the files again, "
+                        "and repeat the call"
+                    )
+                waited = True
+                time.sleep(_POLL_S)
+            self._cleared[watched] = removal
+        return waited
+
+
+def _newest_removal(watched: WatchedCheckout) -> int:
+    """The id of the last recent entry that took work out of a file, not counting edit tools; 0 if there is none."""
+    recorder = watched.recorder
+    removals = recorder.store.entries(
+        "status != '' AND worktree = ? AND at > ?", recorder.id, time.time() - LONGEST_HOOKS_S
+    )
+    return next((stored.id for stored in removals if stored.entry.reason != EDIT), 0)

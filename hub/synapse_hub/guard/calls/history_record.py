@@ -1,0 +1,133 @@
+"""A call's record in the edit history. While it is open, what changes may be the call's; closing it settles that."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Iterator, Sequence
+
+from msgspec.structs import replace
+
+from synapse_git.history.attribution import EDIT, Call
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.calls.intent import Intent
+from synapse_hub.guard.dialects.agent_event import AgentEvent
+from synapse_hub.guard.work.named_paths import relative, resolved
+from synapse_hub.guard.work.sync_points import by_repository
+from synapse_hub.watch.histories import Histories
+from synapse_hub.watch.repository_history import RepositoryHistory
+
+# A tool whose start was not announced is taken to have run for this long.
+_UNANNOUNCED_S = 2.0
+# File systems stamp files with a clock that is a tick behind. A write right after a call must not look older.
+_FILE_CLOCK_S = 0.005
+
+
+def stored_calls(histories: Histories) -> Iterator[tuple[RepositoryHistory, Call]]:
+    """The open calls in all running histories. A call has one record in each repository in which it may write."""
+    return ((history, call) for history in histories.running() for call in history.calls.open())
+
+
+class HistoryRecord:
+    """Methods may raise `CheckoutError`."""
+
+    def __init__(self, histories: Histories, agent: str, call_id: str) -> None:
+        self._histories = histories
+        self._agent = agent
+        self._id = call_id
+
+    def open(self, places: Sequence[Checkout], intent: Intent, synced_at: float, *, exact: bool) -> None:
+        """``synced_at``: when the sync point before the call began. ``exact``: it replaces text that it quotes."""
+        call = Call(
+            self._id,
+            self._agent,
+            time.time(),
+            intent.reason,
+            _stored(intent.named),
+            intent.writes,
+            exact,
+            synced=synced_at,
+        )
+        histories = by_repository(self._histories, places)
+        for _, earlier in self._calls():  # the same input twice at once, without ids
+            call = replace(call, began=earlier.began, named=tuple(dict.fromkeys([*earlier.named, *call.named])))
+        for history in histories:
+            history.calls.put(call)
+
+    def mark_running(self, since: float) -> None:
+        """The call is known to run since that Unix time, and no longer waits for permission."""
+        for history, call in self._calls():
+            if call.writes != "nothing" and call.running_since is None:
+                history.calls.put(replace(call, running_since=max(call.began, since)))
+
+    def finish(
+        self, places: Sequence[Checkout], intent: Intent, event: AgentEvent, jobs: Sequence[tuple[int, str]]
+    ) -> list[str]:
+        """The tool has run: record what it wrote. Returns the absolute paths that the call has named.
+
+        ``jobs``: the processes that it has left running, each a PID and its start.
+        """
+        repositories = by_repository(self._histories, places)  # after a restart, this loads the open calls
+        calls = self._calls()
+        if not calls and intent.edits:
+            began = time.time() - _UNANNOUNCED_S
+            unannounced = Call(self._id, self._agent, began, EDIT, _stored(intent.edits), exact=event.exact)
+            calls = [(history, unannounced) for history in repositories]
+        if not calls:
+            _sync_if_cheap(repositories)
+        for history, call in calls:
+            ran = replace(call, running_since=max(call.began, time.time() - event.ran_s))
+            if jobs:
+                history.calls.add_job(ran, jobs)
+            _record_and_close(history, ran, repositories.get(history, ()))
+            if call.reason == EDIT:
+                history.calls.edited(self._agent)
+                if event.follow_ups:
+                    history.calls.put(Call(f"{call.id}+", self._agent, time.time(), EDIT, call.named, follow_up=True))
+        return [*dict.fromkeys(os.fsdecode(path) for _, call in calls for path in call.named)]
+
+    def abandon(self, *, user_hooks_ran: bool) -> None:
+        """No hook will report the end. Unless the call is known to have run, it wrote nothing.
+
+        ``user_hooks_ran``: the user's own hooks after an edit are done, so what they did to its files is the agent's.
+        """
+        for history, call in self._calls():
+            if call.follow_up and user_hooks_ran:
+                _record_and_close(history, replace(call, running_since=call.began), ())
+            elif call.running_since is not None:
+                _record_and_close(history, call, ())
+            else:
+                history.calls.close(call)
+
+    def _calls(self) -> list[tuple[RepositoryHistory, Call]]:
+        key = self._agent, self._id
+        return [(history, call) for history, call in stored_calls(self._histories) if (call.agent, call.id) == key]
+
+
+def _stored(paths: Sequence[str]) -> tuple[bytes, ...]:
+    return tuple(map(os.fsencode, resolved(paths)))
+
+
+def _record_and_close(history: RepositoryHistory, call: Call, places: Sequence[Checkout]) -> None:
+    named = [*map(os.fsdecode, call.named)]
+    history.calls.put(call)
+    try:
+        if call.reason == EDIT:
+            for watched in history.checkouts():
+                if paths := relative(watched.root, named):
+                    watched.sync_files(paths)
+        else:
+            roots = (history.checkout(here).root for here in places)
+            history.sync({root: relative(root, named) for root in roots})
+    finally:
+        history.calls.close(call)
+    if call.reason != EDIT:
+        time.sleep(_FILE_CLOCK_S)
+
+
+def _sync_if_cheap(repositories: dict[RepositoryHistory, list[Checkout]]) -> None:
+    """After a call that only reads, so that the agent hears what others have changed."""
+    for history, checkouts in repositories.items():
+        for watched in map(history.checkout, checkouts):
+            if watched.is_live:
+                watched.sync()

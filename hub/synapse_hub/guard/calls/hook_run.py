@@ -1,0 +1,33 @@
+"""One run of an agent's hook, with everything that is looked up only once for it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.dialects.agent_event import AgentEvent
+from synapse_hub.guard.sessions.authors import Author
+from synapse_hub.guard.work.checkouts import CheckoutLookup, Located
+
+
+class HookRun(NamedTuple):
+    """``home``: the guarded checkout around the agent's directory, if there is one.
+
+    ``attended``: a person is known to see the agent's prompts. ``hookless``: Git runs no hooks in the agent's shell.
+    """
+
+    author: Author
+    event: AgentEvent
+    home: Checkout | None
+    checkouts: CheckoutLookup
+    attended: bool = False
+    hookless: bool = False
+
+    @property
+    def agent(self) -> str:
+        return self.author.name
+
+    def home_and(self, located: Iterable[Located]) -> list[Checkout]:
+        """These checkouts, each once, after the home."""
+        return [*dict.fromkeys([*filter(None, [self.home]), *(here for here, _ in located)])]

@@ -1,0 +1,105 @@
+"""What a tool call says that it is about to do, in one form for edit tools, shell commands and other tools."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from synapse_git.base import texts
+from synapse_git.history.attribution import EDIT
+from synapse_hub.guard.dialects.agent_event import AgentEvent
+from synapse_hub.guard.rules import resolve, table
+from synapse_hub.guard.shell import file_commands
+from synapse_hub.guard.shell.command import Command
+from synapse_hub.guard.shell.effects import Step
+from synapse_hub.guard.shell.file_commands import Writes
+from synapse_hub.guard.shell.parser import read
+
+# Codex provides its edit tool as a program too.
+_PATCH_PROGRAMS = ("apply_patch", "applypatch")
+
+
+@dataclass(frozen=True)
+class Intent:
+    """Paths are absolute. ``reason``: a few words for reports, without arguments.
+
+    ``edits``: the files that a tool or a patch changes, which it names relative to ``edit_directory``.
+    ``changes``: those that ``commands`` say they change. ``writes``: what else it may change.
+    ``discards``: it may take work away. ``background``: something may go on after it.
+    """
+
+    reason: str
+    edit_directory: str = ""
+    edits: Sequence[str] = ()
+    commands: Sequence[Command] = ()
+    steps: Sequence[Step] = ()
+    changes: Sequence[str] = ()
+    writes: Writes = "nothing"
+    discards: bool = False
+    background: bool = False
+
+    @property
+    def is_edit(self) -> bool:
+        """Does it change ``edits`` and nothing else?"""
+        return self.reason == EDIT
+
+    @property
+    def named(self) -> list[str]:
+        return [*self.edits, *self.changes]
+
+    @property
+    def may_write(self) -> bool:
+        return bool(self.edits or self.changes) or self.writes != "nothing"
+
+
+def read_intent(event: AgentEvent) -> Intent:
+    """Raises: TooComplex, CheckoutError."""
+    return _of_command(event) if event.command else without_command(event)
+
+
+def without_command(event: AgentEvent) -> Intent:
+    """As much as is known without parsing a command line. After a command has run, its words mean other files."""
+    if event.tool:
+        return Intent(texts.said(event.tool, most=60), event.directory, event.edited_paths, writes="anything")
+    if event.edits and not event.command:
+        return Intent(EDIT, event.directory, event.edited_paths)
+    return Intent("a command")
+
+
+def call_id(event: AgentEvent) -> str:
+    """The same before and after the tool. A call without an id is known by a hash of its input: it may hold secrets."""
+    if event.call:
+        return event.call
+    given = "\0".join([event.tool, event.command, *event.edits]).encode("utf-8", "replace")
+    return kind_prefix(event) + hashlib.sha256(given).hexdigest()[:16]
+
+
+def kind_prefix(event: AgentEvent) -> str:
+    """How `call_id` begins for all calls of this kind that have no id."""
+    return "tool:" if event.tool else "command:" if event.command else "edit:" if event.edits else "other:"
+
+
+def _of_command(event: AgentEvent) -> Intent:
+    everything = list(resolve.expanded(read(event.command, event.directory, asks_git=True)))
+    patches = [command for command in everything if event.edits and command.program in _PATCH_PROGRAMS]
+    commands = [command for command in everything if command not in patches]
+    directories = [*dict.fromkeys(command.directory or event.directory for command in patches)]
+    edits = [path for directory in directories for path in event._replace(directory=directory).edited_paths]
+    steps = [table.step_of(command) for command in commands]
+    changes = [change.path for command in commands for change in command.changes if change.path not in ("", os.devnull)]
+    writes = file_commands.may_write(commands)
+    discards = any(map(table.endangered, steps))
+    only_patches = len(directories) == 1 and not changes and writes == "nothing" and not discards
+    return Intent(
+        EDIT if only_patches else file_commands.describe(everything),
+        directories[0] if directories else event.directory,
+        edits,
+        commands,
+        steps,
+        changes,
+        writes,
+        discards,
+        background=event.background or file_commands.may_detach(event.command),
+    )

@@ -1,0 +1,95 @@
+"""A call's record in `running_calls`, from which commands and Git's hooks learn whose call they run in, and its yes."""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections import deque
+from collections.abc import Callable, Collection, Mapping
+from contextlib import suppress
+
+from synapse_git.agents import agent_names, pending_calls, running_calls
+from synapse_git.agents.running_calls import RunningCall
+from synapse_git.base.versioned_files import NewerFormat
+
+_MAX_CALLS_PER_SESSION = 100
+_MAX_ENDED_CALLS = 100
+# The history may see a change this long after the call that made it has ended.
+_LATE_S = 0.5
+
+
+class RunningRecords:
+    """``env`` leads to the hub's state directory. Safe for several threads. Methods may raise `OSError`.
+
+    A file of a newer format is never changed. Only `open` raises `NewerFormat` for it.
+    """
+
+    def __init__(self, env: Mapping[str, str]) -> None:
+        self._env = env
+        self._lock = threading.Lock()
+        # Calls that had a yes, each with the time of its end.
+        self._approved = deque[tuple[RunningCall, float]](maxlen=_MAX_ENDED_CALLS)
+
+    def open_calls(self, agent: str) -> list[RunningCall]:
+        with suppress(NewerFormat):
+            return [call for call in running_calls.of(self._env, agent) if call.agent == agent and not call.background]
+        return []
+
+    def open(self, call: RunningCall) -> None:
+        """It replaces an earlier attempt that never ran."""
+        self._replace(call.agent, call.id, [call])
+
+    def end(self, agent: str, call_id: str, *, background: bool) -> RunningCall | None:
+        """The tool has run. Returns the call if it had a yes. ``background``: its command goes on."""
+        call = self._find(agent, call_id)
+        if call is None:
+            return None
+        if call.reasons:
+            with self._lock:
+                self._approved.append((call, time.time()))
+            waiting = pending_calls.find(self._env, pending_calls.of_call(call))
+            if waiting and not waiting.late:
+                pending_calls.remove(self._env, waiting)
+        # A yes ends with the call, or a dev server would lend it to every later commit.
+        self._replace(agent, call_id, [call._replace(background=True, reasons=())] if background else [])
+        return call if call.reasons else None
+
+    def abandon(self, agent: str, call_id: str, *, declined: bool) -> None:
+        """The call will not run. ``declined``: the person has said no, so it does not wait for ``allow`` either."""
+        call = self._find(agent, call_id)
+        if call is None:
+            return
+        if call.reasons and declined:
+            pending_calls.remove(self._env, pending_calls.of_call(call))
+        elif call.reasons and call.attended:
+            pending_calls.stop_awaiting(self._env, pending_calls.of_call(call))
+        self._replace(agent, call_id, [])
+
+    def forget(self, agent: str) -> None:
+        """``agent`` has nothing running any more, and neither have its subagents and background jobs."""
+
+        def is_of_agent(call: RunningCall) -> bool:
+            return call.agent == agent or agent_names.acts_for(agent, call.agent)
+
+        with suppress(OSError, NewerFormat):
+            self._update(agent, is_of_agent, [])
+
+    def had_yes(self, agents: Collection[str], at: float) -> bool:
+        """Was a call of one of ``agents`` running with a yes at the Unix time ``at``?"""
+        with self._lock:
+            calls = [call for call, ended in self._approved if at <= ended + _LATE_S]
+            calls += filter(None, (running_calls.latest(self._env, agent) for agent in agents))
+        return any(call.reasons and call.agent in agents and call.began <= at for call in calls)
+
+    def _find(self, agent: str, call_id: str) -> RunningCall | None:
+        return next((call for call in reversed(self.open_calls(agent)) if call.id == call_id), None)
+
+    def _replace(self, agent: str, call_id: str, new: list[RunningCall]) -> None:
+        self._update(agent, lambda call: (call.agent, call.id) == (agent, call_id) and not call.background, new)
+
+    def _update(self, agent: str, is_dropped: Callable[[RunningCall], bool], new: list[RunningCall]) -> None:
+        with self._lock:
+            calls = running_calls.of(self._env, agent)
+            changed = [*(call for call in calls if not is_dropped(call)), *new][-_MAX_CALLS_PER_SESSION:]
+            if changed != calls:
+                running_calls.put(self._env, agent, changed)

@@ -1,0 +1,140 @@
+"""Follow a session through its hooks: who it is, and when its turns, its subagents and the session itself end."""
+
+from __future__ import annotations
+
+import time
+from contextlib import suppress
+
+from synapse_git.agents import agent_names, pending_calls
+from synapse_git.agents.agent_names import OVER, AgentSession
+from synapse_git.base.errors import CheckoutError
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.calls.edit_claims import UNIDENTIFIED
+from synapse_hub.guard.calls.hook_run import HookRun
+from synapse_hub.guard.calls.open_calls import OpenCalls
+from synapse_hub.guard.claims.claim_ends import ClaimEnds
+from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment
+from synapse_hub.guard.sessions.authors import Author
+from synapse_hub.guard.sessions.registry import Sessions, top
+from synapse_hub.guard.sessions.session_ends import SessionEnds
+from synapse_hub.guard.transport.hook_call import HookCall
+from synapse_hub.guard.work import sync_points
+from synapse_hub.guard.work.agent_turns import AgentTurns
+from synapse_hub.guard.work.succession import Succession
+from synapse_hub.threads import in_thread
+from synapse_hub.watch.histories import Histories
+
+_EXIT_WAIT_S = 3.0
+_EXIT_POLL_S = 0.05
+
+
+class SessionEvents:
+    """Methods may raise `CheckoutError`."""
+
+    def __init__(
+        self, sessions: Sessions, ends: SessionEnds, histories: Histories, calls: OpenCalls, claim_ends: ClaimEnds
+    ) -> None:
+        self._sessions = sessions
+        self._ends = ends
+        self._histories = histories
+        self._calls = calls
+        self._claim_ends = claim_ends
+        self._succession = Succession(sessions, ends, histories)
+        self._turns = AgentTurns(sessions.env, histories)
+
+    def identify(self, event: AgentEvent, hook: HookCall, home: Checkout | None) -> Author:
+        """Name the agent and note where it is. A session that begins gets the work that is due to it."""
+        is_named = bool(hook.env.get("SYNAPSE_AGENT")) or not event.session
+        if event.moment is Moment.START:
+            if not is_named and not event.subagent:
+                with self._sessions.turn:
+                    self._succession.carry_on(event, hook.pid, home)
+            self._ends.free_names_soon()
+            self.tend()
+        begins = event.moment in (Moment.START, Moment.PROMPT, Moment.BEFORE)
+        known = self._sessions.with_id(event.harness, event.session)
+        starts = event.moment is Moment.START and event.source != "compact"
+        is_new = starts if is_named else not known or known.pid == OVER or (starts and not known.pid)
+        inherits_in = self._synced(home) if begins and is_new and not event.subagent else None
+        with self._sessions.turn:
+            if inherits_in and not is_named:
+                self._succession.leave_other_chats(event, hook.pid)
+                if not self._sessions.with_id(event.harness, event.session):
+                    with suppress(CheckoutError):
+                        self._succession.take_name(event, inherits_in)
+            agent = self._name(event, hook, home)
+            self._sessions.seen(agent, hook.pid, home.root if home else "", begins=begins)
+            if inherits_in:
+                with suppress(CheckoutError):
+                    self._succession.begin(agent, event, inherits_in)
+        return Author(agent, person=False)
+
+    def known_agent(self, event: AgentEvent, hook: HookCall) -> str:
+        """The agent's name without looking at a checkout; '' if no hook has reported it yet."""
+        is_known = hook.env.get("SYNAPSE_AGENT") or self._sessions.with_id(event.harness, event.session)
+        return self._name(event, hook, None) if is_known else ""
+
+    def follow(self, run: HookRun) -> None:
+        """Update the session. Before a tool, call this first."""
+        event, agent = run.event, run.agent
+        if not event.ran_s or event.moment in (Moment.TURN_END, Moment.SUBAGENT_END, Moment.END):
+            self._calls.abandon(agent, subagents=event.moment is Moment.END)
+        match event.moment:
+            case Moment.BEFORE if not event.subagent:
+                self._turns.calls_tool(agent, event, run.home)
+            case Moment.PROMPT if not event.subagent:
+                self._turns.prompted(agent, event, run.home)
+                if event.prompt:
+                    pending_calls.end_prompted(self._sessions.env, agent)
+                    pending_calls.move_on(self._sessions.env, agent)
+            case Moment.TURN_END:
+                self._end_turn(run)
+            case Moment.END if event.has_successor:
+                self._succession.expect_successor(agent)
+            case Moment.END | Moment.SUBAGENT_END if agent != top(agent):
+                self._succession.finish_subagents(top(agent), [agent], run.home)
+            case Moment.END:
+                self._turns.stopped(agent)
+                self._ends.end(agent)
+
+    def tend(self) -> None:
+        """Periodic housekeeping: end dead sessions, free their names, and close declined calls."""
+        for agent in self._ends.end_those_gone(self._histories.has_work):
+            self._calls.abandon(agent, subagents=True)
+        for call in self._calls.abandon_declined():
+            self._turns.stopped(call.agent, if_begun_before=call.began)
+
+    def _name(self, event: AgentEvent, hook: HookCall, home: Checkout | None) -> str:
+        """The name under which the agent's commands act too. Without any id, it cannot be told from others."""
+        env = {**hook.env, **self._sessions.env}
+        git_dir, known = home.git_dir if home else "", self._sessions.known()
+        name = agent_names.of_session(event.harness, event.session, event.subagent, env, git_dir, known)
+        return name or event.harness + UNIDENTIFIED
+
+    def _synced(self, home: Checkout | None) -> Checkout | None:
+        """None if its history fails. The session still gets its name then, and claims protect its files."""
+        with suppress(CheckoutError):
+            sync_points.sync_repositories(self._histories, [home] if home else [])
+            return home
+        return None
+
+    def _end_turn(self, run: HookRun) -> None:
+        event, agent = run.event, run.agent
+        if not event.subagent and "subagent" not in (event.left_running or ()):
+            self._turns.stopped(agent)
+        if event.left_running == ():  # no hook reports the end of a subagent that the person has interrupted
+            self._calls.forget_jobs(agent)
+            self._succession.finish_subagents(agent, self._sessions.subagents_of(agent), run.home)
+        if run.home:
+            self._claim_ends.clean_up(agent, run.home)
+        if event.harness == "opencode" and (session := self._sessions.get(agent)):
+            in_thread(self._await_exit, session)
+
+    def _await_exit(self, session: AgentSession) -> None:
+        """``opencode run`` exits after its turn without another hook. Whoever started it wants its files at once."""
+        deadline = time.monotonic() + _EXIT_WAIT_S
+        while time.monotonic() < deadline:
+            if agent_names.is_over(session):
+                self.tend()
+                return
+            time.sleep(_EXIT_POLL_S)

@@ -1,0 +1,213 @@
+"""One tool call of an agent, from the hook before it to the hook after it. Edits, commands and other tools are alike.
+
+The object holds all that the hub remembers of the call, and only it writes the call's stored records. Those outlast the
+hub, so a new object can end or abandon a call that an earlier hub has begun.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+
+from synapse_git.agents import pending_calls
+from synapse_git.agents.running_calls import RunningCall
+from synapse_git.base.errors import CheckoutError
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.calls import transcripts
+from synapse_hub.guard.calls.briefing import Briefing
+from synapse_hub.guard.calls.call_checks import CallChecks
+from synapse_hub.guard.calls.commit_hooks import CommitHooks
+from synapse_hub.guard.calls.deleted_branches import BranchTips, DeletedBranches
+from synapse_hub.guard.calls.edit_claims import MAX_CLAIMED_FILES, AnnouncedEdit, EditClaims
+from synapse_hub.guard.calls.history_record import HistoryRecord
+from synapse_hub.guard.calls.hook_run import HookRun
+from synapse_hub.guard.calls.intent import Intent, read_intent, without_command
+from synapse_hub.guard.calls.running_record import RunningRecords
+from synapse_hub.guard.calls.shared_files import SharedFile, SharedFiles
+from synapse_hub.guard.calls.snapshot import Snapshot
+from synapse_hub.guard.claims.claim_ends import ClaimEnds
+from synapse_hub.guard.claims.guard_log import GuardLog
+from synapse_hub.guard.dialects.agent_event import AgentEvent
+from synapse_hub.guard.rules.scene import Guard
+from synapse_hub.guard.sessions.approvals import ApprovalBeforeCall
+from synapse_hub.guard.work import sync_points
+
+
+@dataclass(frozen=True)
+class CallStages:
+    """What a call passes through. All calls share it."""
+
+    guard: Guard
+    commit_hooks: CommitHooks
+    shared_files: SharedFiles
+    checks: CallChecks
+    edit_claims: EditClaims
+    claim_ends: ClaimEnds
+    deleted_branches: DeletedBranches
+    briefing: Briefing
+    running: RunningRecords
+    log: GuardLog
+
+
+class ToolCall:
+    """Methods may raise `SynapseError` and `OSError`. The call then counts as unchecked."""
+
+    def __init__(self, stages: CallStages, agent: str, call_id: str) -> None:
+        self.agent = agent
+        self.id = call_id
+        self.began = time.time()
+        self._stages = stages
+        self._guard = stages.guard
+        self._record = HistoryRecord(stages.guard.work.histories, agent, call_id)
+        # What `begin` remembers for `end` and `abandon`.
+        self._intent: Intent | None = None
+        self._edits: dict[str, AnnouncedEdit] = {}
+        self._snapshot: Snapshot | None = None
+        self._branch_tips: BranchTips | None = None
+        self._transcript = ""
+
+    def begin(self, run: HookRun) -> str:
+        """Check the call and open it. Returns what the agent program must ask the person first, mostly ''.
+
+        Raises:
+            Objection: the call must not run.
+        """
+        stages, event = self._stages, run.event
+        self._intent = intent = read_intent(event)
+        approval = ApprovalBeforeCall(self._guard.sessions.env, self._as_running(event), attended=run.attended)
+        named = run.checkouts.locate(intent.named)
+        places = [here for here, _ in named] if intent.is_edit else run.home_and(named)
+        self._enter(run, intent)
+        shared = stages.shared_files.among(places, intent.named)
+        with stages.shared_files.turn(self.agent, shared):
+            try:
+                synced_at = self._sync(places, intent)
+            except CheckoutError:
+                # Claims protect files without a history too, so the call passes as unchecked only after those checks.
+                stages.checks.check(run, intent, approval, synced_at=0.0)
+                self._claim(run, intent, shared=())
+                raise
+            reach = stages.checks.check(run, intent, approval, synced_at)
+            stages.shared_files.check(self.agent, shared, intent, event)
+            self._claim(run, intent, shared)
+            running = approval.conclude()
+            if intent.may_write:
+                more = [here for here in reach.places if here not in places]
+                self._sync(more, intent)
+                self._open(
+                    run, [*places, *more], replace(intent, changes=[*intent.changes, *reach.unstashed]), synced_at
+                )
+        if run.home and event.command:
+            self._branch_tips = stages.deleted_branches.before(run.home, intent)
+        if event.command or event.tool or running.reasons:
+            stages.running.open(running)
+        self._transcript = event.transcript if event.prompts and event.call and not event.subagent else ""
+        return approval.prompt
+
+    def end(self, run: HookRun) -> None:
+        """The tool has run: record what it wrote, settle its claims, and leave notices for those concerned."""
+        stages, event = self._stages, run.event
+        intent = self._intent if self._intent and event.command else without_command(event)
+        edited = run.checkouts.locate(intent.edits)
+        jobs = self._snapshot.new_jobs(self._guard.sessions.pid_of(self.agent)) if self._snapshot else []
+        try:
+            named = self._record.finish(run.home_and(edited), intent, event, jobs)[:MAX_CLAIMED_FILES]
+        finally:
+            self._end_running(run)
+        if event.failed:
+            stages.edit_claims.give_back(self.agent, self._edits)
+        else:
+            for here, paths in edited:
+                self._guard.presence.wrote(self.agent, here, paths)
+        if self._snapshot:
+            self._credit(run, self._snapshot)
+        if self._branch_tips:
+            stages.deleted_branches.after(run.author, self._branch_tips)
+        if not intent.is_edit:
+            stages.edit_claims.take_written(run, named)
+            if run.home:
+                stages.shared_files.tell_rewordings(self.agent, run.home)
+        stages.briefing.after_call(run, intent.edits, named)
+        if intent.discards and run.home:
+            stages.claim_ends.clean_up(self.agent, run.home)
+
+    def abandon(self, *, user_hooks_ran: bool = False, declined: bool = False) -> None:
+        """No hook will report the end of the call. See `HistoryRecord.abandon` and `RunningRecords.abandon`."""
+        self._record.abandon(user_hooks_ran=user_hooks_ran)
+        self._stages.running.abandon(self.agent, self.id, declined=declined)
+        with suppress(CheckoutError):  # then the claim stays until the turn ends
+            self._stages.edit_claims.give_back(self.agent, self._edits)
+
+    def mark_running(self, since: float) -> None:
+        self._record.mark_running(since)
+
+    def was_declined(self) -> bool:
+        """Does the agent's transcript say so? Claude Code runs no hook then."""
+        return bool(self._transcript) and transcripts.was_declined(self._transcript, self.id)
+
+    # ---- before the tool ----
+
+    def _enter(self, run: HookRun, intent: Intent) -> None:
+        """A command works in the agent's home. After a lone ``cd`` the agent may work there too."""
+        if run.home and run.event.command:
+            self._guard.presence.enter(self.agent, run.home)
+        if [command.program for command in intent.commands] == ["cd"] and not intent.edits:
+            self._enter_directory(run, intent.commands[0].directory)
+
+    def _sync(self, places: Sequence[Checkout], intent: Intent) -> float:
+        """The sync point before the call. Returns when it began. Raises: Objection."""
+        work, began = self._guard.work, time.time()
+        if not intent.may_write:
+            return began
+        if intent.is_edit:
+            sync_points.sync_files(work.histories, places, intent.named)
+        else:
+            sync_points.sync_repositories(work.histories, places, intent.named, discards=intent.discards)
+        writes_tracked = bool(intent.named) or intent.writes == "anything"
+        if writes_tracked and self._stages.commit_hooks.wait_until_work_is_back(map(work.checkout, places)):
+            return self._sync(places, intent)
+        return began
+
+    def _claim(self, run: HookRun, intent: Intent, shared: Sequence[SharedFile]) -> None:
+        """Only an edit claims beforehand. What a command really writes is known afterwards. Raises: Objection."""
+        if intent.is_edit:
+            self._edits = self._stages.edit_claims.announce(run, intent.edits) | self._edits
+            self._stages.edit_claims.take(self.agent, run.checkouts.locate(intent.edits), shared)
+
+    def _open(self, run: HookRun, places: Sequence[Checkout], intent: Intent, synced_at: float) -> None:
+        self._record.open(places, intent, synced_at, exact=run.event.exact and intent.is_edit)
+        if places and not intent.is_edit:
+            self._snapshot = Snapshot.take(places, background=intent.background)
+
+    def _as_running(self, event: AgentEvent) -> RunningCall:
+        return RunningCall(
+            self.agent, self.id, event.session, event.directory, _shown(event), time.time(), event.prompts
+        )
+
+    # ---- after the tool ----
+
+    def _end_running(self, run: HookRun) -> None:
+        event = run.event
+        if not event.failed and (event.edits or "commit" in event.command.split()):
+            pending_calls.move_on(self._guard.sessions.env, self.agent, _shown(event))
+        if approved := self._stages.running.end(self.agent, self.id, background=event.background):
+            self._stages.log.approval(self.agent, run.home, approved.reasons[0])
+
+    def _credit(self, run: HookRun, snapshot: Snapshot) -> None:
+        """The stash entries, rebases and worktrees that are new since the snapshot are the agent's."""
+        snapshot.credit(self.agent, self._guard.authorship)
+        roots = snapshot.new_worktrees()
+        self._guard.sessions.made(self.agent, roots)
+        for root in roots:
+            self._enter_directory(run, root)
+
+    def _enter_directory(self, run: HookRun, directory: str) -> None:
+        if there := run.checkouts.around(directory):
+            self._guard.presence.enter(self.agent, there)
+
+
+def _shown(event: AgentEvent) -> str:
+    """The call as the person sees it in a question. A yes is for exactly this text."""
+    return event.command or " ".join([event.tool or "edit", *event.edited_paths])

@@ -1,0 +1,49 @@
+"""After an agent's changes were undone: tell it, and end its claims on the files that have none of its lines left."""
+
+from __future__ import annotations
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.changes.undo import Outcome, Request
+from synapse_git.changes.work import by
+from synapse_git.history.writers import YOU
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.checkouts.changed_paths import in_tree
+from synapse_hub.guard.claims.claim_ends import ClaimEnds
+from synapse_hub.guard.claims.finished import Ending, Occasion
+from synapse_hub.guard.sessions.registry import Sessions
+from synapse_hub.guard.work.work_owners import WorkOwners
+
+_MAX_NAMED_FILES = 10
+
+
+class AfterUndo:
+    def __init__(self, sessions: Sessions, work: WorkOwners, claim_ends: ClaimEnds) -> None:
+        self._sessions = sessions
+        self._work = work
+        self._claim_ends = claim_ends
+
+    def follow(self, here: Checkout, request: Request, outcome: Outcome, began: float) -> None:
+        """``began``: the Unix time before the undo. Raises: CheckoutError."""
+        undone = [file.path for file in outcome.done]
+        if not undone or request.writer == YOU:
+            return
+        self._tell(request, undone)
+        recorder = self._work.checkout(here).recorder
+        states = {path: recorder.store.file(recorder.id, path) for path in undone}
+        left = [
+            path for path, state in states.items() if state and any(map(by(request.writer), state.ownership.owners))
+        ]
+        self._claim_ends.end(
+            here, Ending(Occasion.UNDO, request.writer, began, in_tree(undone, here), in_tree(left, here))
+        )
+
+    def _tell(self, request: Request, undone: list[str]) -> None:
+        if request.actor == request.writer or not self._sessions.is_live(request.writer):
+            return
+        files = texts.few([*map(repo_paths.show, undone)], _MAX_NAMED_FILES)
+        what = "the changes of your last turn" if request.last else "your uncommitted changes"
+        text = (
+            f"synapse-git: {request.actor or 'The person you work for'} has undone {what} in {files}. That was "
+            "deliberate: do not redo or recover them unless you are asked to. Read those files again before you edit."
+        )
+        self._sessions.notices.add(self._sessions.listener(request.writer), text)

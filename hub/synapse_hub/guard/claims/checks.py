@@ -1,0 +1,202 @@
+"""Check a change that a hook is about to let happen against the claims, and claim what an edit finds free."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping, Sequence
+from enum import StrEnum
+from typing import Any, NamedTuple
+
+from synapse_git.agents import agent_names
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS
+from synapse_git.base.errors import EXIT_REFUSED, Refused
+from synapse_git.repo import checkout_ids, guard_settings
+from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.guard_settings import Policy
+from synapse_git.repo.spelling import Spelling
+from synapse_hub.checkouts.changed_paths import Changed, in_tree
+from synapse_hub.core import path_index
+from synapse_hub.core.claim import tree_key
+from synapse_hub.core.name_ownership import impostor
+from synapse_hub.core.refusals import Rejected
+from synapse_hub.core.verdict import Question
+from synapse_hub.guard.claims.presence import Presence
+from synapse_hub.guard.objection import Objection
+from synapse_hub.guard.sessions.authors import Author
+from synapse_hub.guard.transport.event_loop import EventLoop
+from synapse_hub.service.callers import of_user
+from synapse_hub.service.problems import problem_document
+from synapse_hub.service.services import Services
+from synapse_hub.service.verdicts import Trial
+
+# A problem document, as the routes return it. Empty if nothing stands against a change.
+Problem = dict[str, Any]
+
+
+class Action(StrEnum):
+    """How a change comes about. The values are stored in the journal."""
+
+    COMMIT = "commit"
+    MERGE = "merge"
+    REF = "ref"
+    PUSH = "push"
+    EDIT = "edit"
+
+
+class ProposedChange(NamedTuple):
+    """What Git is about to do. ``changed``: the paths, as Git calls them."""
+
+    author: Author
+    here: Checkout
+    policy: Policy
+    action: Action
+    changed: Changed
+    overriding: bool = False
+
+    def questions(self) -> list[tuple[Question, list[str]]]:
+        """What to ask about, each with its paths. One question will do unless a merge brings more than it adds."""
+        agent, session, unclaimed = self.author.name, self.author.session, self.policy.unclaimed
+        tree, namespace = self.here.tree(), self.here.namespace(create=unclaimed != "allow")
+        paths, action = in_tree(self.changed.paths, self.here), self.action.value
+        if self.changed.paths == self.changed.shared:
+            return [(Question(agent, namespace, tree, action, unclaimed, session), paths)]
+        shared = in_tree(self.changed.shared, self.here)
+        questions = [
+            (Question(agent, "", tree, action, session=session), paths),
+            (Question(agent, namespace, "", action, session=session), shared),
+        ]
+        if unclaimed != "allow":
+            # What a merge only brings along needs no claim of whoever merges; one in either tree is enough.
+            questions.append((Question(agent, namespace, tree, action, unclaimed, session), shared))
+        return [
+            (question, about) for question, about in questions if about and (question.namespace or question.worktree)
+        ]
+
+
+class ClaimsVerdict(NamedTuple):
+    """``remarks``: what the author should know, also if there is no problem."""
+
+    problem: Problem
+    remarks: list[str]
+
+
+class ClaimChecks:
+    """``state_env`` leads to the hub's state directory. Not for the event loop."""
+
+    def __init__(self, services: Services, loop: EventLoop, presence: Presence, state_env: Mapping[str, str]) -> None:
+        self._services = services
+        self._loop = loop
+        self._presence = presence
+        self._state_env = state_env
+
+    def anybody_else(self, author: Author, here: Checkout) -> bool:
+        """Does anybody but the author hold anything where a change in ``here`` counts?"""
+        namespace = here.namespace()
+        if _is_shared(namespace) or self._is_impostor(author.name, author.session):
+            return True  # another hub may have granted something, or it is not this author's name
+        state = self._services.hub.state
+        trees = {tree_key("", here.tree()) if here.tree() else ("", ""), tree_key(namespace, "")}
+        return any(holder != author.name for tree in trees if any(tree) for holder in state.holders(tree))
+
+    def judge_change(self, change: ProposedChange) -> ClaimsVerdict:
+        """What stands against a change. A refusal is logged, and the author's own leases are extended."""
+        self._presence.register(change.author.name, change.here, change.here.tree(), change.here.namespace())
+        remarks: list[str] = []
+        outranks = change.author.has_agents and change.policy.own_agents == "allow"
+        for question, paths in change.questions():
+            self._wait_for_news(question.namespace)
+            try:
+                trial = Trial(
+                    self._services,
+                    question,
+                    principal=of_user(os.geteuid()),
+                    overriding=change.overriding,
+                    outranks=agent_names.is_session if outranks else None,
+                )
+            except Rejected as rejected:
+                hub = self._services.hub
+                return ClaimsVerdict(problem_document(rejected.refusal, hub.state.seq, hub.now()), remarks)
+            near = self._near_claims(question, paths)
+            trial.judge(near)
+            finished = self._loop.start(trial.finish())
+            if not near:
+                continue  # nobody has claimed anything there
+            judgement = finished.result(CLIENT_DEADLINE_SECONDS)
+            if judgement.verdict == "refuse":
+                return ClaimsVerdict(judgement.document(), remarks)
+            if judgement.verdict == "warn":
+                document = Spelling(change.here).problem(judgement.document())
+                remarks.append(f"{document['detail']}. {document.get('fix', '')}")
+            if not change.author.picks_writers:
+                for owner, claimed in trial.verdict.outranked.items():
+                    shown = [*map(repo_paths.show, Spelling(change.here).all(claimed))]
+                    remarks.append(f"{owner} was still working on {texts.few(shown, 1)}")
+        return ClaimsVerdict({}, remarks)
+
+    def judge_edit(self, agent: str, here: Checkout, paths: Sequence[str], *, claims: bool = False) -> Problem:
+        """What keeps ``agent`` from changing these paths, as claims spell them. A refusal is logged.
+
+        ``claims``: if nothing does, the free ones are claimed for it.
+        """
+        if not paths:
+            return {}
+        policy = guard_settings.read(here).policy
+        unclaimed = policy.unclaimed if claims else "allow"
+        claims = claims and policy.auto_claim
+        namespace, tree = here.namespace() or here.namespace(create=claims), here.tree() or here.tree(create=claims)
+        if not tree and not namespace:
+            return {}
+        self._presence.register(agent, here, tree, namespace)
+        self._wait_for_news(namespace)
+        question = Question(agent, namespace, tree, Action.EDIT.value, unclaimed)
+        trial = Trial(self._services, question, principal=of_user(os.geteuid()), claims=claims)
+        trial.judge(paths)
+        judgement = self._loop.wait(trial.finish(announces=claims))
+        if judgement.verdict == "refuse":
+            return Spelling(here).problem(judgement.document())
+        if claims:
+            checkout_ids.confirm(self._state_env, here.outer.common_dir, self._services.hub.hub_id)
+        return {}
+
+    def _wait_for_news(self, namespace: str) -> None:
+        if _is_shared(namespace):
+            self._loop.wait(self._services.peer_feeds.wait_for_news(namespace))
+
+    def _near_claims(self, question: Question, paths: list[str]) -> list[str]:
+        """Of many paths those that a claim may be about. Only another hub, or a policy, needs to hear of the rest."""
+        state = self._services.hub.state
+        local = question.namespace.startswith("local:") and tree_key(question.namespace, "") not in state.trees
+        if not local or question.unclaimed != "allow" or self._is_impostor(question.agent, question.session):
+            return paths
+        return path_index.near(state.tree(tree_key(question.namespace, question.worktree)), paths)
+
+    def _is_impostor(self, agent: str, session: str) -> bool:
+        return impostor(self._services.hub.state, agent, session, self._services.hub.now()) is not None
+
+
+def is_decided(problem: Problem) -> bool:
+    """Is it a real no? Otherwise nobody could decide, as when the project's owner is unreachable."""
+    return Refused(problem).exit_status == EXIT_REFUSED
+
+
+def enforce_edit(problem: Problem) -> None:
+    """Raises: Objection, if there is a problem. Refused, if the call could not be checked because of it."""
+    if problem and not is_decided(problem):
+        raise Refused(problem)
+    if problem:
+        raise Objection(edit_text(problem), is_logged=True)
+
+
+def edit_text(problem: Mapping[str, Any]) -> str:
+    """What an agent reads whose tool was refused: who works on what until when, and what it can do instead."""
+    lines = [*texts.refusal(problem), "Nothing was changed."]
+    if conflicts := problem.get("conflicts"):
+        holder = texts.shell(str(conflicts[0]["owner"]))
+        lines.append(f"Work on other files meanwhile, or ask for it:  synapse-git send --to {holder} TEXT")
+        lines.append("Wait until you can edit it:  synapse-git check --wait 100s PATH")
+    return "\n".join(lines)
+
+
+def _is_shared(namespace: str) -> bool:
+    return bool(namespace) and not namespace.startswith("local:")

@@ -1,0 +1,76 @@
+"""End the claims that `finished` says are finished, and gather what it needs to know for each occasion."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Collection
+
+from synapse_git.base.constants import AUTOMATIC
+from synapse_git.history.writers import names
+from synapse_git.repo import git, guard_settings
+from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.spelling import Spelling
+from synapse_hub.checkouts.changed_paths import in_tree
+from synapse_hub.core.claim import Claim, tree_key
+from synapse_hub.core.commands import EndFinished
+from synapse_hub.guard.claims.finished import Ending, Occasion, finished_paths
+from synapse_hub.guard.sessions.authors import Author
+from synapse_hub.guard.transport.event_loop import EventLoop
+from synapse_hub.guard.work.work_owners import WorkOwners
+from synapse_hub.service.services import Services
+
+
+class ClaimEnds:
+    """Paths are spelled as in claims. Methods may raise `CheckoutError`."""
+
+    def __init__(self, services: Services, loop: EventLoop, work: WorkOwners) -> None:
+        self._services = services
+        self._loop = loop
+        self._work = work
+
+    def automatic(self, here: Checkout) -> list[Claim]:
+        """The claims that edits have taken in ``here``."""
+        return [claim for claim in self._services.hub.claims_in(here.tree()) if claim.task_id.startswith(AUTOMATIC)]
+
+    def survey_commit(
+        self, here: Checkout, occasion: Occasion, author: Author | None, files: Collection[str]
+    ) -> Ending:
+        """What is left in ``here`` after ``files`` were committed or merged. Pass the result to `end`."""
+        since, unfinished = time.time(), self._unfinished(here)
+        partly = [path for path in files if path in unfinished]
+        spelled = dict(zip(partly, Spelling(here).all(partly), strict=True))
+        states = {} if here.prefix else self._work.states(here, [*spelled.values()])
+        writers = {path: names(states[name].ownership.owners) for path, name in spelled.items() if name in states}
+        ignored = self._ignored(here, besides={*files, *unfinished}) if files else set()
+        agent, by_user = (author.name, author.has_agents) if author else ("", False)
+        return Ending(occasion, agent, since, files, unfinished, writers, ignored, by_user)
+
+    def clean_up(self, agent: str, here: Checkout) -> None:
+        """The turn of ``agent`` is over, or it has discarded work."""
+        if any(claim.owner == agent for claim in self.automatic(here)):
+            self.end(here, Ending(Occasion.CLEAN_UP, agent, time.time(), unfinished=self._unfinished(here)))
+
+    def end(self, here: Checkout, ending: Ending) -> None:
+        policy = guard_settings.read(here).policy
+        tree, namespace, services = here.tree(), here.namespace(), self._services
+
+        async def end_finished() -> None:
+            """On the event loop, no edit is allowed between the decision and its command."""
+            state, now = services.hub.state, services.hub.now()
+            activity, answers = services.checkouts.activity(("", tree)), []
+            for key in {tree_key("", tree), tree_key(namespace, "")}:
+                for claim in state.live_in(key, now):
+                    if paths := finished_paths(claim, ending, policy, activity):
+                        answers.append(services.transact(EndFinished(task=claim.key, paths=paths)))
+            await asyncio.gather(*answers)
+
+        self._loop.wait(end_finished())
+
+    def _unfinished(self, here: Checkout) -> set[str]:
+        return set(in_tree([*self._work.unfinished(here)], here))
+
+    def _ignored(self, here: Checkout, besides: Collection[str]) -> set[str]:
+        paths = [path for claim in self.automatic(here) for path in claim.scope() if path not in besides]
+        arguments = ["-c", "core.quotePath=false", "check-ignore", "--", *paths]
+        return set(git.output(here.outer.root, *arguments, ok=(0, 1)).splitlines() if paths else ())

@@ -1,0 +1,63 @@
+"""Write to the journal what the guard has refused, and what a person has let through."""
+
+from __future__ import annotations
+
+from synapse_git.base import texts
+from synapse_git.base.constants import MAX_NOTE_BYTES
+from synapse_git.base.errors import SynapseError
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.checkouts.changed_paths import in_tree
+from synapse_hub.core.commands import RecordEvent, RecordOverride
+from synapse_hub.core.events import GuardDenied, GuardOverridden
+from synapse_hub.guard.claims.checks import Action, ProposedChange
+from synapse_hub.guard.transport.event_loop import EventLoop
+from synapse_hub.service.services import Services
+
+
+class GuardLog:
+    """Of a refusal or a question only the first line is logged, and never the command, which may hold secrets."""
+
+    def __init__(self, services: Services, loop: EventLoop) -> None:
+        self._services = services
+        self._loop = loop
+
+    def refusal(self, agent: str, here: Checkout | None, action: Action, text: str) -> None:
+        """For a refusal that no claim has caused. The check of the claims logs its own."""
+        self._record(GuardDenied, agent, here, action.value, text)
+
+    def approval(self, agent: str, here: Checkout | None, question: str) -> None:
+        """A call has run with the person's yes."""
+        self._record(GuardOverridden, agent, here, "allowed", question)
+
+    def override(self, change: ProposedChange, reason: str) -> None:
+        """``change`` goes in despite a refusal. Raises: SynapseError, if that cannot be written."""
+        answered = self._services.hub.transact(
+            RecordOverride(
+                agent=change.author.name,
+                namespace=change.here.namespace(),
+                worktree=change.here.tree(),
+                action=change.action.value,
+                paths=tuple(in_tree(change.changed.paths, change.here)),
+                reason_text=reason.encode("utf-8", "replace")[:MAX_NOTE_BYTES].decode("utf-8", "ignore"),
+                spooled_at=None,
+            )
+        )
+        if refusal := getattr(answered.outcome, "reason", ""):
+            raise SynapseError(f"the override cannot be recorded ({refusal}), so it does not count")
+        self._loop.post(self._services.reports.send_soon)
+
+    def _record(
+        self, kind: type[GuardDenied | GuardOverridden], agent: str, here: Checkout | None, action: str, text: str
+    ) -> None:
+        event = kind(
+            at=0.0,
+            agent=agent,
+            namespace=here.namespace() if here else "",
+            worktree=here.tree() if here else "",
+            paths=(),
+            holders=(),
+            action=action,
+            paths_total=0,
+            reason_text=texts.said(text.partition("\n")[0]),
+        )
+        self._services.hub.transact(RecordEvent(event))

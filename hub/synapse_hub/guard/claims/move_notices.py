@@ -1,0 +1,72 @@
+"""Tell agents what a move of ``HEAD`` means for them: another branch, their work committed, their files changed."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Collection, Sequence
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.constants import LANDING
+from synapse_git.repo import checkout
+from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.spelling import Spelling
+from synapse_hub.checkouts.changed_paths import Paths
+from synapse_hub.checkouts.head_moves import Move
+from synapse_hub.core.claim import tree_key
+from synapse_hub.core.commands import RecordEvent
+from synapse_hub.core.verdict import Question
+from synapse_hub.guard.claims.checks import Action
+from synapse_hub.guard.claims.finished import Ending
+from synapse_hub.guard.sessions.registry import Sessions
+from synapse_hub.guard.work.work_owners import WorkOwners
+from synapse_hub.service.callers import of_user
+from synapse_hub.service.services import Services
+from synapse_hub.service.verdicts import Trial
+
+
+class MoveNotices:
+    """Paths are spelled as in claims."""
+
+    def __init__(self, services: Services, sessions: Sessions, work: WorkOwners) -> None:
+        self._services = services
+        self._sessions = sessions
+        self._work = work
+
+    def branch_switched(self, here: Checkout, moves: Sequence[Move]) -> None:
+        """If the agents in ``here`` are on another branch after ``moves``, say so."""
+        before = next(filter(None, (move.action.switched_from for move in moves)), "")
+        if not before or self._is_landing(here):
+            return
+        branch = checkout.branch(here.git_dir) or "a commit without a branch"
+        if branch != before:
+            text = f"{here.root} is on {branch} now, not on {before} any more: somebody has switched it."
+            for agent in self._sessions.in_checkout(here.root):
+                itself = self._work.runs(agent)
+                self._sessions.notices.add(agent, "" if itself else text, about=f"the branch of {here.root}")
+
+    def committed(self, here: Checkout, commit: Ending) -> None:
+        """Tell the holders of claims whose files somebody else has committed."""
+        state, now = self._services.hub.state, self._services.hub.now()
+        trees = {tree_key("", here.tree()), tree_key(here.namespace(), "")}
+        for claim in (claim for tree in trees for claim in state.live_in(tree, now)):
+            if claim.owner == commit.agent or not commit.touches(claim):
+                continue
+            files = Spelling(here).all([*filter(Paths(claim.scope()).touch, sorted(commit.files))])
+            if files and (commit.agent or not self._work.runs(claim.owner)):
+                shown = texts.few([*map(repo_paths.show, files)])
+                text = f"{commit.agent or 'Somebody'} has committed {shown}, which you were working on."
+                self._sessions.notices.add(claim.owner, text)
+
+    def changed_unchecked(self, here: Checkout, action: Action, paths: Collection[str]) -> None:
+        """Git has changed ``paths`` without asking a hook. Log that for the claimed ones, which tells their holders."""
+        if self._is_landing(here):
+            return
+        question = Question("", here.namespace(), here.tree(), action.value)
+        trial = Trial(self._services, question, principal=of_user(os.geteuid()))
+        trial.judge(sorted(paths))
+        if trial.verdict.refused:
+            self._services.hub.transact(RecordEvent(trial.verdict.evidence(moved=True)))
+
+    def _is_landing(self, here: Checkout) -> bool:
+        """A landing detaches and rebases its own checkout, and reports the result itself."""
+        return any(claim.task_id.startswith(LANDING) for claim in self._services.hub.claims_in(here.tree()))

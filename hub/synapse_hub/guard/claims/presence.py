@@ -1,0 +1,74 @@
+"""Tell the hub where a checkout is, who works there, and which edits were made or withdrawn."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Callable, Collection
+
+from synapse_git.base import repo_paths
+from synapse_git.repo import checkout
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.core.activity import Activity
+from synapse_hub.core.commands import RegisterWorktree
+from synapse_hub.guard.transport.event_loop import EventLoop
+from synapse_hub.service import worktrees
+from synapse_hub.service.services import Services
+
+
+class Presence:
+    """Paths are spelled as in claims."""
+
+    def __init__(self, services: Services, loop: EventLoop) -> None:
+        self._services = services
+        self._loop = loop
+
+    def enter(self, agent: str, here: Checkout) -> None:
+        """``agent`` works in ``here``, so that it is watched, and copies are kept."""
+        tree = here.tree(create=True)
+        self._update(tree, lambda activity, now: activity.enter(agent, now))
+        self.register(agent, here, tree, here.namespace())
+
+    def has_worked_in(self, agent: str, here: Checkout) -> bool:
+        tree = here.tree()
+
+        async def is_active() -> bool:
+            return agent in self._services.checkouts.activity(("", tree)).active
+
+        return self._loop.wait(is_active())
+
+    def wrote(self, agent: str, here: Checkout, paths: Collection[str]) -> None:
+        def note(activity: Activity, now: float) -> None:
+            for path in paths:
+                activity.wrote(path, agent, now)
+
+        self._update(here.tree(), note)
+
+    def withdraw(self, agent: str, here: Checkout, paths: Collection[str]) -> None:
+        """The announced edits of ``paths`` will not be made."""
+
+        def note(activity: Activity, _now: float) -> None:
+            for path in paths:
+                activity.refused(path, agent)
+
+        self._update(here.tree(), note)
+
+    def register(self, agent: str, here: Checkout, tree: str, namespace: str) -> None:
+        """If the checkout is new, has moved or has joined another project, say so. Its claims go along."""
+        outer, known = here.outer, self._services.hub.state.worktrees.get(tree)
+        if not tree or (known and known.root == repo_paths.to_wire(outer.root) and known.namespace == namespace):
+            return
+        command = RegisterWorktree(
+            worktree=tree,
+            root=repo_paths.from_bytes(os.fsencode(outer.root)),
+            repository=os.fsencode(outer.common_dir).decode("utf-8", "replace"),
+            namespace=namespace,
+            branch=checkout.branch(outer.git_dir),
+            agent=agent,
+            layers=(worktrees.GUARD,),
+        )
+        self._loop.wait(worktrees.enter(self._services, command))
+
+    def _update(self, tree: str, change: Callable[[Activity, float], None]) -> None:
+        now = time.time()
+        self._loop.post(lambda: change(self._services.checkouts.activity(("", tree)), now))

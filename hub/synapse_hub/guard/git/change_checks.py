@@ -1,0 +1,146 @@
+"""Judge what Git is about to change, by the claims and by the rules. Git's hooks and foreseen commits both ask here."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple
+
+from synapse_git.base import processes, repo_paths
+from synapse_git.base.bounded import trim
+from synapse_git.repo import git, guard_settings
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.checkouts import changed_paths
+from synapse_hub.checkouts.changed_paths import Changed, in_tree
+from synapse_hub.guard.claims.checks import Action, ProposedChange
+from synapse_hub.guard.claims.guard_log import GuardLog
+from synapse_hub.guard.git import refusal_text
+from synapse_hub.guard.git.refusal_text import Refused
+from synapse_hub.guard.objection import Objection
+from synapse_hub.guard.rules import commit_lookups
+from synapse_hub.guard.rules.decision import Allow, Ask, Deny, Verdict, decide, kept_out
+from synapse_hub.guard.rules.enforcement import enforce
+from synapse_hub.guard.rules.facts import PERSON, Commit, Finding
+from synapse_hub.guard.rules.scene import Guard
+from synapse_hub.guard.sessions.approvals import Approval
+from synapse_hub.guard.sessions.authors import Author
+from synapse_hub.guard.transport.hook_call import HookCall
+from synapse_hub.guard.work import git_operation
+
+# Maximum Git processes for which the overridden paths are remembered, so that each override is logged once.
+_MAX_OVERRIDDEN = 256
+_MAX_NAMED_FILES = 3
+
+
+class Staged(NamedTuple):
+    """More about a change that is a commit. ``index_file``, ``root``: as in `Refused`.
+
+    ``work``: whose work is in it, if an agent with tool hooks commits.
+    """
+
+    index_file: str = ""
+    root: str = ""
+    work: Commit = Commit(())
+
+
+_NO_COMMIT = Staged()
+
+
+class ChangeChecks:
+    """Checks return remarks for the author. They raise `Objection` to refuse, and `SynapseError` if they fail."""
+
+    def __init__(self, guard: Guard, guard_log: GuardLog) -> None:
+        self._guard = guard
+        self._log = guard_log
+        self._overridden: dict[tuple[int, object], set[str]] = {}
+
+    def has_tool_hooks(self, author: Author) -> bool:
+        """Is it an agent whose tool calls we see? Any other may commit whatever is unclaimed."""
+        return not author.person and self._guard.sessions.has_hooks(author.name)
+
+    def check_commit(
+        self, hook: HookCall, author: Author, here: Checkout, root: str, approval: Approval
+    ) -> tuple[list[str], Changed]:
+        """Also returns what the commit changes. ``root``: see `Refused`."""
+        env = hook.git_env()
+        index = env.setdefault("GIT_INDEX_FILE", here.git_dir + "/index")
+        heads = git_operation.merged_heads(here.git_dir)
+        changed = changed_paths.staged(env, heads)
+        action = Action.MERGE if heads else Action.COMMIT
+        change = ProposedChange(author, here, guard_settings.of(here), action, changed, bool(override_reason(hook.env)))
+        scene = self._guard.scene(author, here) if self.has_tool_hooks(author) else None
+        work = commit_lookups.committed(scene, here, changed.paths, env) if scene else Commit(())
+        remarks = self.check(hook, change, approval, Staged(index, root, work))
+        if scene:
+            commit_lookups.note_rebase_step(scene, here, changed.paths)
+        named = [file.path for file in work.files if file.named and PERSON in file.owners and not file.shared]
+        for path in named[:_MAX_NAMED_FILES]:
+            remarks.append(f"{repo_paths.show(path)} was not yours; it goes in since you named it")
+        return remarks, changed
+
+    def check(
+        self, hook: HookCall, change: ProposedChange, approval: Approval, staged: Staged = _NO_COMMIT
+    ) -> list[str]:
+        paths, reason = change.changed.paths, override_reason(hook.env)
+        process = hook.pid, processes.look_up(hook.pid) if reason else None
+        if not paths or (reason and self._overridden.get(process, set()).issuperset(paths)):
+            return []
+        others = [*kept_out(staged.work)]
+        problem, remarks = self._guard.claims.judge_change(change)
+        if not problem and not others:
+            return remarks
+        if reason:
+            self._log.override(change, reason)
+            self._overridden.setdefault(process, set()).update(paths)
+            trim(self._overridden, _MAX_OVERRIDDEN)
+            why = refusal_text.brief(problem, change.here) if problem else f"{repo_paths.show(others[0])} is not yours"
+            return [f"{why}. It goes in all the same, and your reason is recorded ({refusal_text.OVERRIDE})"]
+        if not others and problem["reason"] == "OWNER_UNREACHABLE" and change.policy.owner_down == "warn":
+            self._log.override(change, f"synapse.guard.ownerDown = warn, and {problem['reason']}")
+            return [f"{problem['detail']}. Nobody judged this change. It goes in, and that is recorded"]
+        if changed_paths.overtaken(hook.git_env(), change.here.root, paths):
+            moved = "somebody else committed at the same moment, so HEAD has moved. Run the same command again"
+            raise Objection(moved, is_logged=bool(problem))
+        operation = git_operation.under_way(change.here.git_dir, hook.name, hook.pid)
+        verdict = decide([Finding(f"git {operation.name}", staged.work)])
+        may_ask = isinstance(verdict, Ask) and not problem
+        if not (may_ask and approval.has_yes()):
+            text = refusal_text.text(problem, _refused(hook, change, staged, operation, verdict, others))
+            if problem:
+                raise Objection(text, is_logged=True)
+            enforce(Ask(text) if may_ask else Deny(text), approval)
+        return remarks
+
+
+def override_reason(env: Mapping[str, str]) -> str:
+    """Why a change is to go in despite a refusal; '' if no reason is given, or a blank one."""
+    return env.get(refusal_text.OVERRIDE, "").strip()
+
+
+def _refused(
+    hook: HookCall,
+    change: ProposedChange,
+    staged: Staged,
+    operation: git_operation.Operation,
+    verdict: Verdict,
+    others: Sequence[str],
+) -> Refused:
+    """What the text of a refusal needs to know, to name a command that works."""
+    here, env = change.here, hook.git_env()
+    shared = any(file.shared for file in staged.work.files if file.path in others)
+    return Refused(
+        operation,
+        change.changed.paths,
+        in_tree(change.changed.paths, here),
+        staged.index_file,
+        unborn=bool(staged.index_file) and git.ask(["rev-parse", "--quiet", "--verify", "HEAD"], env)[0] != 0,
+        root=staged.root,
+        here=here,
+        by_agent=not change.author.person,
+        others=others,
+        objection="" if isinstance(verdict, Allow) else verdict.text,
+        nameable=isinstance(verdict, Ask) and not shared,
+        new=set(git.output(here.root, "ls-files", "-z", "--others", "--exclude-standard").split("\0")),
+        unstaged=set(git.output(here.root, "ls-files", "-z", "--modified").split("\0")),
+        conflicted=changed_paths.conflicted(here.root) if others else (),
+        brought=changed_paths.merged_in(env, git_operation.taken_over(here.git_dir)[0]),
+    )

@@ -1,0 +1,38 @@
+"""Who makes a change: an agent or a person, under which name."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping
+from typing import NamedTuple
+
+from synapse_git.agents import agent_names
+from synapse_git.base.constants import PRIVATE_INDEX
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.transport.hook_call import HookCall
+from synapse_hub.service.callers import digest
+
+
+class Author(NamedTuple):
+    """``session``: the proof of its session; ``has_agents``: it is who agents here work for.
+
+    Somebody who goes by a name of its own in this shell is another person.
+    ``picks_writers``: Git runs for `synapse-git commit`, which has been told whose work to commit.
+    """
+
+    name: str
+    person: bool
+    session: str = ""
+    has_agents: bool = False
+    picks_writers: bool = False
+
+
+def of_git_hook(call: HookCall, here: Checkout, state_env: Mapping[str, str]) -> Author:
+    """Who runs Git. ``state_env`` leads to the hub's state directory. Raises: UsageError, CheckoutError."""
+    env = {**call.env, **state_env}
+    name = agent_names.who(None, env, here.outer.git_dir, call.pid)
+    secret = dict(agent_names.proof(env)).get("Synapse-Session", "")
+    person = not agent_names.by_agent(env, call.pid)
+    has_agents = person and not env.get("SYNAPSE_AGENT")
+    picks_writers = os.path.basename(env.get("GIT_INDEX_FILE", "")).startswith(PRIVATE_INDEX)
+    return Author(name, person, digest(secret) if secret else "", has_agents, picks_writers)

@@ -1,0 +1,86 @@
+"""What ends with a session: its automatic claims, its questions, and at last its name."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+
+from synapse_git.agents import agent_names, pending_calls
+from synapse_git.base.constants import AUTOMATIC, COMMAND, LANDING
+from synapse_hub.core.commands import Acknowledge, HandOff, ReleaseClaim
+from synapse_hub.guard.sessions.registry import Sessions
+from synapse_hub.guard.transport.event_loop import EventLoop
+from synapse_hub.service.services import Services
+
+# Freeing names reads every session's file. It runs at each round for a while after a session has begun or ended.
+_FREE_EAGERLY_S = 60.0
+_FREE_INTERVAL_S = 30.0
+
+
+class SessionEnds:
+    """``on_end`` is called with each agent that has ended."""
+
+    def __init__(self, services: Services, loop: EventLoop, sessions: Sessions, on_end: Callable[[str], None]) -> None:
+        self._services = services
+        self._hub = services.hub
+        self._loop = loop
+        self._sessions = sessions
+        self._on_end = on_end
+        self._changed_at = self._freed_at = time.monotonic()
+
+    def end(self, agent: str) -> None:
+        """The session is over, and so are its subagents."""
+        state, now = self._hub.state, self._hub.now()
+        owners = [owner for owner in state.by_owner if owner == agent or agent_names.acts_for(agent, owner)]
+        for claim in [claim for owner in owners for claim in state.owned(owner, now)]:
+            if claim.task_id.startswith(AUTOMATIC):
+                self._hub.transact(ReleaseClaim(agent=claim.owner, namespace=claim.namespace, task_id=claim.task_id))
+        self._sessions.mark_ended(agent)
+        pending_calls.end_session(self._sessions.env, agent)
+        self.free_names_soon()
+        self._leave(agent)
+
+    def end_subagent(self, agent: str, heir: str) -> None:
+        """Its claims and its worktrees go to ``heir``, for whom it worked."""
+        for claim in [*self._hub.state.owned(agent, self._hub.now())]:
+            if not claim.task_id.startswith(COMMAND):
+                self._hub.transact(HandOff(agent=agent, namespace=claim.namespace, task_id=claim.task_id, to=heir))
+        places = self._sessions.mark_ended(agent).places
+        self._sessions.made(heir, [root for root in places if not self._sessions.may_work(heir, root)])
+        self._leave(agent)
+
+    def end_those_gone(self, has_work: Callable[[str], bool]) -> list[str]:
+        """End the sessions whose process has exited without a last hook, and return their names.
+
+        The name of an ended session is free for another, unless it ``has_work``: uncommitted lines.
+        """
+        with self._sessions.turn:
+            known = self._sessions.known()
+            gone = [session.name for session in known if session.pid > 0 and agent_names.is_over(session)]
+            for name in gone:
+                self.end(name)
+            now = time.monotonic()
+            if now < self._changed_at + _FREE_EAGERLY_S or now > self._freed_at + _FREE_INTERVAL_S:
+                self._freed_at = now
+                for session in agent_names.sessions(self._sessions.env):
+                    if agent_names.is_over(session) and not has_work(session.name):
+                        self._free(session.name)
+            return gone
+
+    def free_names_soon(self) -> None:
+        self._changed_at = time.monotonic()
+
+    def _leave(self, agent: str) -> None:
+        self._on_end(agent)
+        self._loop.post(lambda: self._services.checkouts.leave(agent))
+
+    def _free(self, name: str) -> None:
+        """Free the name, unless it still has a claim or an unread message."""
+        state = self._hub.state
+        box = state.mail.box(name)
+        unread = (mail for mail in box if not mail.notice and not (mail.sent.client_msg_id or "").startswith(LANDING))
+        if any(unread) or any(state.owned(name, self._hub.now())):
+            return
+        if box:
+            self._hub.transact(Acknowledge(agent=name, seq=box[-1].seq))
+        self._sessions.forget(name)

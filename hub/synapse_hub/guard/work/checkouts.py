@@ -1,0 +1,110 @@
+"""Open checkouts for hooks, and find the guarded ones that paths lie in."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from typing import NamedTuple
+
+import pygit2
+
+from synapse_git.base import repo_paths
+from synapse_git.base.errors import AnotherHub, CheckoutError, SynapseError
+from synapse_git.repo import checkout, checkout_ids, git
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.transport.hook_call import HookCall
+from synapse_hub.writer import Hub
+
+# Git itself has opened the repository a moment ago, and checked its owner.
+pygit2.option(pygit2.enums.Option.SET_OWNER_VALIDATION, 0)
+
+
+class Located(NamedTuple):
+    """Paths in one guarded checkout, as its claims spell them."""
+
+    here: Checkout
+    paths: list[str]
+
+
+class Checkouts:
+    """Checkouts come with their settings read. Methods may raise `CheckoutError` and `AnotherHub`."""
+
+    def __init__(self, hub: Hub) -> None:
+        self._hub = hub
+
+    def of_git_hook(self, call: HookCall) -> Checkout:
+        here = checkout.around_hook(call.directory, call.git_env())
+        checkout_ids.mend(here.outer.common_dir, here.outer.git_dir)
+        return self.opened(here)
+
+    def at(self, root: str) -> Checkout:
+        return self.opened(checkout.around_hook(root, git.scrubbed(os.environ)))
+
+    def opened(self, here: Checkout) -> Checkout:
+        """``here``, if this hub is the one that grants claims there."""
+        outer = here.outer
+        outer.settings = here.settings = _settings(outer.git_dir)
+        bound = checkout_ids.read(outer.common_dir)
+        if bound and bound.hub_id != self._hub.hub_id:
+            raise AnotherHub(
+                f"claims in this repository are granted by the hub of {bound.state or bound.socket}, and this is not "
+                "it: that state directory was lost, moved or replaced. Put it back, or if it is gone for good, begin "
+                "anew: synapse-git install"
+            )
+        return here
+
+
+class CheckoutLookup:
+    """Finds guarded checkouts for one run of a hook, and opens each only once. It raises as `Checkouts` does."""
+
+    def __init__(self, checkouts: Checkouts, known: Checkout | None = None) -> None:
+        self._checkouts = checkouts
+        self._by_root: dict[str, Checkout | None] = {known.root: known} if known else {}
+
+    def around(self, directory: str) -> Checkout | None:
+        return next((here for here, _ in self.locate([f"{directory}/."])), None)
+
+    def locate(self, paths: Sequence[str], *, follows: bool = True) -> list[Located]:
+        """The absolute ``paths`` by checkout.
+
+        What lies outside of any repository, in one without the guard, or in a git dir, is left out. A link counts for
+        itself, and if the tool ``follows`` it, also for the file that it leads to.
+        """
+        claimable: dict[Checkout, dict[str, None]] = {}
+        linked = [os.path.realpath(path) for path in paths if follows and os.path.islink(path)]
+        for folder, name in map(os.path.split, [*paths, *linked]):
+            folder = os.path.realpath(folder)
+            root = checkout.root_around(folder)
+            if root and (here := self._guarded_at(root)):
+                inner = repo_paths.from_bytes(os.fsencode(f"./{folder.removeprefix(root)}/{name}"))
+                with suppress(CheckoutError):
+                    spelled = here.claimable(inner)
+                    claimable.setdefault(here, {})[spelled] = None
+        return [Located(here, [*spelled]) for here, spelled in claimable.items()]
+
+    def worktrees(self, here: Checkout) -> Iterator[Checkout]:
+        """All worktrees of the repository that can be opened, ``here`` included."""
+        for git_dir in checkout.every(here.common_dir):
+            with suppress(SynapseError):
+                is_here = git_dir == here.git_dir
+                yield here if is_here else self._checkouts.opened(checkout.beside(here, git_dir, os.environ))
+
+    def _guarded_at(self, root: str) -> Checkout | None:
+        if root not in self._by_root:
+            here = self._checkouts.at(root)
+            # A tool that displaces Git's hooks does not mean to switch off those of the agents.
+            self._by_root[root] = here if here.installed() or here.outer.installed() else None
+        return self._by_root[root]
+
+
+def _settings(git_dir: str) -> dict[str, str]:
+    """What Git's configuration says, as far as it concerns us: the last value of each key, keys in lower case."""
+    try:
+        config = pygit2.Repository(git_dir).config
+        values = {entry.name: entry.value for entry in config if re.match(git.KEYS, entry.name)}
+        return {name: "true" if value is None else value for name, value in values.items()}
+    except (pygit2.GitError, ValueError):  # a format that libgit2 does not know
+        env = git.scrubbed(os.environ) | {"GIT_DIR": git_dir}
+        return git.parsed(git.question(env).result(ok=(0, 1)))

@@ -1,0 +1,45 @@
+"""The sync point before a tool call: the history records all that has changed so far, so none of it is the call's."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Collection, Sequence
+
+from synapse_git.repo import git
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.work.named_paths import files_in
+from synapse_hub.watch.histories import Histories
+from synapse_hub.watch.repository_history import RepositoryHistory
+
+# Maximum time that a discarding call waits for copies of large or many files.
+_COPYING_S = 2.0
+
+
+def sync_files(histories: Histories, places: Collection[Checkout], named: Sequence[str]) -> None:
+    """Before a call that changes only the ``named`` absolute paths. Raises: CheckoutError."""
+    for history, checkouts in by_repository(histories, places).items():
+        for here in checkouts:
+            history.checkout(here).sync_files(files_in(history, here, named))
+
+
+def sync_repositories(
+    histories: Histories, places: Collection[Checkout], named: Sequence[str] = (), *, discards: bool = False
+) -> None:
+    """Before a call that may change anything, in other worktrees too. Raises: CheckoutError."""
+    for history, checkouts in by_repository(histories, places).items():
+        files = {history.checkout(here).root: files_in(history, here, named) for here in checkouts}
+        history.sync(files, thorough=discards)
+    deadline = time.monotonic() + min(_COPYING_S, git.time_left() / 3)
+    for here in places if discards else ():
+        while histories.of(here).checkout(here).copy_what_is_due() and time.monotonic() < deadline:
+            pass
+
+
+def by_repository(histories: Histories, places: Collection[Checkout]) -> dict[RepositoryHistory, list[Checkout]]:
+    """Starts the histories that do not run. A checkout that the call has removed is left out."""
+    groups: dict[RepositoryHistory, list[Checkout]] = {}
+    for here in places:
+        if os.path.isdir(here.git_dir):
+            groups.setdefault(histories.of(here), []).append(here)
+    return groups

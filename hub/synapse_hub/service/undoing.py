@@ -1,0 +1,26 @@
+"""Carry out `undo` in the hub, which records the checkout and so has to hold its lock meanwhile."""
+
+from __future__ import annotations
+
+from synapse_git.base.errors import CheckoutError
+from synapse_git.changes import undo
+from synapse_git.changes.undo import Outcome, Request
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.watch.histories import Histories
+
+
+def undo_in(histories: Histories, here: Checkout, request: Request) -> Outcome:
+    """Not for the event loop. Raises: SynapseError."""
+    if not here.outer.installed():
+        raise CheckoutError(f"{here.root} has no guard. Install it: synapse-git install")
+    history = histories.of(here)
+    watched = history.checkout(here)
+    with watched.lock:
+        watched.sync(thorough=True)
+        try:
+            return undo.undo(watched.recorder, request, lambda reading: history.cause_of(watched, reading))
+        except OSError as error:
+            raise CheckoutError(f"the undo has failed: {error}") from error
+        finally:
+            watched.version += 1
+            watched.wake()
