@@ -113,7 +113,11 @@ def _plan(context: Context, work: Work, names: Sequence[str], pathspecs: Sequenc
     work_access.check_paths(work, pathspecs)
     for name in names:
         work_access.check_known(context, work, name)
-    planned = committing.parts(work.files(pathspecs), chosen)
+    files = [file for file in work.files(pathspecs) if any(map(chosen, file.owners))]
+    if unreadable := work_access.unreadable(context, work, files):
+        detail = f"{output.listed(sorted(unreadable))} cannot be read here. Nothing was committed"
+        raise CheckoutError(f"{detail}. Run it outside the sandbox, or name the other files: -- PATH")
+    planned = committing.parts(files, chosen)
     if not planned:
         work_access.mention_submodules(work, names, _typed(names))
         where = " in those paths" if pathspecs else ""

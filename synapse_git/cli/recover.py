@@ -18,6 +18,7 @@ from synapse_git.cli.common.command import command
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.history_access import Opened, OpenHistories, current_directory, history_at
 from synapse_git.history import old_copies, periods, selection, upkeep
+from synapse_git.history.git_objects import GITLINK
 from synapse_git.history.recover import Archive, Outcome, Recovered
 from synapse_git.history.versions import Version
 
@@ -254,7 +255,7 @@ def _earlier_copies_note(common_dir: str) -> str:
 def _rows(found: Sequence[Version], root: str, *, lost: bool) -> list[str]:
     rows = []
     for one in found[:_SHOWN]:
-        size = texts.size(one.copy.size) if one.copy.mode else "deletion"
+        size = "repo" if one.copy.mode == GITLINK else texts.size(one.copy.size) if one.copy.mode else "deletion"
         state = "  (no copy)" if not one.is_kept else "  (an earlier copy)" if one.copy.outdated else ""
         moment = _moment(one.until if lost else one.copy.at)
         rows.append(f"  {moment}  {size:>8}  {repo_paths.show(one.path)}{_whence(root, one)}{state}")

@@ -14,7 +14,7 @@ from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history import old_copies, recoveries, selection, versions
 from synapse_git.history.calls import Calls
-from synapse_git.history.git_objects import GitObjects, TreeEntry
+from synapse_git.history.git_objects import GITLINK, GitObjects, TreeEntry
 from synapse_git.history.reading import Reading, has_content, open_file
 from synapse_git.history.recorder import Cause, Recorder
 from synapse_git.history.store import HistoryError, Store
@@ -156,7 +156,7 @@ class Archive:
                 progress(done, len(chosen))
                 try:
                     if not version.is_kept:
-                        raise CheckoutError(f"no copy was kept of its {texts.size(version.copy.size)}")
+                        raise CheckoutError(f"no copy was kept of {_described(version)}")
                     kept_at = write_back(self.store, version.root, version, replacer)
                     outcome.recovered.append(Recovered(version, version.root, kept_at))
                 except CheckoutError as error:
@@ -279,3 +279,7 @@ def _is_as_committed(version: Version) -> bool:
 
 def _listing(path: str) -> str:
     return f"synapse-git recover --list {texts.shell_path(path or '.')}"
+
+
+def _described(version: Version) -> str:
+    return "this nested repository" if version.copy.mode == GITLINK else f"its {texts.size(version.copy.size)}"

@@ -9,7 +9,7 @@ from contextlib import suppress
 
 import psutil
 
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import process_table, repo_paths, texts
 from synapse_git.history import selection
 from synapse_git.landing import branches, uncommitted_files
 from synapse_git.landing.branches import Branch
@@ -46,7 +46,7 @@ def _in_use(here: Checkout, root: str, people: Sequence[str]) -> str:
         return f"its worktree is locked. Unlock it: git worktree unlock {texts.shell(root)}"
     if any(other != root and repo_paths.covers(root, other) for other in checkout.all_of(here.common_dir, os.environ)):
         return "another worktree lies inside its worktree"
-    for process in psutil.process_iter():
+    for process in process_table.entries():
         with suppress(psutil.Error, OSError):
             # The hub and editors run Git in the background with this option.
             if repo_paths.covers(root, process.cwd()) and "--no-optional-locks" not in process.cmdline():

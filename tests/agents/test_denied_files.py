@@ -62,7 +62,7 @@ def test_diff_leaves_out_denied_files_and_commit_takes_none(box, repo, agent):
     assert text.code == 0 and "+public\n" in text.out and "+public too\n" in text.out, text.text
     assert all(path in text.err for path in denied)
     assert document["unreadable"] == denied
-    assert commit.code != 0
+    assert commit.code == 4 and "cannot be read here" in commit.err
     assert SECRET not in text.text + json.dumps(document) + commit.text + box.done("git", "log", "--all", "-p")
     assert box.done("synapse-git", "diff").count(SECRET) == len(denied)
 

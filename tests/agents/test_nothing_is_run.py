@@ -136,11 +136,14 @@ rm f; git checkout f; touch -t 202001010000 f; git update-index --refresh
 """
 
 
-def test_a_filtered_file_of_a_submodule_is_committed_through_its_filter(box):
+def test_a_filtered_file_of_a_submodule_is_not_undone_and_is_committed_through_its_filter(box):
     root = box.cwd = box.init("outer")
     box.done("synapse-git", "install")
     box.done("synapse-git", "agents", "install", "claude", "--user")
     sh(box, root, FILTERED_SUBMODULE)
     assert not Agent(box, root).edit("lib/f", "NEW\n")
+    undone = box.synapse("undo", "claude-1", cwd=root / "lib")
+    assert undone.code and "no filter" in undone.text
+    assert (root / "lib/f").read_text() == "NEW\n"
     box.done("synapse-git", "commit", "--of", "claude-1", "--of", "you", "-m", "new", cwd=root / "lib")
     assert box.done("git", "show", "HEAD:f", cwd=root / "lib") == "new\n"

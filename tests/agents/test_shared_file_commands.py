@@ -53,7 +53,8 @@ def test_sed_may_add_a_line_but_not_change_another_agents(pair):
     _, two = pair
     assert not two.bash("sed -i '/login/a - Add a cart' CHANGELOG.md").denied
     for script in ("s/login/sign-in/", "/login/d"):
-        assert "lines of claude-1 in CHANGELOG.md" in two.bash(f"sed -i {script} CHANGELOG.md").denied
+        denied = two.bash(f"sed -i {script} CHANGELOG.md").denied
+        assert "lines of claude-1 in CHANGELOG.md" in denied and "added:" not in denied
 
 
 def test_a_command_that_rewords_another_agents_line_is_told_to_both(box, pair):

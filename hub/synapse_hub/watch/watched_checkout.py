@@ -6,12 +6,13 @@ import logging
 import threading
 import time
 from collections.abc import Collection, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from typing import Protocol
 
 from synapse_git.base import files, shared_mounts
 from synapse_git.base.errors import CheckoutError
-from synapse_git.history import periods
+from synapse_git.changes import index
+from synapse_git.history import periods, replacing
 from synapse_git.history.reading import Reading
 from synapse_git.history.recorder import Cause, Change, Recorder
 from synapse_git.repo import git, refs
@@ -108,11 +109,18 @@ class WatchedCheckout:
     def start(self) -> None:
         with self.lock:
             if self._events is None and not self._closed.is_set():
+                self._clean_up_after_crash()
                 self._shared_mount = shared_mounts.kind_at(self.root)
                 scratch = f"{self.recorder.store.folder}/markers"
                 self._events = file_events.watch(self.recorder.tree, scratch, self._news.set)
                 self._news.set()
                 threading.Thread(target=self._run, daemon=True).start()
+
+    def _clean_up_after_crash(self) -> None:
+        """A power cut also ends the watchdog that would have removed our drafts and our lock on the index."""
+        with suppress(CheckoutError, OSError):
+            replacing.clean_up(self.recorder.store.folder)
+            index.repair(self.recorder.tree)
 
     def close(self) -> None:
         self._closed.set()

@@ -10,6 +10,7 @@ import time
 from collections.abc import Iterable
 from weakref import WeakKeyDictionary
 
+from synapse_git.history import entry_queries
 from synapse_git.history.attribution import EDIT
 from synapse_git.repo import git
 from synapse_hub.guard.claims.loss_reports import LONGEST_HOOKS_S
@@ -51,7 +52,5 @@ class CommitHooks:
 def _newest_removal(watched: WatchedCheckout) -> int:
     """The id of the last recent entry that took work out of a file, not counting edit tools; 0 if there is none."""
     recorder = watched.recorder
-    removals = recorder.store.entries(
-        "status != '' AND worktree = ? AND at > ?", recorder.id, time.time() - LONGEST_HOOKS_S
-    )
+    removals = entry_queries.removals_since(recorder.store, recorder.id, time.time() - LONGEST_HOOKS_S)
     return next((stored.id for stored in removals if stored.entry.reason != EDIT), 0)

@@ -13,7 +13,7 @@ from synapse_hub.guard.dialects.agent_event import AgentEvent
 from synapse_hub.guard.rules import resolve, table
 from synapse_hub.guard.shell import file_commands
 from synapse_hub.guard.shell.command import Command
-from synapse_hub.guard.shell.effects import Step
+from synapse_hub.guard.shell.effects import Commits, Stages, Step
 from synapse_hub.guard.shell.file_commands import Writes
 from synapse_hub.guard.shell.parser import read
 
@@ -44,6 +44,11 @@ class Intent:
     def is_edit(self) -> bool:
         """Does it change ``edits`` and nothing else?"""
         return self.reason == EDIT
+
+    @property
+    def commits(self) -> bool:
+        """Does it stage or commit?"""
+        return any(isinstance(effect, Commits | Stages) for step in self.steps for effect in step.effects)
 
     @property
     def named(self) -> list[str]:

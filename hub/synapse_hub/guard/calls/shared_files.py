@@ -105,13 +105,13 @@ class SharedFiles:
         """Deny a change of another live agent's uncommitted lines. The history is up to date. Raises: Objection."""
         for file in files:
             if any(_is_file("/", path, file) for path in intent.edits):
-                self._check_edit(agent, file, event.arguments, intent.edit_directory)
+                self._check_edit(agent, file, event.arguments, intent.edit_directory, quote=not event.command)
             if intent.commands:
                 self._check_commands(agent, file, intent.commands)
         for file in files:
             self._tell_changes(agent, file)
 
-    def _check_edit(self, agent: str, file: SharedFile, arguments: object, directory: str) -> None:
+    def _check_edit(self, agent: str, file: SharedFile, arguments: object, directory: str, *, quote: bool) -> None:
         """``arguments``: the tool's input, in which paths are relative to ``directory``."""
         recorder = self._work.checkout(file.here).recorder
         state = recorder.store.file(recorder.id, file.path)
@@ -127,7 +127,7 @@ class SharedFiles:
                 f"{others[0]} has uncommitted changes in {shown}, and this call may replace them. "
                 f"{way} until they are committed. {_ask(others[0])}"
             )
-        self._deny(agent, file, edit_preview.touched(lines, Writer((agent,)), edit))
+        self._deny(agent, file, edit_preview.touched(lines, Writer((agent,)), edit), quote=quote)
 
     def _check_commands(self, agent: str, file: SharedFile, commands: Sequence[Command]) -> None:
         """The same for shell commands whose result can be foreseen. `tell_rewordings` covers the others."""
@@ -137,7 +137,7 @@ class SharedFiles:
         if lines is not None:
             content = sed_preview.result(commands, file.full, b"".join(line_owners.current(lines)))
             if content is not None:
-                self._deny(agent, file, edit_preview.touched_by_content(lines, Writer((agent,)), content))
+                self._deny(agent, file, edit_preview.touched_by_content(lines, Writer((agent,)), content), quote=False)
 
     def tell_rewordings(self, agent: str, here: Checkout) -> None:
         """After a command, tell both sides if it has reworded another live agent's lines. A removal is a loss."""
@@ -175,14 +175,14 @@ class SharedFiles:
             text = f"synapse-git: {repo_paths.show(file.path)} was changed by {who} since you last wrote there. "
             self._sessions.notices.add(agent, text + "Read it again before you rely on it.", about=file.full)
 
-    def _deny(self, agent: str, file: SharedFile, touched: Iterable[Touched]) -> None:
-        """Raises: Objection, if one of the lines is another live agent's."""
+    def _deny(self, agent: str, file: SharedFile, touched: Iterable[Touched], *, quote: bool) -> None:
+        """Raises: Objection, for another live agent's line. A command gets no quote: its sandbox may deny the file."""
         if foreign := [one for one in touched if self._others(agent, one.owners)]:
             owners = self._others(agent, (owner for one in foreign for owner in one.owners))
             raise Objection(
                 f"this edit would change uncommitted lines of {' and '.join(owners)} in {repo_paths.show(file.path)}:\n"
-                f"{_quoted(foreign)}Nothing was changed. Read the file again, and add your lines without changing "
-                f"those. {_ask(owners[0])}"
+                f"{_quoted(foreign) if quote else ''}Nothing was changed. Read the file again, and add your lines "
+                f"without changing those. {_ask(owners[0])}"
             )
 
     def _tell_reworded(self, agent: str, file: SharedFile, touched: Sequence[Touched]) -> None:
@@ -196,7 +196,7 @@ class SharedFiles:
             )
             notices.add(
                 agent,
-                f"synapse-git: this call changed uncommitted lines of {owner} in {shown}:\n{quoted}"
+                f"synapse-git: this call changed uncommitted lines of {owner} in {shown}. "
                 f"Unless the task needs that, put them back as they were. {_ask(owner)}",
             )
 

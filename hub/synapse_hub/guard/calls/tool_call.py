@@ -164,7 +164,9 @@ class ToolCall:
         if intent.is_edit:
             sync_points.sync_files(work.histories, places, intent.named)
         else:
-            sync_points.sync_repositories(work.histories, places, intent.named, discards=intent.discards)
+            sync_points.sync_repositories(
+                work.histories, places, intent.named, discards=intent.discards, commits=intent.commits
+            )
         writes_tracked = bool(intent.named) or intent.writes == "anything"
         if writes_tracked and self._stages.commit_hooks.wait_until_work_is_back(map(work.checkout, places)):
             return self._sync(places, intent)

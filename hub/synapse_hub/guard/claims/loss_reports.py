@@ -15,7 +15,7 @@ from synapse_git.history import losses, versions
 from synapse_git.history.attribution import EDIT
 from synapse_git.history.losses import Loss
 from synapse_git.history.store import OPEN, REPORTED, UNREPORTED, Stored
-from synapse_git.history.write_back import write_back
+from synapse_git.history.write_back import replacer_for, write_back
 from synapse_git.repo import checkout, guard_settings
 from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.events import WorkLost
@@ -133,8 +133,9 @@ class LossReports:
         def write() -> None:
             if not all(was.is_kept and versions.matches(latest[path], was.full) for path, was in earliest.items()):
                 raise CheckoutError("a file has changed since, or no copy of it was kept")
-            for version in earliest.values():
-                write_back(history.store, loss.root, version)
+            with replacer_for(history.store) as replacer:
+                for version in earliest.values():
+                    write_back(history.store, loss.root, version, replacer)
 
         try:
             here = self._checkouts.at(loss.root)

@@ -9,7 +9,7 @@ from typing import Literal
 
 import psutil
 
-from synapse_git.base import files, repo_paths
+from synapse_git.base import files, process_table, repo_paths
 from synapse_git.repo import checkout, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
@@ -120,7 +120,7 @@ def _is_held(lock: str, here: Checkout) -> bool:
     for git_dir in checkout.every(here.common_dir)[1:]:
         with suppress(OSError):
             roots.append(checkout.linked(git_dir))
-    for process in psutil.process_iter():
+    for process in process_table.entries():
         with suppress(psutil.Error, OSError):
             if process.name() != "git" or process.create_time() > made_at + START_PRECISION_S:
                 continue

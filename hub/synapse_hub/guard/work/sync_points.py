@@ -24,12 +24,17 @@ def sync_files(histories: Histories, places: Collection[Checkout], named: Sequen
 
 
 def sync_repositories(
-    histories: Histories, places: Collection[Checkout], named: Sequence[str] = (), *, discards: bool = False
+    histories: Histories,
+    places: Collection[Checkout],
+    named: Sequence[str] = (),
+    *,
+    discards: bool = False,
+    commits: bool = False,
 ) -> None:
     """Before a call that may change anything, in other worktrees too. Raises: CheckoutError."""
     for history, checkouts in by_repository(histories, places).items():
         files = {history.checkout(here).root: files_in(history, here, named) for here in checkouts}
-        history.sync(files, thorough=discards)
+        history.sync(files, thorough=discards or commits)
     deadline = time.monotonic() + min(_COPYING_S, git.time_left() / 3)
     for here in places if discards else ():
         while histories.of(here).checkout(here).copy_what_is_due() and time.monotonic() < deadline:
