@@ -65,7 +65,7 @@ class Calls:
 
     def put(self, call: Call) -> None:
         """Open ``call``, or note that it runs. Changes that were attributed to it meanwhile are settled."""
-        with self._lock:
+        with self._lock, self._store.transaction():
             self._open[_key(call)] = call
             self._store.put_fact(_KIND, _key(call), msgspec.msgpack.encode(call))
             if call.running_since is not None:
@@ -73,7 +73,7 @@ class Calls:
 
     def close(self, call: Call) -> None:
         """If ``call`` never ran, what changed meanwhile is not its own."""
-        with self._lock:
+        with self._lock, self._store.transaction():
             self._open.pop(_key(call), None)
             self._store.put_fact(_KIND, _key(call), None)
             self._closed.append((time.monotonic(), call))

@@ -62,7 +62,9 @@ class Histories:
 
     def of(self, here: Checkout) -> RepositoryHistory:
         """That of the repository which ``here`` belongs to, as a submodule too. Raises: CheckoutError."""
-        common_dir = os.path.realpath(here.outer.common_dir)
+        common_dir = here.outer.common_dir
+        if common_dir not in self._running:  # those have no links in them
+            common_dir = os.path.realpath(common_dir)
         found = self._running.get(common_dir)
         if found and found.store.is_detached():
             self._close(found)

@@ -34,7 +34,8 @@ class Briefing:
     def after_call(self, run: HookRun, edits: Sequence[str], named: Sequence[str]) -> None:
         """``edits``: the absolute paths that an edit has changed; ``named``: those that the call has named."""
         for here, _ in run.checkouts.locate(edits):
-            self._edited_elsewhere(run.agent, here, edits)
+            if len(checkout.every(here.common_dir)) > 1:
+                self._edited_elsewhere(run.agent, here, edits)
             if here is not run.home:
                 self.conflicts(run.agent, here)
         for here, _ in run.checkouts.locate(named):

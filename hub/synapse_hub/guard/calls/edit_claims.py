@@ -8,9 +8,10 @@ from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
+from synapse_git.base import repo_paths
 from synapse_git.base.errors import SynapseError
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.checkouts.changed_paths import Paths, in_tree
+from synapse_hub.checkouts.changed_paths import in_tree
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.shared_files import SharedFile, SharedFiles
 from synapse_hub.guard.claims.checks import ClaimChecks, Problem, enforce_edit
@@ -96,7 +97,7 @@ class EditClaims:
 
     def _holds(self, agent: str, place: Located) -> bool:
         own = (claim for claim in self._ends.automatic(place.here) if claim.owner == agent)
-        return any(map(Paths([path for claim in own for path in claim.scope()]).touch, place.paths))
+        return any(repo_paths.covers(held, path) for claim in own for held in claim.scope() for path in place.paths)
 
 
 def _stamp(path: str) -> _Stamp:

@@ -20,6 +20,8 @@ from synapse_hub.writer import Hub
 # Git itself has opened the repository a moment ago, and checked its owner.
 pygit2.option(pygit2.enums.Option.SET_OWNER_VALIDATION, 0)
 
+_OUR_KEYS = re.compile(git.KEYS)
+
 
 class Located(NamedTuple):
     """Paths in one guarded checkout, as its claims spell them."""
@@ -33,6 +35,7 @@ class Checkouts:
 
     def __init__(self, hub: Hub) -> None:
         self._hub = hub
+        self._git_env = git.scrubbed(os.environ)
 
     def of_git_hook(self, call: HookCall) -> Checkout:
         here = checkout.around_hook(call.directory, call.git_env())
@@ -40,7 +43,7 @@ class Checkouts:
         return self.opened(here)
 
     def at(self, root: str) -> Checkout:
-        return self.opened(checkout.around_hook(root, git.scrubbed(os.environ)))
+        return self.opened(checkout.around_hook(root, self._git_env))
 
     def opened(self, here: Checkout) -> Checkout:
         """``here``, if this hub is the one that grants claims there."""
@@ -62,6 +65,7 @@ class CheckoutLookup:
     def __init__(self, checkouts: Checkouts, known: Checkout | None = None) -> None:
         self._checkouts = checkouts
         self._by_root: dict[str, Checkout | None] = {known.root: known} if known else {}
+        self._by_path: dict[str, tuple[Checkout, str] | None] = {}
 
     def around(self, directory: str) -> Checkout | None:
         return next((here for here, _ in self.locate([f"{directory}/."])), None)
@@ -74,14 +78,11 @@ class CheckoutLookup:
         """
         claimable: dict[Checkout, dict[str, None]] = {}
         linked = [os.path.realpath(path) for path in paths if follows and os.path.islink(path)]
-        for folder, name in map(os.path.split, [*paths, *linked]):
-            folder = os.path.realpath(folder)
-            root = checkout.root_around(folder)
-            if root and (here := self._guarded_at(root)):
-                inner = repo_paths.from_bytes(os.fsencode(f"./{folder.removeprefix(root)}/{name}"))
-                with suppress(CheckoutError):
-                    spelled = here.claimable(inner)
-                    claimable.setdefault(here, {})[spelled] = None
+        for path in [*paths, *linked]:
+            if path not in self._by_path:
+                self._by_path[path] = self._find(path)
+            if place := self._by_path[path]:
+                claimable.setdefault(place[0], {})[place[1]] = None
         return [Located(here, [*spelled]) for here, spelled in claimable.items()]
 
     def worktrees(self, here: Checkout) -> Iterator[Checkout]:
@@ -90,6 +91,15 @@ class CheckoutLookup:
             with suppress(SynapseError):
                 is_here = git_dir == here.git_dir
                 yield here if is_here else self._checkouts.opened(checkout.beside(here, git_dir, os.environ))
+
+    def _find(self, path: str) -> tuple[Checkout, str] | None:
+        folder, name = os.path.split(path)
+        folder = os.path.realpath(folder)
+        root = checkout.root_around(folder)
+        if root and (here := self._guarded_at(root)):
+            with suppress(CheckoutError):
+                return here, here.claimable(repo_paths.from_bytes(os.fsencode(f"./{folder.removeprefix(root)}/{name}")))
+        return None
 
     def _guarded_at(self, root: str) -> Checkout | None:
         if root not in self._by_root:
@@ -103,7 +113,7 @@ def _settings(git_dir: str) -> dict[str, str]:
     """What Git's configuration says, as far as it concerns us: the last value of each key, keys in lower case."""
     try:
         config = pygit2.Repository(git_dir).config
-        values = {entry.name: entry.value for entry in config if re.match(git.KEYS, entry.name)}
+        values = {entry.name: entry.value for entry in config if _OUR_KEYS.match(entry.name)}
         return {name: "true" if value is None else value for name, value in values.items()}
     except (pygit2.GitError, ValueError):  # a format that libgit2 does not know
         env = git.scrubbed(os.environ) | {"GIT_DIR": git_dir}
