@@ -13,7 +13,7 @@ PYTHONS = ["3.11", "3.12", "3.13", "3.14", "3.15"]
 PROJECT = nox.project.load_toml("pyproject.toml")
 DEVELOPMENT = nox.project.dependency_groups(PROJECT, "dev")
 DOCUMENTS = ["tests/test_documents.py"]
-GUARD = ["hooks/test_*.py", "machine/git/test_*.py", "agents/test_repository_formats.py"]
+GUARD = ["hooks/git", "hub/guard/git", "machine/git", "hub/guard/rules/test_repository_formats.py"]
 GITS = ["trixie", "sid"]
 COVERAGE_SETTINGS = """
 [run]
@@ -132,12 +132,12 @@ def git_versions(session: nox.Session) -> None:
     """The guard's suites under this machine's Git and newer ones from Debian's archive. Needs apt; takes minutes."""
     _prepare(session)
     session.install("patchelf")
-    guard = session.posargs or [str(path) for pattern in GUARD for path in sorted(Path("tests").glob(pattern))]
+    guard = session.posargs or [f"tests/{path}" for path in GUARD]
     for suite in ("", *GITS):
         path = os.environ["PATH"]
         if suite:
-            # create_tmp would have all temporary files made there: tests would run inside this repository.
-            place = Path(session.cache_dir).resolve() / "git" / suite
+            # Not in nox's cache, which is in this checkout: the hub runs no program from one.
+            place = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "synapse-git-tests/git" / suite
             found = session.run("python", "-m", "tests.gits", suite, str(place), silent=True)
             path = f"{str(found).splitlines()[-1]}{os.pathsep}{path}"
         session.run("python", "-m", "pytest", "-n", "2", *guard, env={"PATH": f"{session.bin}{os.pathsep}{path}"})

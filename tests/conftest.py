@@ -15,6 +15,8 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from tests import postgres
+from tests.agents import agents
+from tests.agents.claude_session import ClaudeSession
 from tests.box import Box
 from tests.faults.scale import LONG
 from tests.preloaded_hub import forked_hubs, reap
@@ -109,3 +111,25 @@ def database(database_server: postgres.Server) -> str:
 def before_the_sweep(monkeypatch: pytest.MonkeyPatch) -> None:
     """Commands meet leases that have run out before the writer has got to them by itself."""
     monkeypatch.setattr("synapse_hub.waiting_claims.DueLeases.follow", lambda *_: None)
+
+
+@pytest.fixture(autouse=True)
+def no_agent_outlives_its_test() -> Iterator[None]:
+    """Some are processes of their own."""
+    yield
+    agents.stop_all()
+
+
+@pytest.fixture
+def claude(box, repo):
+    """Starts sessions of Claude Code in the guarded repository."""
+    box.done("synapse-git", "agents", "install", "claude", "--user")
+    started = []
+
+    def start(*arguments, **options):
+        started.append(ClaudeSession(box, *arguments, **options))
+        return started[-1]
+
+    yield start
+    for session in started:
+        session.end(suddenly=True)

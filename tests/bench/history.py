@@ -12,8 +12,8 @@ from pathlib import Path
 from tests.agents.claude_session import ClaudeSession
 from tests.bench.measure import Row, hub_processor_s
 from tests.box import PROGRAMS, Box
-from tests.watch.grown import grow
-from tests.watch.in_process import store_of
+from tests.history.grown import grow
+from tests.history.in_process import store_of
 
 ENTRIES = 100_000
 GOAL = 1.2

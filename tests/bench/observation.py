@@ -14,7 +14,7 @@ from synapse_hub.journal.journal import Journal
 from synapse_hub.writer import Answered, Hub
 from tests.bench.measure import Row
 from tests.box import Box
-from tests.team.hosts import NAMESPACE, Host, pair
+from tests.hub.team.hosts import NAMESPACE, Host, pair
 
 CLAIMS = 100_000
 LIMIT_S = 10.0

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from tests.bench.measure import Action, Row, medians, process
 from tests.box import Box
-from tests.team.hosts import NAMESPACE, Host, pair
+from tests.hub.team.hosts import NAMESPACE, Host, pair
 
 CLAIMS = 400
 COMMITS = 30

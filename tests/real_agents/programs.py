@@ -6,7 +6,7 @@ import json
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from tests.agents.test_install import TRUSTED
+from tests.hooks.agents.test_install import TRUSTED
 from tests.real_agents.model import Call
 
 Edit = Callable[[str, str, str], list[Call]]

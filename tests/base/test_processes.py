@@ -1,0 +1,81 @@
+"""Looking up processes, through /proc and through psutil as on macOS."""
+
+import os
+import subprocess
+import sys
+import time
+
+import psutil
+import pytest
+
+from synapse_git.base import processes
+from synapse_hub.watch import other_processes
+from tests.hub.team.hosts import until
+
+
+@pytest.fixture
+def without_proc(monkeypatch):
+    monkeypatch.setattr(processes, "_has_proc", lambda: False)
+
+
+@pytest.mark.parametrize("has_proc", [False, *([True] if sys.platform == "linux" else [])])
+def test_a_process_is_known_until_it_exits(has_proc, monkeypatch):
+    monkeypatch.setattr(processes, "_has_proc", lambda: has_proc)
+    with subprocess.Popen(["cat", "-", "two words"], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as child:
+        child.stdin.write(b"x")
+        child.stdin.flush()
+        child.stdout.read(1)
+        found = processes.look_up(child.pid)
+        assert (found.parent, found.program) == (os.getpid(), "cat")
+        assert processes.command_line(child.pid)[:3] == ["cat", "-", "two words"]
+        assert processes.is_running(child.pid, found.start)
+        assert not processes.is_running(child.pid, "1")
+        child.kill()
+        until(lambda: not processes.is_running(child.pid, found.start))  # a zombie by now
+    assert processes.command_line(child.pid) == [""]
+
+
+def test_the_start_is_the_same_in_another_zone_and_after_a_clock_step(without_proc):
+    ask = f"""
+import psutil
+from synapse_git.base import processes
+from tests.hub.team.hosts import until
+booted = psutil.boot_time()
+psutil._psplatform.boot_time = lambda: booted + 3600
+processes._has_proc = lambda: False
+print(processes.look_up({os.getpid()}).start)
+"""
+    told = subprocess.check_output([sys.executable, "-c", ask], env={**os.environ, "TZ": "NPT-5:45"}, text=True)
+    assert told.strip() == processes.look_up(os.getpid()).start
+
+
+@pytest.mark.parametrize(
+    ("offset_s", "same"), [(0, True), (-5 * 3600, True), (20700, True), (100, False), (86400, False)]
+)
+def test_a_start_that_ps_printed_is_recognised_in_any_zone(without_proc, offset_s, same):
+    printed = " ".join(time.asctime(time.gmtime(psutil.Process().create_time() + offset_s)).split())
+    assert processes.is_running(os.getpid(), printed) == same
+
+
+def test_a_process_that_a_sandbox_hides_is_not_taken_for_gone(without_proc, monkeypatch):
+    def denied(_):
+        raise psutil.AccessDenied
+
+    monkeypatch.setattr(psutil.Process, "status", denied)
+    assert processes.look_up(os.getpid()) is None
+    assert processes.is_running(os.getpid(), "any")
+
+
+def test_a_system_error_from_psutil_only_hides_the_command_line(without_proc, monkeypatch, tmp_path):
+    """psutil 7.2.2 raises it on macOS. It also reads the command line for a name of 15 characters or more."""
+
+    def broken(_):
+        raise SystemError("<built-in function proc_cmdline> returned a result with an exception set")
+
+    monkeypatch.setattr(psutil._psplatform.Process, "cmdline", broken)
+    monkeypatch.setattr(psutil._psplatform.Process, "name", lambda _: "a-long-program-name")
+    before = other_processes.snapshot() - {os.getppid()}
+    assert processes.command_line(os.getpid()) == [""]
+    assert processes.look_up(os.getpid()).program == "a-long-program-name"
+    assert not other_processes.hooks_are_running(os.getcwd(), str(tmp_path))
+    assert other_processes.left_running(before, str(tmp_path), -1) == []

@@ -1,0 +1,138 @@
+"""Names of things that are no files: ``with`` runs a command while it has one, ``claim --name`` keeps one."""
+
+from __future__ import annotations
+
+import os
+import signal
+import subprocess
+import sys
+import time
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+
+import pytest
+
+from tests.box import PROGRAMS, Box
+from tests.cli.waiting_claims import until_queued
+
+FREE_WITHIN_S = 10.0
+
+
+class Running:
+    """``synapse-git with tests -- COMMAND``, in a process group of its own. The command runs when this is made."""
+
+    def __init__(self, box: Box, command: str = "sleep 60") -> None:
+        started = box.home / f"started-{time.monotonic_ns()}"
+        line = [
+            str(PROGRAMS / "synapse-git"),
+            "with",
+            "tests",
+            "--",
+            "sh",
+            "-c",
+            f"echo $$ >{started}.new; mv {started}.new {started}; exec {command}",
+        ]
+        self.process = subprocess.Popen(
+            line, cwd=box.cwd, env=box.env | {"SYNAPSE_AGENT": "ana"}, start_new_session=True
+        )
+        while not started.exists():
+            assert self.process.poll() is None
+            time.sleep(0.01)
+        self.command = int(started.read_text())
+
+    def end(self) -> None:
+        for pid in (self.process.pid, self.command):
+            with suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGKILL)
+        self.process.wait()
+
+
+@pytest.fixture
+def running(place: Box) -> Iterator[Running]:
+    started = Running(place)
+    yield started
+    started.end()
+
+
+def soon_free(box: Box) -> bool:
+    began = time.monotonic()
+    ended = box.synapse("with", "tests", "--wait", "30s", "--", "echo", "mine", agent="ben")
+    return ended.out == "mine\n" and time.monotonic() - began < FREE_WITHIN_S
+
+
+def test_a_command_with_a_name(place: Box) -> None:
+    """It gets what is typed and piped, its exit status counts, and the name is free afterwards."""
+    ended = place.synapse("with", "tests", "--", "sh", "-c", "cat; exit 7", stdin=b"given", agent="ana")
+    assert (ended.code, ended.out, ended.err) == (7, "given", "")
+    assert place.synapse("status", "--json").json()["claims"] == []
+    missing = place.synapse("with", "tests", "--", "no-such-program")
+    assert (missing.code, missing.err) == (127, "synapse-git: cannot run no-such-program: No such file or directory\n")
+
+
+def test_whoever_waits_sees_for_whom(place: Box, running: Running) -> None:
+    """Also another command of the same agent. The holder is not asked to hurry."""
+    (claim,) = place.synapse("status", "--json").json()["claims"]
+    assert (claim["owner"], claim["paths"], claim["worktree"]) == ("ana", ["tests"], "names")
+    line = [str(PROGRAMS / "synapse-git"), "with", "tests", "--", "true"]
+    with subprocess.Popen(
+        line, cwd=place.cwd, env=place.env | {"SYNAPSE_AGENT": "ana"}, stderr=subprocess.PIPE
+    ) as first:
+        assert first.stderr and first.stderr.readline() == "waiting for ana … (Ctrl-C ends it)\n".encode()
+        until_queued(place)
+        second = place.synapse("with", "tests", "--wait", "1s", "--", "true", agent="ben")
+        assert second.code == 1 and "waiting up to 1 s for ana, after 1 more … (Ctrl-C ends it)" in second.err
+        first.send_signal(signal.SIGINT)
+        assert first.wait() == 130
+    assert "no messages" in place.synapse("inbox", agent="ana").out
+
+
+@pytest.mark.parametrize("killed", ["command", "both"] + ["itself"] * (sys.platform == "linux"))
+def test_the_name_is_free_after_a_kill(place: Box, running: Running, killed: str) -> None:
+    """A command without its `with` is ended by Linux; elsewhere it goes on, and keeps the name until it ends."""
+    if killed != "itself":
+        os.kill(running.command, signal.SIGKILL)
+    if killed != "command":
+        os.kill(running.process.pid, signal.SIGKILL)
+    assert soon_free(place)
+
+
+def test_the_name_is_kept_when_the_hub_is_killed(box: Box) -> None:
+    """And free when the command has ended."""
+    box.cwd = box.init()
+    running = Running(box, "sh -c 'until [ -e finish ]; do sleep 0.1; done'")
+    os.kill(box.hub_pid(), signal.SIGKILL)
+    meanwhile = box.synapse("with", "tests", "--wait", "1s", "--", "true", agent="ben")
+    box.write("finish")
+    assert meanwhile.code == 1
+    assert soon_free(box)
+    assert running.process.wait() == 0
+
+
+def test_never_more_than_there_are_slots(place: Box) -> None:
+    """Eight commands of two agents at once, for two slots."""
+    log = place.home / "log"
+    script = f"echo + >>{log}; sleep 0.3; echo - >>{log}"
+    line = [str(PROGRAMS / "synapse-git"), "with", "build", "--slots", "2", "--", "sh", "-c", script]
+    agents = [place.env | {"SYNAPSE_AGENT": name} for name in ("ana", "ben")]
+    started = [subprocess.Popen(line, cwd=place.cwd, env=agents[number % 2]) for number in range(8)]
+    assert [one.wait(60) for one in started] == [0] * 8
+    count = most = 0
+    for step in log.read_text().split():
+        count += 1 if step == "+" else -1
+        most = max(most, count)
+    assert (count, most) == (0, 2)
+
+
+def test_work_that_only_one_is_to_take(place: Box) -> None:
+    """A name is no path: nobody's files are touched, and a directory called so is free."""
+    Path(place.cwd / "issue-214").mkdir()
+    granted = place.synapse("claim", "--name", "issue-214", agent="ana")
+    assert granted.out.startswith("claimed issue-214 for task issue-214 as ana until ") and not granted.err
+    assert place.synapse("claim", "--name", "issue-214", agent="ben").code == 1
+    assert place.synapse("claim", "--name", "issue-214", "-t", "other", agent="ben").code == 1
+    assert place.synapse("claim", "issue-214", "-t", "files", agent="ben").code == 0
+    assert place.synapse("claim", "--name", "issue-214", agent="ana").out.startswith("renewed")
+    assert place.synapse("release", "issue-214", agent="ana").code == 0
+    assert place.synapse("claim", "--name", "issue-214", agent="ben").code == 0
+    assert place.synapse("claim", "--name", "a", "b", agent="ben").code == 2

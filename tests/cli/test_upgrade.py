@@ -1,0 +1,100 @@
+"""A newer program drains and replaces an older hub, and nothing that was acknowledged is lost by it."""
+
+from __future__ import annotations
+
+import os
+import signal
+import sys
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from synapse_git import __version__
+from synapse_git.base import hub_process
+from tests.box import Box
+from tests.faults.scale import times
+from tests.hub.watch.watching import until
+
+OTHER_VERSION = """
+import sys, synapse_git
+synapse_git.__version__ = sys.argv[1]
+from synapse_hub.__main__ import main
+sys.exit(main(["run"]))
+"""
+
+
+def start(box: Box, version: str) -> int:
+    """A hub that says it is of ``version``; its pid."""
+    before = box.hub_pid()
+    # Started in the background of a shell that ends: the hub is nobody's child, as in real life.
+    script = '"$0" -c "$1" "$2" >/dev/null 2>&1 & echo $!'
+    started = int(box.done("sh", "-c", script, sys.executable, OTHER_VERSION, version))
+    until(lambda: box.hub_pid() not in (0, before), 60)
+    if (serving := box.hub_pid()) != started:  # it would wait for its turn, and outlive the test
+        hub_process.end(started, signal.SIGTERM)
+    return serving
+
+
+def test_an_older_hub_makes_way_and_its_claims_stay(box: Box) -> None:
+    """One line says so; the next command finds the new one, with everything."""
+    box.cwd = box.init()
+    old = start(box, "0.0.9")
+    done = box.synapse("claim", "src", "-t", "login", agent="ana")
+    assert done.code == 0 and "makes way" in done.err
+    assert box.hub_pid() != old
+    listed = box.synapse("status", "--json")
+    assert listed.json()["claims"][0]["task_id"] == "login" and "makes way" not in listed.err
+    assert box.hub_pid() not in (0, old)
+
+
+def test_a_look_at_an_older_hub_is_answered_by_the_new_one(box: Box) -> None:
+    """What was asked is asked again: it may be more than the older one knows."""
+    old = start(box, "0.0.9")
+    started = box.synapse("hub", "start", "--json")
+    assert started.code == 0 and "makes way" in started.err
+    assert (started.json()["version"], started.json()["pid"]) == (__version__, box.hub_pid())
+    assert box.hub_pid() not in (0, old)
+
+
+def test_hub_status_only_looks(box: Box) -> None:
+    """It tells the version of an older hub, which goes on running."""
+    old = start(box, "0.0.9")
+    assert box.synapse("hub", "status", "--json").json()["version"] == "0.0.9"
+    assert box.hub_pid() == old
+
+
+@pytest.mark.parametrize("version", ["99.0", "not a version at all 1"])
+def test_a_newer_hub_is_left_alone(box: Box, version: str) -> None:
+    """As is one that this program cannot place."""
+    box.cwd = box.init()
+    pid = start(box, version)
+    assert "makes way" not in box.synapse("claim", "src", agent="ana").err
+    assert box.hub_pid() == pid
+
+
+def test_a_hub_named_by_the_environment_is_left_alone(box: Box) -> None:
+    """SYNAPSE_HUB is somebody else's business."""
+    box.cwd = box.init()
+    pid = start(box, "0.0.9")
+    box.env["SYNAPSE_HUB"] = os.fsdecode((box.state / "address").read_bytes().strip())
+    assert box.synapse("claim", "src", agent="ana").code == 0
+    assert box.hub_pid() == pid
+
+
+def test_swapping_versions_under_load_loses_nothing(box: Box) -> None:
+    """In each round three clients meet an old hub together, so one ends it while the others are asking."""
+    box.cwd = box.init()
+    tasks = []
+
+    def claim(task):
+        return box.synapse("claim", task, "-t", task, agent=f"agent-{task}")
+
+    for round_ in range(times(1, 3)):
+        box.stop_hub()
+        old = start(box, "0.0.1")
+        tasks += [f"t{round_}-{number}" for number in range(3)]
+        with ThreadPoolExecutor() as clients:
+            results = list(clients.map(claim, tasks[-3:]))
+        assert [done.code for done in results] == [0, 0, 0], [done.err for done in results]
+        assert box.hub_pid() != old
+    assert {held["task_id"] for held in box.synapse("status", "--json").json()["claims"]} == set(tasks)

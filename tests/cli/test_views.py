@@ -1,0 +1,199 @@
+"""What shows itself to people: the page in a browser, the live status on a terminal, status lines, notifications."""
+
+from __future__ import annotations
+
+import asyncio
+import http.client
+import json
+import os
+import pty
+import select
+import sys
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from urllib.parse import urlsplit
+
+import pytest
+import uvicorn
+
+from synapse_hub.api import web_page
+from synapse_hub.service.services import Services
+from synapse_hub.writer import Hub
+from tests import browser, busy_day
+from tests.box import PROGRAMS, Box
+from tests.hub.services import running
+from tests.hub.watch.watching import until
+
+TEAM = ("claude-1", "claude-2", "codex-1", "gemini-1")
+
+
+@pytest.fixture(scope="module")
+def day(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Box]:
+    """An account in which people and agents have worked since this morning."""
+    with busy_day.make(tmp_path_factory.mktemp("day")) as box:
+        yield box
+
+
+def link(box: Box) -> str:
+    return str(box.done("synapse-git", "web", "--no-browser").strip())
+
+
+def fetch(url: str, **headers: str) -> tuple[int, str, str]:
+    """Status, cookie and text."""
+    place = urlsplit(url)
+    line = http.client.HTTPConnection(str(place.hostname), place.port, timeout=10)
+    line.request("GET", f"{place.path}?{place.query}", headers=headers)
+    answer = line.getresponse()
+    found = answer.status, (answer.getheader("set-cookie") or "").partition(";")[0], answer.read().decode()
+    line.close()
+    return found
+
+
+# ---- who may see the page ----
+
+
+def test_a_link_opens_the_page_once_and_its_cookie_again(day: Box) -> None:
+    """Who finds it later, in a history or a log, sees nothing."""
+    url = link(day)
+    status, cookie, text = fetch(url)
+    assert status == 200 and "<title>synapse-git" in text
+    assert fetch(url)[0] == 403
+    assert fetch(url.partition("?")[0])[0] == 403
+    assert fetch(url.partition("?")[0], Cookie=cookie)[0] == 200
+
+
+@pytest.mark.parametrize("headers", [{"Host": "evil.example"}, {"Origin": "http://evil.example"}], ids=str)
+def test_no_other_site_gets_at_the_page(day: Box, headers: dict[str, str]) -> None:
+    """Neither by a name that it lets lead here, nor by a request of its own; the link is not used up by that."""
+    url = link(day)
+    assert fetch(url, **headers)[0] == 403
+    assert fetch(url)[0] == 200
+
+
+@pytest.mark.skipif(os.geteuid() != 0 or sys.platform == "darwin", reason="only root can ask as another user")
+def test_another_user_of_the_machine_gets_nothing_by_the_link(day: Box) -> None:
+    """It stood in the arguments of the program that opened the browser, where everybody can read it."""
+    url = link(day)
+    assert fetch(url.partition("?")[0])[0] == 403  # now everything is loaded that the other user may not read
+    os.seteuid(65534)
+    try:
+        status, _, text = fetch(url)
+    finally:
+        os.seteuid(0)
+    assert (status, text) == (403, "This page is another user's.\n")
+    assert fetch(url)[0] == 200
+
+
+def test_nothing_listens_but_for_whoever_looks(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The listener is gone a while after the last page was closed, and comes back with the next link."""
+    monkeypatch.setattr(web_page, "_UNUSED_S", 0.2)
+
+    async def look(hub: Hub) -> None:
+        server = uvicorn.Server(uvicorn.Config(lambda: None))
+        page = web_page.WebPage(Services(hub), server)
+        server.servers = []
+        for _ in range(2):
+            url = await page.link()
+            assert (await asyncio.to_thread(fetch, url))[0] == 200
+            while server.servers:
+                await asyncio.sleep(0.01)
+            with pytest.raises(ConnectionRefusedError):
+                await asyncio.to_thread(fetch, url)
+
+    with running(tmp_path) as rig:
+        asyncio.run(asyncio.wait_for(look(rig.hub), 20))
+
+
+# ---- the page ----
+
+
+@browser.NEEDED
+def test_the_page_shows_who_works_on_what_and_changes_with_it(day: Box, tmp_path: Path) -> None:
+    """Also with the keyboard."""
+    with browser.opened(link(day), tmp_path) as page:
+        page.wait_for("at work")
+        text = page.text()
+        assert all(name in text for name in TEAM) and "gemini-1 waits for claude-2" in text, text
+        assert "tests/test_orders.py" not in text
+        for key in ("ArrowDown", "ArrowDown", "Enter"):
+            page.press(key)
+        page.wait_for("tests/test_orders.py")
+        day.done("synapse-git", "claim", "-t", "logo", "docs/logo.svg", agent="opencode-1")
+        page.wait_for("logo.svg")
+        day.done("synapse-git", "release", "-t", "logo", agent="opencode-1")
+        assert page.run("document.activeElement.innerText").startswith("claude-2"), "the focus was lost"
+        assert page.run("performance.getEntriesByType('resource').every((one) => one.name.startsWith(location.origin))")
+
+
+# ---- on a terminal ----
+
+
+def test_the_status_on_a_terminal_goes_on_and_takes_keys(day: Box) -> None:
+    """It shows what happens, sends what is typed, and leaves the terminal as it was."""
+    child, terminal = pty.fork()
+    if not child:
+        os.chdir(day.cwd)
+        os.execve(PROGRAMS / "synapse-git", ["synapse-git", "status", "--watch"], day.env | {"TERM": "xterm"})
+
+    def read_until(text: str) -> str:
+        found, end = "", time.monotonic() + 20
+        while text not in found:
+            assert time.monotonic() < end, f"{text!r} is not in {found!r}"
+            if select.select([terminal], [], [], 0.1)[0]:
+                found += os.read(terminal, 65536).decode("utf-8", "replace")
+        return found
+
+    read_until("claude-1")
+    os.write(terminal, b"js")
+    read_until("Tell claude-2")
+    os.write(terminal, b"lunch?\n")
+    read_until("unread")
+    os.write(terminal, b"q")
+    read_until("\x1b[?1049l")
+    assert os.waitpid(child, 0)[1] == 0
+
+
+# ---- status lines ----
+
+
+def test_claude_code_is_told_what_concerns_its_session(repo: Path, box: Box) -> None:
+    """Its name, what it has claimed, and who waits."""
+    payload = {"session_id": "s1", "workspace": {"current_dir": str(repo)}}
+
+    def line() -> str:
+        return box.done("synapse-git", "statusline", "claude", stdin=json.dumps(payload).encode(), cwd=box.home)
+
+    assert line() == "claude-1\n"
+    box.done("synapse-git", "claim", "src", "docs/guide.md", agent="claude-1")
+    assert box.synapse("claim", "src/a.py", agent="ben").code == 1
+    assert line() == "claude-1 · 2 files · ben waits\n"
+    assert box.done("synapse-git", "statusline", agent="ben") == "claude-1 at work · waits for claude-1\n"
+
+
+def test_a_status_line_starts_no_hub(box: Box) -> None:
+    """Not even a word about it."""
+    assert box.done("synapse-git", "statusline", cwd=box.init()) == "\n"
+    assert not box.hub_pid()
+
+
+# ---- notifications ----
+
+
+def test_the_desktop_tells_of_a_refusal_if_that_is_wanted(repo: Path, box: Box) -> None:
+    """Once, and not by default."""
+    said = box.home / "said"
+    program = box.home / "bin/notify-send"
+    program.parent.mkdir()
+    program.write_text(f'#!/bin/sh\nprintf "%s|" "$@" >>{said}\n')
+    program.chmod(0o755)
+    box.stop_hub()
+    box.env["PATH"] = f"{program.parent}:{box.env['PATH']}"
+    box.done("synapse-git", "claim", "src", agent="ana")
+    assert box.synapse("claim", "src/a.py", agent="claude-1").code == 1
+    box.cwd = box.init("wanted")  # the hub may not have read the first one's setting yet
+    box.done("git", "config", "synapse.notify", "true")
+    box.done("synapse-git", "claim", "src", "-t", "other", agent="ana")
+    assert box.synapse("claim", "src/b.py", agent="claude-1").code == 1
+    until(lambda: said.exists() and said.read_text().endswith("|"))
+    assert said.read_text() == "--app-name=synapse-git|--|claude-1|was refused src/b.py: ana is working on it|"

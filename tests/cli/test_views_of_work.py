@@ -1,0 +1,258 @@
+"""`status`, the live view and the page show each agent's task, state and changes, the losses, and who really waits."""
+
+import json
+import os
+import pty
+import select
+import signal
+import subprocess
+import time
+from contextlib import contextmanager
+
+import pytest
+
+from synapse_git.agents import pending_calls
+from synapse_git.client import hub_client
+from tests import browser
+from tests.agents.agents import Agent
+from tests.box import PROGRAMS, Box
+from tests.cli.test_views import fetch, link
+
+MARKUP = "<img src=x onerror=\"document.title='ran'\">"
+
+
+def prompt(agent, text):
+    agent.fire("UserPromptSubmit", agent.payload("start") | {"hook_event_name": "UserPromptSubmit", "prompt": text})
+
+
+def stop(agent):
+    agent.fire("Stop", agent.payload("start") | {"hook_event_name": "Stop"})
+
+
+def write(agent, path, text):
+    agent.edit(agent.cwd / path, "write")
+    agent.box.write(path, text)
+    agent.edited(agent.cwd / path)
+
+
+def run(agent, command):
+    """A command between its two hooks, whatever the first one says."""
+    agent.command(command)
+    agent.box.done("sh", "-c", command)
+    agent.fire("PostToolUse", agent.payload("shell", command=command) | {"hook_event_name": "PostToolUse"}, "Bash")
+
+
+def two_agents(box):
+    box.cwd = box.init()
+    box.write(".gitignore", ".env\n")
+    box.write("hidden.ini", "level = 1\n")
+    box.done("sh", "-c", "git add . && git commit -qm settings && git update-index --skip-worktree hidden.ini")
+    box.done("synapse-git", "install")
+    box.done("synapse-git", "agents", "install", "claude")
+    agents = [Agent(box, "claude", name, box.cwd) for name in ("s1", "s2")]
+    for agent in agents:
+        agent.start()
+    return agents
+
+
+@pytest.fixture(scope="module")
+def shop(tmp_path_factory):
+    """claude-1 works, and has deleted a file of the person's. claude-2 is idle."""
+    with Box(tmp_path_factory.mktemp("shop")) as box:
+        first, second = two_agents(box)
+        box.write("notes.txt", "call the bank about the fees\n")
+        box.write("wipe.sh", "rm notes.txt\n")
+        prompt(first, f"Repair the login {MARKUP}")
+        write(first, "src/a.py", f"a = 2\nlogin = {MARKUP}\n")
+        write(first, ".env", "TOKEN=secret\n")
+        write(first, "hidden.ini", "level = secret\n")
+        run(first, "sh wipe.sh")
+        prompt(second, "Translate \x1b[2J the menu")
+        write(second, "src/menü.py", "start = 1\n")
+        run(second, "mv src/b.py src/moved.py")
+        stop(second)
+        yield box
+
+
+@contextmanager
+def live_view(box):
+    """It is orphaned, as the person's: every descendant of this process counts as run by its agents."""
+    terminal, other_end = pty.openpty()
+    env = {"TERM": "xterm", "NO_COLOR": "1", "COLUMNS": "120", "LINES": "16", "GIT_PAGER": "sed s/^/paged:/"}
+    start = 'synapse-git status --watch <"$0" >"$0" 2>&1 & echo $!'
+    child = int(box.done("sh", "-c", start, os.ttyname(other_end), env=env))
+    unread = b""
+
+    def type_until(keys, text):
+        """What was shown, up to ``text``."""
+        nonlocal unread
+        os.write(terminal, keys.encode())
+        end = time.monotonic() + 30
+        while text.encode() not in unread:
+            assert time.monotonic() < end, f"{text!r} is not in {unread.decode(errors='replace')}"
+            if select.select([terminal], [], [], 0.1)[0]:
+                unread += os.read(terminal, 65536)
+        shown, _, unread = unread.partition(text.encode())
+        return shown.decode(errors="replace") + text
+
+    try:
+        yield type_until
+    finally:
+        os.kill(child, signal.SIGKILL)
+        os.close(terminal)
+        os.close(other_end)
+
+
+def overview(box):
+    return hub_client.query(box.env, "/v2/overview").document
+
+
+def waiting(box):
+    agents = (agent for worktree in overview(box)["worktrees"] for agent in worktree["agents"])
+    return {(agent["name"], wait["for"]) for agent in agents for wait in agent["waits"]}
+
+
+def test_status_tells_task_state_and_lines(shop):
+    rows = {row["name"]: row for row in shop.synapse("status", "--json").json()["agents"]}
+    assert {name: [row[key] for key in ("state", "files", "added", "removed")] for name, row in rows.items()} == {
+        "claude-1": ["working", 1, 2, 1],
+        "claude-2": ["idle", 2, 1, 0],
+        "you": ["", 1, 1, 0],
+    }
+    text = shop.done("synapse-git", "status")
+    assert f"claude-1 working +2 -1 in 1 file Repair the login {MARKUP}" in " ".join(text.split())
+    assert "the menu" in text and "\x1b" not in text
+
+
+def test_only_the_page_gets_a_diff_and_never_of_ignored_or_hidden_files(shop):
+    url = link(shop)
+    cookie = fetch(url)[1]
+    (worktree,) = overview(shop)["worktrees"]
+    target = f"{url.partition('?')[0]}diff?worktree={worktree['worktree']}&writer=claude-1"
+    assert fetch(target)[0] == 403
+    patch = json.loads(fetch(target, Cookie=cookie)[2])["patch"]
+    assert "+a = 2" in patch and "secret" not in patch and "start = 1" not in patch
+    assert json.loads(fetch(target.replace("wt:", "wt:0"), Cookie=cookie)[2])["patch"] == ""
+
+
+@browser.NEEDED
+def test_the_page_shows_tasks_diffs_and_losses_as_text(shop, tmp_path):
+    with browser.opened(link(shop), tmp_path) as page:
+        page.wait_for("1 at work, 1 idle")
+        page.wait_for(f"Repair the login {MARKUP}")
+        page.wait_for("claude-1 took away work of yours in notes.txt")
+        page.wait_for(f"synapse-git recover {shop.cwd}/notes.txt")
+        for key in ("ArrowDown", "Enter", "ArrowDown", "Enter"):
+            page.press(key)
+        page.wait_for(f"login = {MARKUP}")
+        page.wait_for("start = 1")
+        names = page.run("[...document.querySelectorAll('.file .name')].map((one) => one.textContent)")
+        assert names == ["src/a.py", "src/menü.py", "src/moved.py"]
+        assert page.run("document.images.length") == 0 and "secret" not in page.text()
+
+
+def test_the_live_view_shows_a_diff_and_the_losses(shop):
+    with live_view(shop) as type_until:
+        shown = type_until("", "Translate")
+        assert "took away work of yours in notes.txt" in shown and "Repair the login" in shown
+        shown = type_until("d", "paged:+login")
+        assert shown.count("paged:diff --git") == 1
+        type_until("l", f"synapse-git recover {shop.cwd}/notes.txt")
+
+
+def test_the_live_view_undoes_commits_and_allows_only_after_a_yes(box):
+    first, second = two_agents(box)
+    write(first, "src/a.py", "a = 2\n")
+    write(second, "src/b.py", "b = 2\n")
+    pending_calls.put(box.env, pending_calls.PendingCall("claude-2", "s2", str(box.cwd), "true\nrm -r docs"))
+    assert "claude-2 waits for your yes" in box.done("synapse-git", "status")
+    with live_view(box) as type_until:
+        type_until("", "needs your yes")
+        assert "rm -r docs" in type_until("a", "[y/N]")
+        type_until("\n", "Not allowed")
+        assert pending_calls.waiting(box.env)
+        type_until("a", "[y/N]")
+        type_until("y\n", "Allowed")
+        assert not pending_calls.waiting(box.env)
+
+        assert "src/a.py" in type_until("uy\n", "[y/N]")  # a yes that was typed ahead does not count
+        type_until("\n", "Nothing was changed")
+        assert (box.cwd / "src/a.py").read_text() == "a = 2\n"
+        type_until("u", "[y/N]")
+        type_until("y\n", "Press Enter")
+        type_until("\n", "nothing unfinished")
+        type_until("d", "No uncommitted changes by claude-1")
+
+        type_until("jc", "[y/N]")
+        type_until("y\n", "Message")
+        type_until("-b is two\n", "Press Enter")
+    assert box.done("git", "show", "--format=%s", "--name-only").split("\n") == ["-b is two", "", "src/b.py", ""]
+    assert box.done("git", "status", "--porcelain", "-uno") == ""
+
+
+def test_the_work_of_an_ended_session_is_shown_until_it_is_committed(box):
+    """Nobody is at work there, so the hub records the checkout only because somebody looks."""
+
+    def shown():
+        return [(one["name"], one["state"]) for worktree in overview(box)["worktrees"] for one in worktree["agents"]]
+
+    first, second = two_agents(box)
+    write(first, "src/a.py", "a = 2\n")
+    second.end()
+    first.end()
+    box.stop_hub()
+    assert shown() == [("claude-1", "ended")]
+    box.done("git", "-c", "core.hooksPath=/dev/null", "commit", "-qam", "a")
+    end = time.monotonic() + 20
+    while shown():
+        assert time.monotonic() < end
+    assert box.synapse("status", "--json").json()["agents"] == []
+
+
+def test_a_refused_agent_waits_only_until_it_does_something_else(box):
+    first, second = two_agents(box)
+    write(first, "src/a.py", "a = 2\n")
+    write(second, "src/b.py", "b = 2\n")
+    assert second.command("git add -A && git commit -qm all")
+    assert waiting(box) == set()
+    write(first, "src/d.py", "d = 2\n")
+    for refused, moves_on in (("src/a.py", "src/b.py"), ("src/d.py", "src/c.py")):  # to its own file, to a new one
+        assert "claude-1" in second.edit(box.cwd / refused)
+        assert waiting(box) == {("claude-2", "claude-1")}
+        write(second, moves_on, "b = 3\n")
+        assert waiting(box) == set()
+
+
+def test_a_claim_that_waits_is_shown_while_it_does(box):
+    box.cwd = box.init()
+    box.done("synapse-git", "claim", "src", agent="ana")
+    command = [PROGRAMS / "synapse-git", "claim", "--wait", "60s", "--agent", "ben", "-t", "b", "src/a.py"]
+    with subprocess.Popen(command, cwd=box.cwd, env=box.env, stdout=subprocess.DEVNULL) as ben:
+        end = time.monotonic() + 20
+        while not waiting(box):
+            assert time.monotonic() < end
+        box.done("synapse-git", "claim", "-t", "other", "docs", agent="ben")
+        assert waiting(box) == {("ben", "ana")}
+        box.done("synapse-git", "release", agent="ana")
+    assert ben.returncode == 0 and waiting(box) == set()
+
+
+def test_doctor_leaves_nothing_in_the_views(box):
+    box.cwd = box.init()
+    box.done("synapse-git", "install")
+    box.done("synapse-git", "doctor")
+    assert "doctor-" not in json.dumps(overview(box)) + box.done("synapse-git", "status", "--all", "--json")
+
+
+def test_a_claim_that_restores_the_guard_does_not_call_it_missing(box):
+    box.cwd = box.init()
+    box.done("synapse-git", "install")
+    box.done("git", "config", "core.hooksPath", ".x")
+    told = box.synapse("claim", "src/a.py").text
+    assert "It is back now" in told and "not installed" not in told
+
+
+def test_the_person_gets_no_empty_row_for_having_been_here(box, repo):
+    box.done("sh", "-c", "synapse-git claim src && synapse-git claim docs --agent ana && synapse-git release")
+    (worktree,) = hub_client.query(box.env, "/v2/overview").document["worktrees"]
+    assert [one["name"] for one in worktree["agents"]] == ["ana"]

@@ -1,0 +1,128 @@
+"""What a call or a command reads of the history does not grow with it. SQLite's steps are counted, not time."""
+
+import sqlite3
+import time
+from contextlib import closing
+
+import pytest
+
+from synapse_git.history import handover, losses, turns, upkeep
+from synapse_git.history.attribution import Call
+from synapse_git.history.calls import Calls
+from synapse_git.history.recover import Archive
+from synapse_git.history.store import UNREPORTED, Store
+from tests.history.grown import grow
+from tests.history.in_process import store_of
+
+FEW, MANY = 1500, 6000
+# Reading one more row takes a few steps, so this is far less than a scan of any kind of row.
+SLACK_STEPS = 100
+
+
+class Steps:
+    """Counts the virtual machine steps of every connection that is opened from now on."""
+
+    def __init__(self, monkeypatch):
+        self._count = 0
+        connect = sqlite3.connect
+
+        def counted(*arguments, **options):
+            connection = connect(*arguments, **options)
+            connection.set_progress_handler(self._step, 1)
+            return connection
+
+        monkeypatch.setattr(sqlite3, "connect", counted)
+
+    def _step(self):
+        self._count += 1
+
+    def of(self, action):
+        before = self._count
+        action()
+        return self._count - before
+
+
+def costs(box, entries, monkeypatch, *, as_last_release=False):
+    """By action, its steps in a new repository whose history has that many entries."""
+    root = box.cwd = box.init(f"repo-{entries}")
+    with store_of(box.env, root) as store:
+        worktree = store.worktree(str(root)).id
+        grow(store, worktree, entries, "src/a.py")
+        if as_last_release:
+            keep_only_the_first_indexes(store)
+    with store_of(box.env, root) as store:
+        assert len(store.entries()) == entries
+    with monkeypatch.context() as patch:
+        steps = Steps(patch)
+        with store_of(box.env, root) as store:
+            return {name: steps.of(action) for name, action in actions(box, store, worktree).items()}
+
+
+def keep_only_the_first_indexes(store):
+    first = {"files_by_blob", "provisional_files", "pending_files", "provisional_entries"}
+    for (name,) in store.execute("SELECT name FROM sqlite_master WHERE type = 'index' AND sql IS NOT NULL"):
+        if name not in first:
+            store.execute(f"DROP INDEX {name}")
+    store.execute("CREATE INDEX entries_by_path ON entries (path)")
+    store.execute("CREATE INDEX stashed_entries ON entries (worktree, stash) WHERE status != '' AND stash != ''")
+    store.execute("CREATE INDEX open_entries ON entries (status) WHERE status != ''")
+
+
+def actions(box, store, worktree):
+    calls, call, now = Calls(store), Call("call", "ana", time.time(), "a command"), time.time()
+    archive = Archive(store, str(box.cwd / ".git"))
+
+    def record(script):
+        box.done("sh", "-c", script)
+        archive.catch_up()
+
+    return {
+        "open": lambda: Store(store.folder).close(),
+        "an edit": lambda: record("echo one >>src/a.py; echo new >new"),
+        "a loss": lambda: record("git checkout -q src/a.py; rm new"),
+        "a stash": lambda: record("echo two >>src/a.py") or record("git stash -q") or record("git stash pop -q"),
+        "a call": lambda: calls.put(call) or calls.close(call),
+        "a turn": lambda: turns.record(store, "ana", now),
+        "the last turn": lambda: store.entries("worktree = ? AND at >= ?", worktree, now),
+        "a file's last change": lambda: next(store.entries_of(worktree, "src/a.py")),
+        "a new worktree's edit": lambda: store.returnable(worktree + 9, "src/a.py", 10),
+        "work that is aside": lambda: store.entries(
+            "path = ? AND worktree = ? AND status != '' AND at > ?", b"src/a.py", worktree, now
+        ),
+        "losses": lambda: (losses.recent(store), store.entries("status != '' AND status = ?", UNREPORTED)),
+        "stashes": lambda: losses.stashes_with_work(store),
+        "owners": lambda: upkeep.owners(store),
+        "a subagent's end": lambda: handover.rename_author(store, ("commit", "stash"), ["ana/1"], "ana"),
+        "diff": lambda: box.done("synapse-git", "diff"),
+        "commit": lambda: box.done("synapse-git", "commit", "-m", "change"),
+    }
+
+
+@pytest.mark.parametrize("as_last_release", [False, True])
+def test_nothing_reads_more_of_a_larger_history(box, monkeypatch, as_last_release):
+    for name, value in box.env.items():
+        monkeypatch.setenv(name, value)
+    top = box.cwd
+    few = costs(box, FEW, monkeypatch)
+    box.cwd = top
+    many = costs(box, MANY, monkeypatch, as_last_release=as_last_release)
+    assert all(few.values())
+    assert {name: (few[name], steps) for name, steps in many.items() if steps > few[name] + SLACK_STEPS} == {}
+
+
+def test_a_subagents_commits_go_to_its_session(tmp_path):
+    with closing(Store(str(tmp_path / "history"))) as store:
+        for kind, key, agent in (("commit", "1", "ana/1"), ("commit", "2", "ana/10"), ("stash", "3", "ana/1")):
+            handover.set_author(store, kind, key, agent, "session")
+        handover.rename_author(store, ("commit",), ["ana/1"], "ana")
+        authors = [handover.author(store, *fact)[0] for fact in (("commit", "1"), ("commit", "2"), ("stash", "3"))]
+    assert authors == ["ana", "ana/10", "ana/1"]
+
+
+def test_a_history_that_cannot_get_its_new_indexes_now_is_still_read(tmp_path, monkeypatch):
+    monkeypatch.setattr("synapse_git.history.database._LOCK_TIMEOUT_S", 0.0)
+    with closing(Store(str(tmp_path / "history"))) as store:
+        grow(store, store.worktree("/repo").id, 10, "a")
+        keep_only_the_first_indexes(store)
+        with store.transaction(), closing(Store(store.folder)) as other:
+            assert len(other.entries()) == 10

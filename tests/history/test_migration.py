@@ -1,0 +1,64 @@
+"""What the real code of release 0.2.0 kept of unfinished work is taken over."""
+
+import json
+
+import pytest
+
+from tests.box import Box
+from tests.hooking import picture
+from tests.hub.watch.watching import lost, until
+from tests.releases import Installation
+
+_KEEP = "import os; from synapse_git import backups; backups.keep_copy(os.getcwd(), os.getcwd() + '/.git', 'a test')"
+
+
+def hook(box, session, event, tool, **given):
+    """What the hook in Claude Code's settings answers."""
+    group = json.loads((box.home / ".claude/settings.json").read_text())["hooks"][event][0]
+    payload = {"session_id": session, "cwd": str(box.cwd), "hook_event_name": event}
+    payload |= {"tool_name": tool, "tool_input": given}
+    # The agent is this process: a shell in between would end, and the session with it.
+    return box.done("bash", "-c", group["hooks"][0]["command"], stdin=json.dumps(payload).encode())
+
+
+@pytest.fixture(scope="module")
+def upgraded(tmp_path_factory):
+    """A session has edited src/a.py and the person src/b.py; two files were lost."""
+    root = tmp_path_factory.mktemp("migration")
+    program = Installation(root / "program", "ae5669d")
+    with Box(root) as box:
+        program.activate(box)
+        box.cwd = box.init()
+        box.done("sh", "-c", "synapse-git install && synapse-git agents install claude --user")
+        box.write("src/b.py", "by hand\n")
+        path = str(box.cwd / "src/a.py")
+        hook(box, "s1", "PreToolUse", "Write", file_path=path)
+        box.write("src/a.py", "by the agent\n")
+        hook(box, "s1", "PostToolUse", "Write", file_path=path)
+        box.write("run.sh", "precious\n").chmod(0o755)
+        box.write("docs/guide.md", "unfinished\n")
+        box.done(program.python, "-I", "-c", _KEEP)
+        box.done("sh", "-c", "rm run.sh && git checkout -q docs")
+        owners = box.state / "edit-history.json"
+        until(lambda: owners.exists() and "src/a.py" in owners.read_text())
+        box.stop_hub()
+        program.upgrade()
+        yield box
+
+
+def test_each_uncommitted_file_keeps_its_owner(upgraded):
+    box = upgraded
+    assert "permissionDecision" in hook(box, "s1", "PreToolUse", "Bash", command="git checkout src/b.py")
+    assert "permissionDecision" not in hook(box, "s1", "PreToolUse", "Bash", command="git checkout src/a.py")
+
+
+def test_old_copies_are_listed_and_come_back_and_stay_as_they_are(upgraded):
+    box = upgraded
+    store = box.cwd / ".git/synapse/copies"
+    before = picture(store)
+    assert lost(box).keys() == {"run.sh", "docs/guide.md"}
+    box.done("synapse-git", "recover", ".")
+    assert picture(box.cwd)["run.sh"] == ("755", "precious\n")
+    assert (box.cwd / "docs/guide.md").read_text() == "unfinished\n"
+    assert f"rm -rf {store}" in box.done("synapse-git", "recover", "--forget", "run.sh")
+    assert picture(store) == before

@@ -1,0 +1,127 @@
+"""What passes between a hook and the hub, and what an agent is told when that fails."""
+
+import ast
+import json
+import os
+import re
+import shutil
+import signal
+import time
+from pathlib import Path
+
+import pytest
+
+from synapse_git.agents import agent_names
+from synapse_git.base import files, hub_process
+from synapse_git.base.constants import MAX_HOOK_PAYLOAD_BYTES
+from synapse_git.client import hook_protocol, hub_client
+from synapse_hooks.agents import configuration
+from synapse_hub.guard.transport.hook_pipes import HookPipes
+from tests.faults.scale import times
+from tests.hooking import allowed, claim, log, script
+from tests.hub.watch.watching import until
+
+AGENTS_TIMEOUT_S = 10
+
+
+def _payload(box, command):
+    call = {"session_id": "s", "cwd": str(box.cwd), "tool_name": "Bash", "tool_input": {"command": command}}
+    return json.dumps(call).encode()
+
+
+def _before(box, command, **env):
+    """What Claude Code is told before it runs ``command``."""
+    configuration.install_launcher(box.env)
+    began = time.monotonic()
+    hook = configuration.launcher(box.env)
+    ended = box.run(hook, "claude", "PreToolUse", stdin=_payload(box, command), env=env)
+    assert ended.code == 0 and time.monotonic() - began < AGENTS_TIMEOUT_S
+    return ended.json().get("hookSpecificOutput", {})
+
+
+def _fails_closed(box, why):
+    denied = _before(box, "git reset --hard")
+    assert denied["permissionDecision"] == "deny" and why in denied["permissionDecisionReason"]
+    passed = _before(box, "ls")
+    assert "permissionDecision" not in passed and "not checked" in passed["additionalContext"]
+
+
+def test_only_what_the_hub_reads_is_written_to_disk(box, tmp_path):
+    box.env["XDG_STATE_HOME"] = str(tmp_path)
+    requests = []
+    pipes = HookPipes(str(tmp_path / "synapse-git/pipes"), lambda raw: requests.append(raw) or "{}")
+    pipes.open()
+    _before(box, "ls", API_KEY="hunter2", GIT_ASKPASS="hunter2", OPENCODE_API_KEY="hunter2", SYNAPSE_AGENT="it's\nme")
+    pipes.close()
+    (request,) = requests
+    assert b"hunter2" not in request and b"\0SYNAPSE_AGENT=it's\nme\0" in request
+
+
+def test_every_variable_that_tells_who_asks_is_sent():
+    nodes = ast.walk(ast.parse(Path(agent_names.__file__).read_text()))
+    texts = {node.value for node in nodes if isinstance(node, ast.Constant) and isinstance(node.value, str)}
+    variables = {text for text in texts if re.fullmatch("[A-Z][A-Z_]{4,}", text)} - {"INVALID_REQUEST"}
+    assert "CLAUDE_CODE_SESSION_ID" in variables
+    assert variables <= set(hook_protocol.VARIABLES)
+
+
+def test_a_large_call_is_checked_while_the_hub_starts(own_hub):
+    claim(own_hub, "bob", "src/b.py")
+    own_hub.stop_hub()
+    told = _before(own_hub, "cat >src/b.py <<'END'\n" + "some text here\n" * times(80_000, 350_000) + "END")
+    assert "src/b.py is held by bob" in told["permissionDecisionReason"]
+
+
+def test_a_call_over_the_limit_is_denied_with_the_limit(box, repo):
+    told = _before(box, "echo " + "x" * (MAX_HOOK_PAYLOAD_BYTES + 200_000) + "; git reset --hard")
+    assert told["permissionDecision"] == "deny" and "64 MiB" in told["permissionDecisionReason"]
+
+
+def test_without_a_working_hub_only_harmless_calls_pass(own_hub):
+    """It hangs; then it cannot start; then another one stands in its place."""
+    pid = own_hub.hub_pid()
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        _fails_closed(own_hub, "timed out")
+    finally:
+        assert hub_process.end(pid, signal.SIGKILL)
+    (own_hub.state / "journal.db").write_bytes(b"broken")
+    for file in own_hub.state.glob("journal.db-*"):
+        file.unlink()
+    _fails_closed(own_hub, "the hub ended at once")
+    for file in own_hub.state.glob("journal.*"):
+        file.unlink()
+    own_hub.done("synapse-git", "hub", "start", cwd=own_hub.home)
+    _fails_closed(own_hub, "not the one that granted")
+
+
+@pytest.mark.parametrize(("command", "expected"), [("git clean -fd", '"deny"'), ("ls", "not checked")])
+def test_an_agents_hook_of_an_unknown_protocol_is_answered_in_its_dialect(box, repo, command, expected):
+    request = f"synapse 9\0agent-hook\x001\0{repo}\x002\0claude\0PreToolUse\0new\0".encode() + _payload(box, command)
+    deadline = time.monotonic() + 10
+    with hub_client.connect(box.env, deadline=deadline, start_deadline=deadline) as line:
+        assert expected in line.ask("POST", "/v2/hooks", (), request).body.decode()
+
+
+def test_a_hook_that_asks_again_gets_the_first_answer(own_hub):
+    """The hub's Git takes longer than the script waits at the pipes, and is asked only once."""
+    claim(own_hub, "bob", "src/b.py")
+    own_hub.stop_hub()
+    slow = f'case "$*" in *--cached*) echo diff >>$HOME/log; sleep 1.5 ;; esac\nexec {shutil.which("git")} "$@"'
+    script(own_hub.home / "bin/git", slow)
+    own_hub.done("synapse-git", "hub", "start", env={"PATH": f"{own_hub.home}/bin:{own_hub.env['PATH']}"})
+    own_hub.write("src/a.py")
+    own_hub.done("git", "add", "src/a.py")
+    allowed(own_hub.run(own_hub.cwd / ".git/hooks/prepare-commit-msg", agent="ana"))
+    assert log(own_hub) == ["diff"]
+
+
+def test_the_periodic_task_goes_on_after_an_exception(own_hub):
+    """It cannot write its PID file for a while. Afterwards it does."""
+    pid_file = own_hub.state / "pipes/pid"
+    obstacle = own_hub.state / f"pipes/pid{files.DRAFT}"
+    obstacle.mkdir()
+    pid_file.unlink()
+    until(lambda: "Traceback" in (own_hub.state / "hub.log").read_text())
+    obstacle.rmdir()
+    until(pid_file.exists)

@@ -1,0 +1,232 @@
+"""The person says yes: in the agent program's own prompt, or with ``allow``."""
+
+from __future__ import annotations
+
+import json
+import os
+import pty
+import subprocess
+import time
+from contextlib import suppress
+from functools import partial
+
+import pytest
+
+from synapse_git.agents import pending_calls
+from synapse_git.agents.pending_calls import PendingCall
+from synapse_git.base.constants import ALLOW_SECONDS
+from tests.agents.agents import agent
+from tests.box import PROGRAMS
+from tests.hub.team.hosts import until
+
+RESET = "git reset -q --hard"
+
+
+def test_a_yes_in_the_prompt_is_logged_recoverable_and_no_loss_to_undo(box, repo, claude):
+    session = claude("one")
+    file = box.write("src/a.py", "by hand\n")
+    assert "src/a.py" in session.tries(RESET).asked
+    assert file.read_text() == "by hand\n"
+    done = session.tries(RESET, yes=True)
+    assert (done.status, done.said) == (0, "")
+    events = box.synapse("log", "--json").out
+    assert events.count('"allowed"') == 1
+    assert box.synapse("allow", "--list", "--json").json()["waiting"] == []
+    box.done("synapse-git", "recover", "src/a.py")
+    assert file.read_text() == "by hand\n"
+    assert session.tries(RESET).asked
+
+
+def test_what_only_gits_hook_finds_is_asked_when_the_command_is_repeated(box, repo, claude):
+    session = claude("one")
+    box.write("src/a.py", "by hand\n")
+    (box.home / "commit.sh").write_text("git commit -qam all\n")
+    first = session.tries("sh ~/commit.sh", yes=True)
+    assert (first.status, first.asked) == (1, "")
+    assert "repeat exactly the same command" in first.said
+    second = session.tries("sh ~/commit.sh", yes=True)
+    assert second.status == 0
+    assert "src/a.py" in second.asked
+    box.write("src/a.py", "by hand again\n")
+    assert session.tries("sh ~/commit.sh").status == 1
+
+
+def test_allow_lets_that_command_of_that_session_through_once(box, repo):
+    box.done("synapse-git", "agents", "install", "codex")
+    first, second = agent(box, "codex", "one", repo), agent(box, "codex", "two", repo)
+    box.write("src/a.py", "by hand\n")
+    assert "no call waits" in box.synapse("allow").err
+    assert "synapse-git allow" in first.command(RESET)
+    shown = box.done("synapse-git", "allow")
+    assert f"$ {RESET}" in shown
+    assert "src/a.py" in shown
+    box.stop_hub()
+    assert second.command(RESET)
+    assert first.command(f"{RESET} HEAD")
+    assert first.command(RESET) == ""
+    assert first.command(RESET)
+
+    several = box.synapse("allow", "--json")
+    assert (several.code, several.json()["allowed"]) == (1, None)
+    (chosen,) = (one["id"] for one in several.json()["waiting"] if one["agent"] == "codex-2")
+    assert box.synapse("allow", chosen, "--json").json()["allowed"]["command"] == RESET
+    # The yes was for the person's work, not for what another agent has written since.
+    first.edit(repo / "src/b.py")
+    box.write("src/b.py", "by an agent\n")
+    first.edited(repo / "src/b.py")
+    assert "codex-1" in second.command(RESET)
+
+
+def test_a_prompt_that_was_declined_lends_no_yes_to_the_next_command(box, repo):
+    box.done("synapse-git", "agents", "install", "copilot")
+    session = agent(box, "copilot", "one", repo)
+    box.write("src/a.py", "by hand\n")
+    (asked,) = session.fire("preToolUse", session.payload("shell", command=RESET))
+    assert asked.json()["permissionDecision"] == "ask"
+    assert session.command("sh commit.sh") == ""
+    assert "src/a.py" in box.git("commit", "-qam", "all").err
+
+
+def test_an_agent_cannot_allow(box, repo, claude):
+    session = claude("one")
+    box.write("src/a.py", "by hand\n")
+    assert session.tries(RESET).asked
+    (box.home / "yes.sh").write_text("unset CLAUDECODE CLAUDE_CODE_SESSION_ID\nsynapse-git allow\n")
+    assert session.tries("synapse-git allow").status == 1
+    assert "NOT_AUTHORISED" in session.tries("sh ~/yes.sh").said
+    assert session.tries(RESET).asked
+
+
+def test_a_yes_expires_and_a_command_is_shown_as_text(box, monkeypatch):
+    call = PendingCall("codex-1", "one", "/somewhere", "rm a\x1b[2J\nrm b", "a is yours")
+    pending_calls.put(box.env, call)
+    shown = box.done("synapse-git", "allow")
+    assert "\x1b" not in shown
+    assert "  $ rm b\n" in shown
+    assert pending_calls.find(box.env, call).allowed
+    later = time.time() + ALLOW_SECONDS
+    monkeypatch.setattr(time, "time", lambda: later)
+    assert pending_calls.find(box.env, call) is None
+
+
+def test_a_call_waits_in_its_own_worktree_until_the_person_says_no(box, repo, claude):
+    box.done("git", "worktree", "add", "-q", ".claude/worktrees/x")
+    inner = repo / ".claude/worktrees/x"
+    claude("outer").writes("src/b.py")
+    session, transcript = claude("one", cwd=inner), box.home / "transcript.jsonl"
+    box.write("src/a.py", "by hand\n", cwd=inner)
+    assert session.tries(RESET, declined=True, tool_use_id="call-1", transcript_path=str(transcript)).asked
+    assert box.done("synapse-git", "status").count("asks you") == 1
+    result = {"tool_use_id": "call-1", "is_error": True, "content": "The user doesn't want to proceed."}
+    transcript.write_text(json.dumps({"message": {"content": [result]}}) + "\n")
+    until(lambda: "asks you" not in box.done("synapse-git", "status"))
+
+
+def test_an_agent_that_has_gone_on_is_not_shown_as_waiting_and_can_still_be_allowed(box, repo, claude):
+    def is_shown():
+        return any(row["asks"] for row in box.synapse("status", "--json").json()["agents"])
+
+    session = claude("one")
+    box.write("src/a.py", "by hand\n")
+    assert session.tries(RESET).asked
+    session.runs("git status")
+    assert is_shown()
+    session.writes("src/b.py")
+    assert not is_shown()
+    box.done("synapse-git", "allow")
+    session.runs(RESET)
+
+
+@pytest.mark.parametrize("how", ["exit", "kill", "clear"])
+def test_questions_and_an_unused_yes_end_with_their_session(box, repo, claude, how):
+    first, other = claude("one"), claude("other")
+    box.write("src/a.py", "by hand\n")
+    assert first.tries(RESET).asked
+    box.done("synapse-git", "allow")
+    assert first.tries("git stash", agent_id="sub").asked
+    assert other.tries(RESET).asked
+    if how == "clear":
+        first.event("SessionEnd", reason="clear")
+    else:
+        first.end(suddenly=how == "kill")
+    until(lambda: [call.session for call in pending_calls.waiting(box.env)] == ["other"])
+    assert claude("one", "resume").tries(RESET).asked
+
+
+@pytest.mark.parametrize(("attended", "left"), [("1", []), ("0", ["git stash"])])
+def test_only_a_question_that_the_person_has_seen_ends_with_their_next_prompt(box, claude, monkeypatch, attended, left):
+    monkeypatch.setitem(box.env, "CLAUDE_CODE_SESSION_ATTENDED", attended)
+    session = claude("one")
+    box.write("src/a.py", "by hand\n")
+    assert session.tries(RESET).asked
+    box.done("synapse-git", "allow")
+    assert session.tries("git stash").asked
+    session.event("Stop")
+    session.event("UserPromptSubmit", prompt="<task-notification>done")
+    assert len(pending_calls.waiting(box.env)) == 1
+    session.event("UserPromptSubmit", prompt="go on")
+    assert [call.command for call in pending_calls.waiting(box.env)] == left
+    session.runs(RESET)
+
+
+def typed_at_a_terminal(box, *arguments, answer, meanwhile=lambda: None):
+    """The exit status of ``allow``, and what it showed. ``answer`` is typed if it asks."""
+    ours, theirs = pty.openpty()
+    command = [PROGRAMS / "synapse-git", "allow", *arguments]
+    with subprocess.Popen(command, env=box.env, cwd=box.home, stdin=theirs, stdout=theirs, stderr=theirs) as process:
+        os.close(theirs)
+        shown = b""
+        with open(ours, "r+b", buffering=0) as terminal, suppress(OSError):  # Linux ends a terminal with EIO
+            while more := terminal.read(4096):
+                shown += more
+                if shown.endswith(b"[y/N] "):
+                    meanwhile()
+                    terminal.write(answer)
+    return process.returncode, shown.decode()
+
+
+@pytest.mark.parametrize(
+    ("arguments", "answer", "allowed"),
+    [((), b"\n", False), (("--json",), b"\x04", False), ((), b"Y\n", True), (("--yes",), b"n\n", True)],
+)
+def test_on_a_terminal_allow_shows_the_call_and_asks(box, arguments, answer, allowed):
+    call = PendingCall("codex-1", "one", "/somewhere", "rm a", "a is yours")
+    pending_calls.put(box.env, call)
+    status, shown = typed_at_a_terminal(box, *arguments, answer=answer)
+    assert shown.count("$ rm a") == 1
+    assert (status, pending_calls.find(box.env, call).allowed) == (0 if allowed else 1, allowed)
+
+
+def test_a_yes_counts_only_for_the_question_that_was_shown(box):
+    call = PendingCall("codex-1", "one", "/somewhere", "rm a", "a is yours")
+    pending_calls.put(box.env, call)
+    more_at_stake = partial(pending_calls.put, box.env, call._replace(reason="a and b are yours"))
+    status, shown = typed_at_a_terminal(box, answer=b"y\n", meanwhile=more_at_stake)
+    assert (status, pending_calls.find(box.env, call).allowed) == (1, False)
+    assert "changed meanwhile" in shown
+
+
+def test_a_question_of_the_previous_release_still_waits(box):
+    pending_calls.put(box.env, PendingCall("codex-1", "one", "/somewhere", "rm a"))
+    (file,) = box.home.glob("**/pending-calls/*")
+    file.write_text(
+        json.dumps({key: value for key, value in json.loads(file.read_text()).items() if key != "prompted"})
+    )
+    assert "$ rm a" in box.done("synapse-git", "allow")
+
+
+def test_allow_takes_the_call_of_the_repository_where_it_is_typed(box, repo):
+    pending_calls.put(box.env, PendingCall("codex-1", "one", "/elsewhere", "rm there"))
+    pending_calls.put(box.env, PendingCall("codex-2", "two", str(repo / "src"), "rm here"))
+    assert "$ rm here" in box.done("synapse-git", "allow")
+    assert [call.command for call in pending_calls.waiting(box.env)] == ["rm there"]
+
+
+def test_a_no_in_the_prompt_ends_the_wait(box, repo, claude, monkeypatch):
+    monkeypatch.setitem(box.env, "CLAUDE_CODE_SESSION_ATTENDED", "1")
+    session = claude("one")
+    box.write("src/a.py", "by hand\n")
+    assert session.tries(RESET).asked
+    assert pending_calls.awaited(box.env)
+    session.event("Stop")
+    assert not pending_calls.awaited(box.env)

@@ -1,0 +1,127 @@
+"""Words that come from Git's listings, `find` and the usual filters. The real programs are the oracle."""
+
+from __future__ import annotations
+
+import random
+import shlex
+import subprocess
+
+import pytest
+
+from synapse_hub.guard.rules.resolve import expanded
+from synapse_hub.guard.shell.parser import TooComplex, read
+from tests.faults import scale
+from tests.hub.guard.rules.test_effects_fuzz import MARK_AS_GUARDED, environment
+
+SET_UP = """
+git init -q -b main --template= . && mkdir -p d/e hollow fresh build && echo build >.gitignore && ln -s d link
+for f in a b gone old staged d/x.py d/e/Y.PY; do echo "the file $f" >$f; done
+git add . && git commit -qm base && git branch merged && git branch fix/Old && git worktree add -q .git/w -b used
+git switch -qc topic && git commit -q --allow-empty -m 'a topic' && git branch -qu main && git switch -q main
+git remote add origin /missing && git config branch.merged.remote origin
+git config branch.merged.merge refs/heads/merged
+echo x | tee a staged d/x.py new d/new.py fresh/f build/out >/dev/null; : >d/empty
+git add staged && git mv old renamed && rm gone && touch -t 202001010000 new
+git init -q --template= build/nested && touch build/nested/f
+git config alias.again '!git again; git again; git again'
+"""
+KNOWN = [
+    *("git branch", "git branch -v", "git branch -vv", "git branch --list 'fix/*' topic", "git branch --merged"),
+    *("git branch --no-merged main", "git branch --contains topic", "git branch --merged=topic --no-contains topic"),
+    *("git branch --format '%(refname:short) %(upstream:track)'", "git branch --show-current"),
+    *("git for-each-ref --format='%(refname:short)' refs/heads", "git for-each-ref 'refs/heads/*'"),
+    *("git merge-base HEAD topic", "git rev-parse topic", "git rev-parse --abbrev-ref HEAD", "git rev-parse --git-dir"),
+    *("git -C d rev-parse --git-dir", "git -C .git/w rev-parse --git-common-dir"),
+    *("git diff --name-only", "git diff --name-only --cached", "git diff HEAD --name-only"),
+    *("git diff --name-only --diff-filter=D", "git diff --name-only -- '*.py' a"),
+    *("git -C d diff --name-only", "git -C d diff --name-only --relative"),
+    *("git ls-files -m", "git ls-files -d", "git ls-files -o", "git -C d ls-files -mo --exclude-standard"),
+    *("git ls-files -o --exclude-standard d",),
+    *("git status --porcelain", "git status -s -uall", "git status -s -uno | cut -c4-"),
+    *("git branch | grep -vE '^\\*|merged'", "git branch | grep -v '*'", "git branch | grep -v 'main\\|topic'"),
+    *("git branch | grep -iw old", "git branch | grep -Fx '* main'", "git branch | egrep -e '^\\s+(fix|top)'"),
+    *("git branch -vv | grep ': gone]' | awk '{print $1}'", "git branch -v | awk '!/main/ {print $NF}'"),
+    *("git branch | sed 's/^[[:space:]*+]*//' | sed /main/d", "git branch | tr -d ' *' | sort -r | head -2"),
+    *("git branch | tail -n +2 | cut -d/ -f2", 'git branch | grep -v "$(git branch --show-current)" | tail -1'),
+    *("find d", "find d/ link -type f", "find link/ -iname '*.py'", "find . -maxdepth 1 -type l", "find missing"),
+    *("find . -name .git -prune -o -empty -print", "find d -mindepth 2", "find d ! -path '*/e/*' -a -not -type d"),
+    *("find d \\( -name 'x*' -o -name '[^a-m]*.py' \\) -type f", "find new a -mtime +7", "find new a -mmin -60"),
+    "find d -depth -name e -prune -o -print",
+]  # fmt: skip
+UNKNOWN = [
+    *("git branch made", "git branch -v made", "git branch -D topic", "git diff --name-only --output=made"),
+    *("git -c core.pager=x branch", "git branch | sort -o made", "git branch | tee made", "git branch | grep a b"),
+    *("git branch | sed 's/a/b/w made'", "git branch | sed 's/[/]/w/'", "git branch | awk '{print $1 > \"made\"}'"),
+    *("git branch | grep -E 'a{2}'", "git branch | grep '\\(a\\)\\1'", "git branch | grep -e a -e b"),
+    *("git branch --merged missing", "git diff --name-only topic", "git diff --name-only -- ':!a'"),
+    *("git -C build/nested ls-files -o", "git init -q made; git -C made branch", "git stash; git diff --name-only"),
+    *("git switch topic; git branch --merged", "find -L d", "find d -size 0", "find d \\( -name a", "find d -o"),
+    "cp -r d made; find made",
+]
+
+
+@pytest.fixture(scope="module")
+def top(tmp_path_factory):
+    top = tmp_path_factory.mktemp("listings").resolve()
+    subprocess.run(["bash", "-ec", SET_UP + MARK_AS_GUARDED], cwd=top, env=environment(top), check=True)
+    return top
+
+
+def foreseen(source, top):
+    return read(f'use "$({source})"', str(top), asks_git=True)[-1].words[1]
+
+
+def printed(source, top):
+    ended = subprocess.run(["bash", "-c", source], cwd=top, env=environment(top), capture_output=True, text=True)
+    return ended.stdout.rstrip("\n")
+
+
+@pytest.mark.parametrize("source", KNOWN)
+def test_the_output_is_that_of_the_real_programs(source, top):
+    order = sorted if source.startswith(("find", "git -C d ls-files")) else list
+    assert order(foreseen(source, top).split("\n")) == order(printed(source, top).split("\n"))
+
+
+@pytest.mark.parametrize("source", UNKNOWN)
+def test_the_output_of_other_forms_is_unknown(source, top):
+    assert foreseen(source, top) is None
+    assert not (top / "made").exists() and not (top / ".git/refs/heads/made").exists()
+
+
+@pytest.mark.parametrize(
+    ("line", "expected"),
+    [
+        ("git switch topic; use $(git branch --list main topic | grep -v '\\*')", ["main"]),
+        ("git branch --no-merged main | while read -r b; do use \"$b\"; done", ["topic"]),
+        ("git branch | grep nothing | xargs -r use", []),
+        ("git ls-files -z -d | xargs -0 -n1 use", ["gone"]),
+    ],
+)  # fmt: skip
+def test_the_words_reach_the_command(line, expected, top):
+    commands = read(line, str(top), asks_git=True)
+    assert [word for command in commands if command.program == "use" for word in command.words[1:]] == expected
+
+
+def test_an_alias_that_multiplies_itself_is_refused(top):
+    with pytest.raises(TooComplex, match="aliases"):
+        list(expanded(read("git again", str(top))))
+
+
+def expression(chance, depth=0):
+    parts = []
+    for _ in range(chance.randint(1, 3)):
+        is_group = depth < 2 and chance.random() < 0.3
+        atom = chance.choice(["a", "b", ".", "[^a]", "[a-c]", "\\.", "[[:digit:]]"])
+        atom = f"({expression(chance, depth + 1)}|{expression(chance, depth + 1)})" if is_group else atom
+        parts.append(atom + chance.choice(["", "", "*", "+", "?"]))
+    return "".join(parts)
+
+
+def test_regular_expressions_match_as_in_grep_and_sed(top):
+    chance = random.Random(1)
+    for _ in range(scale.times(40, 2000)):
+        lines = " ".join("".join(chance.choices("aabbc.1", k=chance.randint(1, 6))) for _ in range(12))
+        pattern = chance.choice(["", "", "^"]) + expression(chance) + chance.choice(["", "", "$"])
+        for command in (f"grep -E {shlex.quote(pattern)}", f"sed -E {shlex.quote(f's/{pattern}/-/g')}"):
+            source = f"printf '%s\\n' {lines} | {command}"
+            assert foreseen(source, top) == printed(source, top), source

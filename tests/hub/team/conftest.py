@@ -1,0 +1,56 @@
+"""Teams that tests start from."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import ExitStack
+from functools import cache
+from pathlib import Path
+
+import pytest
+
+from tests.box import Box
+from tests.hub.team import network
+from tests.hub.team.hosts import Host, found, join, origin, pair
+from tests.hub.team.network import Network, Wired
+
+missing = cache(network.missing)
+
+
+@pytest.fixture
+def team(box: Box, tmp_path: Path) -> Iterator[tuple[Host, Host]]:
+    """As `pair`."""
+    with pair(box, tmp_path) as hosts:
+        yield hosts
+
+
+@pytest.fixture(scope="session")
+def running(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Host, Host]]:
+    root = tmp_path_factory.mktemp("shared")
+    with Box(root) as box, pair(box, root) as hosts:
+        yield hosts
+
+
+@pytest.fixture
+def shared(running: tuple[Host, Host]) -> Iterator[tuple[Host, Host]]:
+    """As `team`, for tests that only claim, commit and write letters: one team serves them all."""
+    yield running
+    for host in running:
+        host.clear()
+
+
+@pytest.fixture
+def wired(box: Box, tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[Wired]:
+    """Host a, which owns the namespace, and host b, or those that the test names; each listens to the others."""
+    if why := missing():
+        pytest.skip(why)
+    upstream = origin(box)
+    with ExitStack() as stack:
+        net = stack.enter_context(Network())
+        hosts = [stack.enter_context(net.host(tmp_path, name)) for name in getattr(request, "param", "ab")]
+        for host in hosts:
+            host.clone(upstream)
+        for host in hosts[1:]:
+            joined = join(host, *found(hosts[0], at=net.address("a")), "--listen", f"{net.address(host.name)}:0")
+            assert joined.code == 0, joined.text
+        yield Wired(net, tuple(hosts))

@@ -1,0 +1,71 @@
+"""Joining a team while agents hold something: nothing of it is forgotten, and nothing is held twice."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from tests.box import Box
+from tests.hub.team.hosts import NAMESPACE, Host, found, join, origin
+
+
+@pytest.fixture
+def strangers(box: Box, tmp_path: Path) -> Iterator[tuple[Host, Host, str, str]]:
+    """Host a, which owns the namespace, host b, which has not joined yet, and how to join."""
+    upstream = origin(box)
+    with Host(tmp_path, "a") as a, Host(tmp_path, "b") as b:
+        a.clone(upstream)
+        b.clone(upstream)
+        url, token = found(a)
+        yield a, b, url, token
+
+
+def held(host: Host) -> list[tuple[str, str, str, str]]:
+    """What is live on a host: namespace, task, owner, tree."""
+    claims = host.synapse("status", "--all", "--json").json()["claims"]
+    return [(one["namespace"], one["task_id"], one["owner"], one["worktree"]) for one in claims]
+
+
+def test_what_agents_hold_goes_along_when_their_machine_joins(strangers: tuple[Host, Host, str, str]) -> None:
+    """With note and checkpoint, and held against everybody from then on; what belongs elsewhere stays."""
+    a, b, url, token = strangers
+    elsewhere = b.init("elsewhere")
+    assert b.synapse("claim", "docs", "-t", "other", agent="ben", cwd=elsewhere).code == 0
+    assert b.synapse("claim", "src/a.py", "-t", "login", "--note", "mine", agent="ben").code == 0
+    assert b.synapse("checkpoint", "-t", "login", "--data", '{"at": 7}', agent="ben").code == 0
+    joined = join(b, url, token)
+    assert joined.code == 0 and f"goes on in {NAMESPACE}: login" in joined.err, joined.text
+    assert (NAMESPACE, "login", "b/ben", "") in held(a)
+    assert sorted(one[1] for one in held(b)) == ["login", "other"]
+    shown = b.synapse("show", "login", "--json").json()
+    assert shown["checkpoint"] == {"at": 7} and shown["note"] == "mine"
+    assert a.synapse("claim", "src", agent="ana").code == 1
+    assert b.commit("src/a.py", "ben").code == 0
+
+
+def test_what_somebody_holds_in_the_team_already_stays_and_is_named(strangers: tuple[Host, Host, str, str]) -> None:
+    """What is in nobody's way goes along."""
+    a, b, url, token = strangers
+    assert a.synapse("claim", "docs", "-t", "theirs", "--shared", agent="ana").code == 0
+    assert b.synapse("claim", "src/a.py", "-t", "login", agent="ben").code == 0
+    assert b.synapse("claim", "docs/guide.md", "-t", "words", agent="ben").code == 0
+    joined = join(b, url, token)
+    assert joined.code == 0 and "words of ben: docs/guide.md overlaps what a/ana holds" in joined.err, joined.text
+    assert [one[1] for one in held(a)] == ["login", "theirs"]
+
+
+def test_who_cannot_tell_the_team_of_a_repository_hears_it_and_has_joined(
+    strangers: tuple[Host, Host, str, str],
+) -> None:
+    """Its remotes belong to two; and a token is not for the hub that made it."""
+    a, b, url, token = strangers
+    assert "lets another one in" in join(a, url, token).text
+    assert join(b, url, token).code == 0
+    b.done("git", "remote", "add", "fork", "https://host/me/api")
+    second = a.synapse("team", "init", "me/api", "--remote", "https://host/me/api", "--json").json()
+    joined = join(b, second["url"], second["token"])
+    assert joined.code == 0 and "asks a for claims in me/api" in joined.out and "git config" in joined.err, joined.text
+    shown = b.synapse("status")
+    assert shown.code == 0 and f"git config synapse.namespace {NAMESPACE}" in shown.err, shown.text

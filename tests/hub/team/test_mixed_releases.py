@@ -1,0 +1,90 @@
+"""A team of this release and the one before, with that release's real code."""
+
+import pytest
+
+from synapse_git import __version__
+from synapse_hub.team.feed import Freed, decode_line
+from tests.hub.team.hosts import NAMESPACE, Host, found, free_port, join, origin, until
+from tests.releases import RELEASES, Installation
+
+PREVIOUS_VERSION = "0.1.0"
+
+
+@pytest.fixture(scope="module")
+def previous(tmp_path_factory):
+    return Installation(tmp_path_factory.mktemp("previous") / "program", RELEASES[-1])
+
+
+@pytest.fixture
+def hosts(tmp_path, previous):
+    """Host `old` with the previous release, and host `new`."""
+    with Host(tmp_path, "old") as old, Host(tmp_path, "new") as new:
+        previous.activate(old)
+        yield old, new
+
+
+def peer(host):
+    (only,) = host.synapse("team", "status", "--json").json()["peers"]
+    return only
+
+
+@pytest.mark.parametrize("owner_name", ["old", "new"])
+def test_either_release_can_own_the_namespace(box, hosts, owner_name):
+    """Claims, commits and messages work both ways, and `team status` is right on both machines."""
+    old, new = hosts
+    owner, member = (old, new) if owner_name == "old" else (new, old)
+    upstream = origin(box)
+    for host in hosts:
+        host.clone(upstream)
+    joined = join(member, *found(owner), "--listen", "127.0.0.1:0")
+    assert joined.code == 0, joined.text
+    for host, other in ((old, new), (new, old)):
+        host.done("synapse-git", "claim", f"src/{host.name}.py", "-t", host.name, agent="ana")
+        refused = other.commit(f"src/{host.name}.py", "ben")
+        assert refused.code == 1 and f"{host.name}/ana" in refused.text, refused.text
+        other.done("git", "reset", "-q", "--hard")
+        host.done("synapse-git", "send", "--to", f"{other.name}/cy", "hello", agent="ana")
+        assert "hello" in other.synapse("inbox", agent="cy").out
+    member.done("synapse-git", "release", "-t", member.name, agent="ana")
+    until(lambda: peer(old)["standing"] == peer(new)["standing"] == "following")
+    assert peer(new)["version"] == PREVIOUS_VERSION
+    assert f"(version {PREVIOUS_VERSION})" in new.synapse("team", "status").out
+    if owner is new:
+        assert "Upgrade synapse-git there first" in new.synapse("team", "transfer", NAMESPACE, "old").text
+    old.stop_hub()
+    until(lambda: peer(new)["standing"] == "unreachable" and not peer(new)["connected"])
+
+
+def test_either_release_can_stand_by_for_the_other(tmp_path, hosts, database):
+    """The previous release makes the tables, without a format marker. No claim is lost in either takeover."""
+    old, new = hosts
+
+    def shared():
+        return "--listen", f"127.0.0.1:{free_port()}", "--journal", database
+
+    def claim(host, path):
+        return host.synapse("claim", path, "-t", f"{host.name}-{path}", agent=host.name)
+
+    for host in hosts:
+        host.cwd = host.init()
+        host.done("git", "config", "synapse.namespace", NAMESPACE)
+    old.done("synapse-git", "team", "init", NAMESPACE, *shared())
+    assert claim(old, "one").code == 0
+    new.done("synapse-git", "team", "standby", *shared())
+    hubs = new.synapse("team", "status", "--json").json()["hubs"]
+    assert [hub["version"] for hub in hubs] == [PREVIOUS_VERSION, __version__]
+    old.stop_hub()
+    until(lambda: claim(new, "two").code == 0)
+    assert "SCOPE_CONFLICT" in claim(new, "one").text
+    assert "stands by" in old.synapse("hub", "start").text
+    new.stop_hub()
+    until(lambda: "new-two" in old.synapse("status", "--all").out)
+    assert "old-one" in old.synapse("status", "--all").out
+
+
+def test_a_feed_may_hold_lines_and_fields_of_a_later_release():
+    """They are skipped, while a known line that is malformed is still an error."""
+    assert decode_line('{"kind": "later", "what": 1}') is None
+    assert decode_line('{"kind": "freed", "namespace": "n", "task_id": "t", "later": 1}') == Freed("n", "t")
+    with pytest.raises(ValueError, match="task_id"):
+        decode_line('{"kind": "freed", "namespace": "n"}')

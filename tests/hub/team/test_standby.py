@@ -1,0 +1,94 @@
+"""Hubs that share a journal, as whoever sets them up sees them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from synapse_git.base import hub_process
+from tests.hub.team.hosts import NAMESPACE, Host, free_port, join, until
+
+
+@pytest.fixture
+def leader(tmp_path: Path, database: str) -> Iterator[Host]:
+    with Host(tmp_path, "a") as host:
+        told = host.synapse("team", "init", NAMESPACE, "--listen", f"127.0.0.1:{free_port()}", "--journal", database)
+        assert told.code == 0, told.text
+        yield host
+
+
+def stand_by(host: Host, database: str) -> str:
+    """What `team standby` says."""
+    return host.synapse("team", "standby", "--listen", f"127.0.0.1:{free_port()}", "--journal", database).text
+
+
+def test_doctor_says_whether_another_hub_would_take_over(tmp_path: Path, leader: Host, database: str) -> None:
+    """And what a standby is, which commands on its machine are told as well."""
+    assert "no other hub would take over" in leader.synapse("doctor").text
+    with Host(tmp_path, "b") as standby:
+        assert "leads" in stand_by(standby, database)
+        assert "this hub stands by" in standby.synapse("hub", "start").text
+        refused = standby.synapse("claim", "x", "--json", cwd=standby.init())
+        assert refused.json()["reason"] == "JOURNAL_UNAVAILABLE" and "leads" in refused.json()["detail"]
+        assert "this hub stands by" in standby.synapse("doctor").text
+        pid = standby.hub_pid()
+        assert "leads" in stand_by(standby, database) and standby.hub_pid() == pid
+        told = leader.synapse("doctor").text
+        assert "takes a write in" in told and "waits for no standby" in told
+
+
+def test_nothing_is_lost_by_standing_by(tmp_path: Path, leader: Host, database: str) -> None:
+    """A hub with claims of its own stays what it is; and a password is not written where others read it."""
+    with Host(tmp_path, "b") as other:
+        other.cwd = other.init()
+        claimed = other.synapse("claim", "src", "-t", "mine", agent="ana")
+        assert claimed.code == 0, claimed.text
+        assert "agents hold claims on this machine" in stand_by(other, database)
+        assert "~/.pgpass" in stand_by(other, database.replace("synapse@", "synapse:secret@"))
+        assert other.synapse("renew", "-t", "mine", agent="ana").code == 0
+
+
+def test_a_hub_cannot_stand_by_for_nobody(tmp_path: Path, database: str) -> None:
+    """It is told what comes first."""
+    with Host(tmp_path, "b") as host:
+        assert "synapse-git team init" in stand_by(host, database)
+
+
+def test_a_member_learns_of_a_new_standby_at_once(tmp_path, leader, database):
+    """Long before the next idle line of the feed; also where the standby picks its port itself."""
+    with Host(tmp_path, "m") as member, Host(tmp_path, "b") as standby:
+        invitation = leader.synapse("team", "init", NAMESPACE, "--json").json()
+        assert join(member, invitation["url"], invitation["token"]).code == 0
+
+        def owner():
+            return member.synapse("team", "status", "--json").json()["peers"][0]
+
+        until(lambda: owner()["standing"] == "following")
+        assert owner()["standbys"] == []
+        standby.done("synapse-git", "team", "standby", "--listen", "127.0.0.1:0", "--journal", database)
+        until(lambda: owner()["standbys"], 3)
+        url = "https://" + standby.synapse("team", "status", "--json").json()["listen"]
+        assert f"that this hub knows: {url}\n" in member.synapse("team", "status").out
+
+
+def test_tables_of_a_newer_format_are_refused_and_left_alone(tmp_path, leader, database):
+    """By a hub that starts on them and by one that is to stand by."""
+    from synapse_hub.journal.postgres_store import Database
+
+    def contents():
+        tables = ("events", "snapshots", "leader", "files", "hubs")
+        return [connection.run(f"SELECT * FROM synapse_{table} ORDER BY 1").fetchall() for table in tables]
+
+    leader.stop_hub()
+    with closing(Database(database)) as connection, Host(tmp_path, "b") as other:
+        assert connection.run("UPDATE synapse_files SET body = '2' WHERE name = 'format' AND body = '1'").rowcount
+        before = contents()
+        refused = leader.synapse("claim", "x", cwd=leader.init())
+        assert refused.code == 3
+        for text in (refused.text, stand_by(other, database)):
+            assert "format 2, written by a newer synapse-git" in text and "Upgrade" in text, text
+        assert contents() == before
+        assert not Path(hub_process.state_dir(other.env), "hub.toml").exists()

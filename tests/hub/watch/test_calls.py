@@ -1,0 +1,222 @@
+"""Who wrote a file, for each kind of call that an agent makes, with a real hub."""
+
+import os
+import shutil
+import signal
+import subprocess
+import time
+
+import pytest
+
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES, HISTORY_MAX_NAMED_FILE_BYTES
+from synapse_git.history import location
+from synapse_git.history.writers import names
+from tests.agents.claude import Claude
+from tests.history.in_process import store_of
+from tests.hub.watch.watching import lost, recorded, until
+
+PERSON = [""]
+
+
+@pytest.fixture
+def claude(box, repo):
+    return Claude(box)
+
+
+def owners(box, root=None):
+    """By path, the names of those who have uncommitted changes in it."""
+    recorded(box)
+    with store_of(box.env, box.cwd) as store:
+        states = store.files(store.worktree(str(root or box.cwd)).id)
+        return {path: names(state.ownership.owners) for path, state in states.items()}
+
+
+def test_what_changes_during_a_call_is_the_agents_and_all_else_the_persons(box, claude):
+    box.write("before")
+    claude.script("echo x >by-script")
+    for tool in ("mcp__files__apply_patch", "PowerShell"):
+        with claude.call(tool, command="Do-Something"):
+            box.write(tool)
+    claude.run("sh -c 'echo x >by-monitor'", tool="Monitor")
+    by_claude = dict.fromkeys(("by-script", "mcp__files__apply_patch", "PowerShell", "by-monitor"), (claude.name,))
+    with claude.call("mcp__files__read_file", path="x"):
+        box.write("while-reading")
+    with claude.call("Bash", command="sleep 5"):
+        box.write("while-sleeping")
+    box.write("after")
+    expected = {path: [*who] for path, who in by_claude.items()}
+    assert owners(box) == expected | dict.fromkeys(("before", "while-reading", "while-sleeping", "after"), PERSON)
+
+
+def test_the_users_formatter_hook_belongs_to_the_edit(box, claude):
+    call = claude.begin("Write", file_path=str(box.cwd / "new.py"), content="")
+    box.write("new.py", "first = 1\n")
+    claude.end(call)
+    box.write("new.py", "import os\nfirst = 1\n")
+    claude.hook("PostToolBatch")
+    assert owners(box) == {"new.py": [claude.name]}
+    box.write("new.py", "import os\nfirst = 1\nby_hand = True\n")
+    assert owners(box) == {"new.py": ["", claude.name]}
+
+
+def test_of_two_commands_at_once_it_may_be_either(box, claude):
+    """Unless one names the file."""
+    other = Claude(box)
+    with claude.call("Bash", command="make all >named"), other.call("Bash", command="./generate"):
+        box.write("either")
+        box.write("named")
+    assert owners(box) == {"either": [claude.name, other.name], "named": [claude.name]}
+
+
+def test_what_changes_while_a_call_waits_for_permission_is_the_persons(box, claude):
+    call = claude.begin("Bash", command="./generate")
+    box.write("while-asked")
+    recorded(box)
+    time.sleep(2.2)  # a hook may come two seconds after its tool
+    box.write("generated")
+    claude.end(call, duration_ms=50)
+    assert owners(box) == {"while-asked": PERSON, "generated": [claude.name]}
+
+
+def test_a_call_whose_end_never_comes_wrote_nothing(box, claude):
+    claude.begin("Bash", command="./declined")
+    box.write("by-hand")
+    recorded(box)
+    claude.run("true")
+    assert owners(box) == {"by-hand": PERSON}
+
+
+def test_a_background_job_writes_for_its_agent_until_it_has_ended(box, claude):
+    with claude.call("Bash", command="./serve", run_in_background=True):
+        job = subprocess.Popen(["sh", "-c", "read _; echo x >by-job"], cwd=box.cwd, stdin=subprocess.PIPE)
+    job.communicate(b"\n")
+    assert owners(box) == {"by-job": [claude.name]}
+    time.sleep(0.05)
+    box.write("later")
+    assert owners(box)["later"] == PERSON
+
+
+def test_a_call_outlasts_a_hub_that_is_killed_in_its_midst(box, claude):
+    box.write("mine", "by hand\n")
+    call = claude.begin("Bash", command="./clean-up")
+    os.kill(box.hub_pid(), signal.SIGKILL)
+    until(lambda: not box.hub_pid())
+    (box.cwd / "mine").unlink()
+    box.write("generated")
+    box.done("synapse-git", "hub", "start")
+    claude.end(call)
+    assert "took away uncommitted work of the person you work for: mine" in claude.heard()
+    assert owners(box) == {"generated": [claude.name]}
+    box.done("synapse-git", "recover", "mine")
+    assert (box.cwd / "mine").read_text() == "by hand\n"
+
+
+def test_other_worktrees_and_submodules_are_recorded_too(box, repo):
+    inner = box.init("../inner")
+    box.done("git", "-c", "protocol.file.allow=always", "submodule", "add", "-q", str(inner), "lib")
+    box.done("git", "commit", "-qm", "lib")
+    box.done("git", "worktree", "add", "-q", "../linked")
+    claude = Claude(box)
+    files = [box.write(path, f"by hand in {path}\n") for path in ("../linked/src/a.py", "lib/src/a.py")]
+    claude.script("git -C ../linked checkout -q . && git -C lib checkout -q .")
+    told = claude.heard()
+    assert told.count("took away uncommitted work") == 2
+    for line in told.splitlines():
+        box.done("sh", "-c", line.partition("Bring it back: ")[2])
+    assert [file.read_text()[:7] for file in files] == ["by hand"] * 2
+
+
+def test_recover_in_a_new_worktree_leaves_a_running_call_its_files(box, repo, claude):
+    with claude.call("Bash", command="./generate"):
+        box.done("git", "worktree", "add", "-q", "../linked")
+        box.write("generated")
+        assert lost(box, repo.parent / "linked") == {}
+    assert owners(box) == {"generated": [claude.name]}
+
+
+def test_a_large_file_is_copied_if_a_call_names_it_and_else_its_loss_is_still_told(box, claude):
+    box.write(".git/info/exclude", "*.db\n")
+    for name in ("named.db", "unnamed.db"):
+        box.write("../whole", name * HISTORY_MAX_FILE_BYTES).rename(box.cwd / name)
+    claude.run("echo more >>named.db")
+    assert claude.heard() == ""
+    claude.script("rm unnamed.db")
+    assert "unnamed.db" in (told := claude.heard()) and "No copy was kept" in told
+    listed = box.synapse("recover", "--list", "named.db", "--json").json()["versions"]
+    assert len("named.db") * HISTORY_MAX_FILE_BYTES in [one["size"] for one in listed]
+    claude.write("data.csv", "x" * (HISTORY_MAX_FILE_BYTES + 1))
+    claude.script("true")
+    assert claude.heard() == ""
+    with claude.call("Write", file_path=str(box.cwd / "huge.csv"), content=""):
+        os.truncate(box.write("huge.csv"), HISTORY_MAX_NAMED_FILE_BYTES + 1)
+    assert "so no copy of it is kept" in claude.heard()
+    assert "could not be recovered: huge.csv" in box.synapse("status").text
+
+
+def test_a_write_through_a_link_that_leaves_the_checkout_claims_nothing(box, claude):
+    box.write("src/a.py", "by hand\n")
+    box.write("../outside/file")
+    (box.cwd / "out").symlink_to("../outside")
+    (box.cwd / "file").symlink_to("../outside/file")
+    claude.write("out/new", "x\n")
+    claude.write("file", "x\n")
+    claude.run("echo x >out/other")
+    assert not any(one["paths"] != ["file"] for one in box.synapse("status", "--json").json()["claims"])
+    assert owners(box) == dict.fromkeys(("src/a.py", "out", "file"), PERSON)
+
+
+def test_nothing_is_written_into_a_repository_that_is_being_deleted(box, repo, claude):
+    for number in range(100):
+        box.write(f"notes/{number}", f"note {number}\n")
+    claude.script("true")
+    box.cwd = repo.parent
+    for path in sorted(repo.rglob("*"), reverse=True):  # slowly enough for the hub to react
+        (path.rmdir if path.is_dir() else path.unlink)()
+        time.sleep(0.003)
+    repo.rmdir()
+    box.done("synapse-git", "recover", repo / "notes")
+    assert os.listdir(repo) == ["notes"] and len(os.listdir(repo / "notes")) == 100
+
+
+def test_doctors_trial_leaves_nothing_in_the_history(box, repo, claude):
+    claude.run("synapse-git doctor || true")
+    assert "refus" in box.synapse("doctor").out
+    box.synapse("doctor", cwd=box.home)
+    assert claude.next_call() == "" and lost(box) == {}
+    with store_of(box.env, repo) as store:
+        assert store.entries() == [] and [one.root for one in store.worktrees()] == [str(repo)]
+    assert len(location.every(box.env)) == 1
+    assert "not recorded" not in (box.state / "hub.log").read_text()
+
+
+def test_recover_works_inside_a_sandbox_whose_mount_points_are_no_loss(box, repo, claude):
+    """As in Claude Code's: no socket, and writes only in the repository."""
+    sandbox = [
+        "bwrap",
+        "--unshare-pid",
+        "--ro-bind",
+        "/",
+        "/",
+        "--dev-bind",
+        "/dev/null",
+        "/dev/null",
+        "--proc",
+        "/proc",
+    ]
+    sandbox += ["--bind", repo, repo, "--tmpfs", box.env["XDG_RUNTIME_DIR"], "--ro-bind", "/dev/null", repo / ".bashrc"]
+    if not shutil.which("bwrap") or box.run(*sandbox, "true").code:
+        pytest.skip("no sandbox here")
+    box.write("src/a.py", "by hand\n")
+    box.write("notes", "by hand too\n")
+    claude.script("git checkout -q src; echo replaced >notes")
+    claude.heard()
+    with claude.call("Bash", command="synapse-git recover src/a.py notes"):
+        assert "src/a.py" in box.done(*sandbox, "synapse-git", "recover", env=claude.env)
+        told = box.done(*sandbox, "synapse-git", "recover", "src/a.py", "notes", env=claude.env)
+        (repo / ".bashrc").unlink()
+    assert (repo / "src/a.py").read_text() == "by hand\n" and (repo / "notes").read_text() == "by hand too\n"
+    assert "what was there is kept: synapse-git recover notes --at" in told
+    assert claude.heard() == "" and ".bashrc" not in lost(box)
+    assert "outside the sandbox" in box.run(*sandbox, "synapse-git", "recover", "--forget", "notes").err
+    box.stop_hub()
+    assert "notes" in box.done(*sandbox, "synapse-git", "recover", "--list", "notes")

@@ -1,0 +1,123 @@
+"""What Git itself writes into a held scope: no edit of anybody's, and told only where its holder loses by it."""
+
+import pytest
+
+from tests.agents.claude import Claude
+from tests.faults.scale import times
+from tests.hooking import claim, script
+from tests.hub.watch.watching import foreign_edits, is_live, recorded, settled, until
+
+
+@pytest.fixture
+def held(box, repo):
+    """Ana holds all of src and bo all of docs; on the branch `other` both differ."""
+    box.done("git", "checkout", "-qb", "other")
+    for path in ("src/a.py", "docs/guide.md"):
+        box.write(path, "other\n")
+    box.done("git", "commit", "-qam", "other")
+    box.done("git", "checkout", "-q", "main")
+    box.write("src/a.py", "main\n")
+    box.done("git", "commit", "-qam", "main")
+    claim(box, "ana", "src", task="t1")
+    claim(box, "bo", "docs", task="t2")
+    until(lambda: is_live(box))
+    return repo
+
+
+def test_what_git_puts_there_and_takes_back_is_nobodys_edit(box, held):
+    """A merge that stops at a conflict, a rebase that does, their ends; files as they were before."""
+    assert box.git("merge", "other", agent="bo").code
+    assert "<<<" in (held / "src/a.py").read_text()
+    assert settled(box) == {}
+    box.done("git", "merge", "--abort", agent="bo")
+    assert box.git("rebase", "other", agent="bo").code
+    assert settled(box) == {}
+    box.done("git", "rebase", "--abort", agent="bo")
+    (held / "src/b.py").write_text("for a moment\n")
+    box.done("git", "checkout", "--", "src/b.py", agent="bo")
+    (held / "src/a.py").touch()
+    assert settled(box) == {}
+
+
+def test_a_checkout_of_many_files_is_nobodys_edit(box, held):
+    """What somebody edits at the same time is."""
+    count = times(2_000, 30_000)
+    files = "".join(f"M 100644 inline src/many/{number % 100}/{number}\ndata 2\nx\n" for number in range(count))
+    commit = f"commit refs/heads/many\ncommitter t <t@t> 1 +0000\ndata 4\nmany\nfrom refs/heads/main^0\n{files}\n"
+    box.done("git", "fast-import", "--quiet", stdin=commit.encode())
+    box.done("git", "checkout", "-q", "many")
+    box.write("src/b.py", "by whom?\n")
+    until(lambda: foreign_edits(box))
+    box.done("git", "checkout", "-q", "main")
+    assert settled(box) == {"src/b.py": ""}
+
+
+def test_a_holders_own_stash_and_checkout_are_its_own(box, held):
+    claude = Claude(box)
+    box.done("synapse-git", "release", "--all", agent="bo")
+    claim(box, claude.name, "docs", task="t3")
+    claude.write("docs/guide.md", "unfinished\n")
+    for command in ("git stash push -q docs", "git stash pop -q", "git restore docs/guide.md"):
+        claude.run(command)
+    assert settled(box) == {}
+
+
+def test_a_holder_is_told_that_its_work_was_taken_away(box, held):
+    """By hand, or by Git. Nobody tells who it was."""
+    claude = Claude(box)
+    box.done("synapse-git", "release", "--all", agent="ana")
+    claim(box, claude.name, "src", task="t3")
+    for path in ("src/a.py", "src/b.py"):
+        claude.write(path, f"unfinished {path}\n")
+    (held / "src/b.py").write_text("b = 1\n")
+    until(lambda: foreign_edits(box) == {"src/b.py": ""})
+    box.done("git", "checkout", "--", "src/a.py")
+    until(lambda: foreign_edits(box) == {"src/a.py": "", "src/b.py": ""})
+
+
+def test_what_a_hook_before_a_commit_puts_aside_is_taken_from_nobody(box):
+    box.cwd = repo = box.init()
+    script(
+        repo / ".git/hooks/pre-commit",
+        "git diff src >../patch && git checkout -- src && sleep 1.5 && git apply ../patch",
+    )
+    box.done("synapse-git", "install")
+    claude = Claude(box)
+    claim(box, claude.name, "src")
+    for path in ("src/a.py", "src/b.py"):
+        claude.write(path, f"unfinished {path}\n")
+    box.write("docs/guide.md", "by bo\n")
+    box.done("git", "add", "docs", agent="bo")
+    box.done("git", "commit", "-qm", "docs", agent="bo")
+    recorded(box)
+    assert settled(box) == {}
+    assert "taken away" not in claude.next_call()
+    assert "took away" not in box.synapse("status").text
+
+
+def test_a_checkout_in_a_submodule_is_nobodys_edit(box, held):
+    """Its files belong to the superproject's tree, and what Git has of them is in a repository of their own."""
+    inner = box.init("../inner")
+    box.write("x.py", "two\n", cwd=inner)
+    box.done("git", "add", ".", cwd=inner)
+    box.done("git", "commit", "-qm", "two", cwd=inner)
+    box.done("git", "-c", "protocol.file.allow=always", "submodule", "add", "-q", str(inner), "src/lib", agent="ana")
+    box.done("git", "commit", "-qm", "lib", agent="ana")
+    recorded(box)
+    box.done("git", "checkout", "-q", "HEAD~1", cwd=held / "src/lib")
+    assert settled(box) == {}
+    box.done("git", "submodule", "update", "-q", agent="bo")
+    box.write("src/lib/docs/guide.md", "by whom?\n")
+    until(lambda: "src/lib/docs/guide.md" in foreign_edits(box))
+    assert settled(box) == {"src/lib/docs/guide.md": ""}
+
+
+def test_an_agent_that_finishes_the_persons_rebase_hears_of_no_change_under_it(box, repo):
+    box.done("sh", "-c", "git switch -qc topic && echo t >src/a.py && git commit -qam t && git switch -q main")
+    box.done("sh", "-c", "echo m >src/a.py && git commit -qam m && git switch -q topic")
+    claude, _ = Claude(box), Claude(box)
+    assert box.git("rebase", "main").code
+    claude.write("src/a.py", "both\n")
+    claude.script("git add src/a.py && GIT_EDITOR=true git rebase --continue")
+    assert "under you" not in claude.next_call()
+    assert "to other commits" not in box.synapse("log").out

@@ -1,0 +1,182 @@
+"""Passes of the history that overlap with writes, calls and Git commands, each interleaving forced in one process."""
+
+import subprocess
+import time
+from contextlib import closing
+
+import pytest
+from msgspec.structs import replace
+
+from synapse_git.base import processes
+from synapse_git.history import line_owners, reading
+from synapse_git.history.attribution import EDIT, Call
+from synapse_git.history.recover import Archive
+from synapse_git.history.writers import names
+from synapse_git.repo import checkout
+from synapse_hub.watch.earlier_owners import EarlierOwners
+from synapse_hub.watch.repository_history import RepositoryHistory
+from synapse_hub.watch.watched_checkout import WatchedCheckout
+from tests.history.in_process import store_of
+
+
+class Hubless:
+    """A running history without its background thread, so that passes happen only where the test says."""
+
+    def __init__(self, box):
+        self.box = box
+        self.start()
+
+    def start(self):
+        self.store = store_of(self.box.env, self.box.cwd).thing
+        earlier = EarlierOwners(str(self.box.home))
+        self.history = RepositoryHistory(f"{self.box.cwd}/.git", self.store, earlier, lambda *_: True)
+        self.checkout = self.history.checkout(checkout.find(str(self.box.cwd), self.box.env))
+        self.sync()
+
+    def close(self):
+        self.history.close()
+
+    def sync(self):
+        self.history.sync({self.checkout.root: ()}, thorough=True)
+
+    def begin(self, agent, edits=""):
+        """Open an exact edit of the file ``edits``, or else a command."""
+        call = Call("1", agent, time.time(), "./script", writes="anything")
+        if edits:
+            call = Call("1", agent, time.time(), EDIT, (bytes(self.box.cwd / edits),), exact=True)
+        self.history.calls.put(call)
+        return call
+
+    def end(self, call):
+        call = replace(call, running_since=call.began)
+        self.history.calls.put(call)
+        self.sync()
+        self.history.calls.close(call)
+
+    def append(self, agent, path, line):
+        call = self.begin(agent, path)
+        self.sh(f"echo {line} >>{path}")
+        self.end(call)
+
+    def sh(self, script):
+        self.box.done("sh", "-ec", script)
+
+    def added(self, path):
+        """By line, who has added it."""
+        recorder = self.checkout.recorder
+        lines = recorder.owned(self.store.file(recorder.id, path)).lines
+        owned = (line for line in lines if line.added_by and line.text in line_owners.current(lines))
+        return {line.text.decode().strip(): names(line.added_by) for line in owned}
+
+    def losses(self):
+        entries = (one.entry for one in self.store.entries("status != ''"))
+        return [(entry.writer.name, names(entry.victims)) for entry in entries if entry.victims]
+
+
+@pytest.fixture
+def here(box, place, monkeypatch):
+    monkeypatch.setattr(WatchedCheckout, "_run", lambda _: None)
+    with closing(Hubless(box)) as made:
+        yield made
+
+
+def test_a_commit_while_an_edit_has_truncated_the_file_changes_no_owner(here):
+    here.append("ana", "src/a.py", "committed")
+    here.sh("git add src/a.py")
+    here.append("ben", "src/a.py", "from_ben")
+    call = here.begin("cy", "src/a.py")
+    here.sh("cp src/a.py ../whole; : >src/a.py; git commit -qm ana")
+    here.sync()
+    assert here.added("src/a.py") == {"from_ben": ["ben"]}
+    here.sh("cat ../whole >src/a.py; echo other >>src/a.py")
+    here.end(call)
+    assert here.added("src/a.py") == {"from_ben": ["ben"], "other": ["cy"]}
+
+
+def test_a_file_that_is_emptied_while_an_edit_waits_for_permission_is_recorded_afterwards(here):
+    here.append("ben", "src/a.py", "from_ben")
+    call = here.begin("cy", "src/a.py")
+    here.sh(": >src/a.py")
+    here.sync()
+    here.history.calls.close(call)
+    here.sync()
+    assert here.losses() == [("you", ["ben"])]
+
+
+def test_a_write_between_the_stat_and_the_read_of_a_file_is_its_writers(here, monkeypatch):
+    stat, calls = reading.Reader._stat, []
+
+    def overtaken(reader, path, old):
+        found = stat(reader, path, old)
+        if path == "src/a.py" and not calls:
+            found.changed_at -= 60
+            calls.append(here.begin("ana", path))
+            here.sh("echo from_ana >>src/a.py")
+        return found
+
+    monkeypatch.setattr(reading.Reader, "_stat", overtaken)
+    here.checkout.sync(["src/a.py"])
+    here.end(calls[0])
+    assert here.added("src/a.py") == {"from_ana": ["ana"]}
+
+
+def test_a_stash_that_one_call_makes_and_drops_is_a_loss(here):
+    here.append("ana", "src/a.py", "from_ana")
+    call = here.begin("ben")
+    here.sh("git stash -q")
+    here.checkout.sync(thorough=True)
+    here.sh("git stash drop -q")
+    here.end(call)
+    assert here.losses() == [("ben", ["ana"])]
+
+
+def test_a_pop_right_after_a_sync_is_no_loss(here, monkeypatch):
+    here.append("ana", "src/a.py", "from_ana")
+    here.sh("git stash -q")
+    here.append("ana", "src/b.py", "more")
+    here.sh("git stash -q")
+    here.sync()
+    here.sh("git stash pop -q")
+    sync = here.checkout.sync
+
+    def overtaken():
+        sync(thorough=True)
+        here.box.git("stash", "pop", "-q")
+
+    with monkeypatch.context() as patch:
+        patch.setattr(here.checkout, "sync", overtaken)
+        here.history.follow_stash()
+    assert here.losses() == []
+    here.sync()
+    assert (here.losses(), here.added("src/a.py")) == ([], {"from_ana": ["ana"]})
+
+
+def test_a_command_that_records_without_a_hub_leaves_an_open_call_its_lines(here):
+    call = here.begin("ana", "src/a.py")
+    here.sh("echo from_ana >>src/a.py; echo by_hand >>src/b.py")
+    Archive(here.store, here.history.common_dir).catch_up()
+    here.end(call)
+    assert (here.added("src/a.py"), here.added("src/b.py")) == ({"from_ana": ["ana"]}, {"by_hand": [""]})
+
+
+def test_a_background_job_is_known_after_a_restart_while_it_lives(here):
+    call = Call("1", "ana", time.time(), "./serve", (bytes(here.box.cwd / "src"),))
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as job:
+        here.history.calls.add_job(call, [(job.pid, processes.look_up(job.pid).start)])
+        here.close()
+        here.sh("echo by_job >>src/a.py")
+        here.start()
+        here.close()
+    here.sh("echo by_hand >>src/a.py")
+    here.start()
+    assert here.added("src/a.py") == {"by_job": ["ana"], "by_hand": [""]}
+
+
+def test_a_checkout_there_and_back_that_a_pass_saw_half_done_is_no_edit(here):
+    here.sh("git checkout -qb other; git rm -q src/b.py; git commit -qm b; git checkout -q main")
+    here.sync()
+    here.sh("git read-tree -um main other")
+    here.sync()
+    here.sh("git symbolic-ref HEAD refs/heads/other; git checkout -q main")
+    here.sync()
+    assert here.checkout.edits == {}

@@ -1,0 +1,95 @@
+"""The hub watches where somebody is at work, and only there."""
+
+import os
+import signal
+import time
+
+import psutil
+
+from synapse_git.history import location
+from tests.history.in_process import copies
+from tests.hooking import claim
+from tests.hub.watch.watching import conflict_finders, foreign_edits, is_live, until, worktree
+from tests.stopwatch import Stopwatch
+
+
+def test_the_hub_watches_where_somebody_is_and_stops_when_nobody_is(box, repo):
+    """A claim starts it, also for what was written before; its release ends it."""
+    claim(box, "ana", "src", task="t1")
+    claim(box, "bo", "docs", task="t2")
+    box.write("src/a.py")
+    until(lambda: is_live(box))
+    assert "watcher" in worktree(box)["layers"]
+    until(lambda: foreign_edits(box) == {"src/a.py": ""})
+    for agent in ("ana", "bo"):
+        assert box.synapse("release", "--all", agent=agent).code == 0
+    until(lambda: worktree(box)["watch"]["state"] == "off")
+    assert worktree(box)["layers"] == ["guard"]
+
+
+def test_an_edit_is_kept_within_two_seconds_and_comes_back(box, repo):
+    """Nobody had to ask for copies."""
+    claim(box, "ana", "src", task="t1")
+    until(lambda: is_live(box))
+    for number in range(3):
+        text = f"by hand, never committed {number}\n"
+        stopwatch = Stopwatch(box.hub_pid())
+        box.write("docs/guide.md", text)
+        until(lambda: copies(box.env, repo).get("docs/guide.md") == text.encode())  # noqa: B023
+        assert stopwatch.elapsed_s() < 2
+    box.done("git", "reset", "-q", "--hard")
+    box.done("synapse-git", "recover", "docs/guide.md")
+    assert (repo / "docs/guide.md").read_text() == text
+
+
+def test_where_no_copies_can_be_kept_doctor_says_so(box, repo):
+    """Work would be lost without a word."""
+    box.write(location.top(box.env), "in the way")
+    claim(box, "ana", "src", task="t1")
+    until(lambda: worktree(box)["watch"]["copies"])
+    told = box.synapse("doctor").out
+    assert f"unfinished work in {repo} could not be recovered if it were lost: the edit history in" in told
+
+
+def test_the_search_for_conflicts_comes_again_when_killed_and_ends_with_its_hub(box, repo):
+    """Also where the hub had no time to say so. Recording does not depend on it."""
+    claim(box, "ana", "src", task="t1")
+    (first,) = until(lambda: conflict_finders(box))
+    os.kill(first, signal.SIGKILL)
+    (second,) = until(lambda: [pid for pid in conflict_finders(box) if pid != first])
+    assert is_live(box)
+    child = psutil.Process(second)
+    os.kill(box.hub_pid(), signal.SIGKILL)
+
+    def has_ended():
+        try:
+            return child.status() == psutil.STATUS_ZOMBIE
+        except psutil.NoSuchProcess:
+            return True
+
+    until(has_ended)
+
+
+def test_a_worktree_without_the_guard_is_not_watched(box):
+    """Nobody asked for it there."""
+    box.cwd = box.init()
+    claim(box, "ana", "src", task="t1")
+    time.sleep(1)  # nothing shows that the hub has decided against it
+    assert conflict_finders(box) == [] and worktree(box)["watch"]["state"] == "off"
+    assert location.every(box.env) == []
+
+
+def test_doctor_and_status_tell_what_covers_a_worktree_now(box, repo):
+    """A watcher at work, tool hooks that start nothing any more, a guard that was taken out."""
+    box.done("synapse-git", "agents", "install", "claude")
+    claim(box, "ana", "src", task="t1")
+    until(lambda: is_live(box))
+    assert worktree(box)["layers"] == ["guard", "tools", "watcher"]
+    assert f"the watcher sees every change in {repo}" in box.synapse("doctor").out
+    launcher = box.home / ".local/share/synapse-git/agent-hook"
+    text = launcher.read_text()
+    launcher.write_text(text.replace("python='", "python='/gone"))
+    assert "tools" not in worktree(box)["layers"]
+    assert "the hooks of claude have to be installed again" in box.synapse("doctor").out
+    box.done("synapse-git", "uninstall")
+    until(lambda: worktree(box)["layers"] == [])
