@@ -5,31 +5,25 @@ from __future__ import annotations
 import os
 import signal
 import sys
-import threading
 import time
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, contextmanager, suppress
+from collections.abc import Sequence
+from contextlib import suppress
 from typing import Any
 
 import click
 
-from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
-from synapse_git.base.constants import AUTOMATIC, COMMAND, MAX_SLOTS, MAX_WAIT_SECONDS, NAMES_TREE
-from synapse_git.base.errors import EXIT_REFUSED, HubUnreachable, Refused, SynapseError, UsageError
+from synapse_git.base.constants import AUTOMATIC, COMMAND, MAX_SLOTS, NAMES_TREE
+from synapse_git.base.errors import EXIT_REFUSED, UsageError
 from synapse_git.cli.common import output, path_display, patterns, worktree_setup
 from synapse_git.cli.common.command import command, complete_files, duration, path, task_option, text
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.output import Claim
 from synapse_git.cli.common.own_claims import own_claim, paths_of
-from synapse_git.client import hub_client
-from synapse_git.client.hub_client import Answer
-from synapse_git.repo import checkout_ids, guard_settings
+from synapse_git.client import claiming, hub_client
+from synapse_git.repo import guard_settings
 from synapse_git.repo.checkout import Checkout
 
-# Refusals that end when somebody else is done.
-_PASSING = ("SCOPE_CONFLICT", "LEASE_LIVE")
-_PAUSE_S = 0.3
 _CHECK_AGAIN_S = 1.0
 
 
@@ -89,7 +83,7 @@ def claim(
             "paths": [*map(repo_paths.to_wire, wanted)],
         }
     body |= {name: value for name, value in (("ttl_s", ttl), ("note", note)) if value is not None}
-    reply = take(context, body, wait or 0.0)
+    reply = claiming.take(context, body, wait or 0.0, output.message)
     granted = reply.document
     context.answer(
         reply.body,
@@ -121,46 +115,6 @@ def _claimed_already(context: Context, tree: str, wanted: Sequence[str]) -> Clai
         if all(any(repo_paths.covers(outer, inner) for outer in held) for inner in wanted or (repo_paths.ROOT,)):
             return one
     return None
-
-
-def take(context: Context, body: dict[str, object], wait: float) -> Answer:
-    """Have a claim granted, within ``wait`` seconds. Raises: Refused, HubUnreachable."""
-    reply = _ask(context, body, wait)
-    # Where another hub grants, the answer is its own; the one that was asked is the one to ask again.
-    hub = reply.headers.get("synapse-hub") or reply.document["hub_id"]
-    checkout_ids.confirm(context.hub, context.checkout.outer.common_dir, hub)
-    return reply
-
-
-def _ask(context: Context, body: dict[str, object], wait: float) -> Answer:
-    """Ask for the claim, and go on until it is granted or the time is over.
-
-    A hub that is restarted forgets who waits, and none lets anybody wait for ever: then it is asked again.
-    """
-    try:
-        return context.command("/v2/claim", body)
-    except Refused as refused:
-        if not wait or refused.reason not in _PASSING:
-            raise
-        holders = sorted({one["owner"] for one in refused.problem.get("conflicts", [])})
-        before = f", after {count} more" if (count := refused.problem.get("waiting")) else ""
-    limit = f"up to {texts.span(wait)} " if wait < float("inf") else ""
-    output.message(f"waiting {limit}for {', '.join(holders)}{before} … (Ctrl-C ends it)")
-    until, failures = time.monotonic() + wait, 0
-    while True:
-        began = time.monotonic()
-        left = min(max(0.0, until - began), MAX_WAIT_SECONDS)
-        try:
-            return context.command("/v2/claim", {**body, "wait_s": left}, patience_s=left)
-        except HubUnreachable:
-            # At once, and then again: there is no hub, and none that could be started.
-            failures = failures + 1 if time.monotonic() - began < _PAUSE_S else 0
-            if left < _PAUSE_S or failures > 1:
-                raise
-        except Refused as refused:
-            if refused.reason not in _PASSING or until - time.monotonic() < _PAUSE_S:
-                raise
-        time.sleep(_PAUSE_S)
 
 
 def _consequences(context: Context, granted: Claim) -> list[str]:
@@ -228,11 +182,6 @@ def check(context: Context, paths: tuple[str, ...], wait: float | None) -> int:
 
 # ---- names for as long as a command runs ----
 
-# This machine's hub sees when a command has ended, also after the machine slept. That of another one has the name free
-# after so long if it hears nothing more.
-_TTL_S, _TEAM_TTL_S = 7 * 86_400.0, 600.0
-_RENEW_S = 120.0
-_SHOWN = 200
 _END_WITH_PARENT = 1  # PR_SET_PDEATHSIG of Linux
 _NOT_STARTED = 127
 
@@ -256,7 +205,8 @@ def with_(context: Context, name: str, words: tuple[str, ...], slots: int, wait:
     """
     _ = context.checkout
     child, go = _prepare(words)
-    with name_held(context, name, child, " ".join(map(texts.shell, words)), slots, wait or float("inf")):
+    note = " ".join(map(texts.shell, words))
+    with claiming.name_held(context, name, child, note, output.message, slots=slots, wait=wait or float("inf")):
         for number in (signal.SIGINT, signal.SIGQUIT):  # the terminal sends them to the command as well
             signal.signal(number, signal.SIG_IGN)
         for number in (signal.SIGTERM, signal.SIGHUP):
@@ -265,45 +215,6 @@ def with_(context: Context, name: str, words: tuple[str, ...], slots: int, wait:
             os.write(go, b"1")
         status = os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
     return status if status >= 0 else 128 - status
-
-
-def name_held(
-    context: Context, name: str, pid: int, note: str, slots: int = 1, wait: float = float("inf")
-) -> AbstractContextManager[None]:
-    """Queue for ``name``, and hold it until the block or the process ``pid`` ends. Raises: Refused, HubUnreachable."""
-    wanted = {
-        "worktree": NAMES_TREE,
-        "paths": repo_paths.declare([name]),
-        "slots": slots,
-        "ttl_s": _TEAM_TTL_S if context.checkout.owned_elsewhere() else _TTL_S,
-        "note": note[:_SHOWN],
-    }
-    return held(context, f"{COMMAND}{pid}:{agent_names.process_of(pid)[1]}", wanted, wait, _RENEW_S)
-
-
-@contextmanager
-def held(context: Context, task: str, wanted: Mapping[str, object], wait: float, renew_s: float) -> Iterator[None]:
-    """Hold a claim during the block, and renew it every ``renew_s``. Raises: Refused, HubUnreachable."""
-    claim = {"agent": context.agent, "namespace": context.checkout.namespace(create=True), "task_id": task}
-    # A whole worktree is asked for again, in case the lease ran out while the machine slept.
-    again = claim if wanted["worktree"] == NAMES_TREE else {**claim, **wanted}
-    over = threading.Event()
-
-    def renew() -> None:
-        while not over.wait(renew_s):
-            with suppress(SynapseError):
-                context.command("/v2/claim", again)
-
-    take(context, {**claim, **wanted}, wait)
-    renewing = threading.Thread(target=renew, daemon=True)
-    renewing.start()
-    try:
-        yield
-    finally:
-        over.set()
-        renewing.join()
-        with suppress(SynapseError):  # then it ends with its process or its lease
-            context.command("/v2/release", claim)
 
 
 def _prepare(words: tuple[str, ...]) -> tuple[int, int]:

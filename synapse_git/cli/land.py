@@ -12,12 +12,13 @@ from synapse_git.agents import agent_names, pending_calls
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, UsageError
 from synapse_git.base.interruptions import interruptible
-from synapse_git.cli import claims, land_hub
+from synapse_git.cli import land_hub
 from synapse_git.cli.common import output
 from synapse_git.cli.common.command import command, path
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.land_branch import Lander
 from synapse_git.cli.land_checks import check_finished, check_main
+from synapse_git.client import claiming
 from synapse_git.landing import branches, state
 from synapse_git.landing.branches import Branch
 from synapse_git.landing.combine import Method
@@ -131,7 +132,9 @@ def _land_all(context: Context, chosen: Sequence[str], main: str, method: Method
     """``chosen``: empty for every finished worktree. Those are looked for when the turn has come."""
     with (
         interruptible(),
-        claims.name_held(context, _QUEUE, os.getpid(), " ".join(["land", *map(repo_paths.show, chosen)])),
+        claiming.name_held(
+            context, _QUEUE, os.getpid(), " ".join(["land", *map(repo_paths.show, chosen)]), output.message
+        ),
         state.locked(context.checkout, lambda: output.message("waiting for the last landing to end …")) as lock,
     ):
         lander = Lander(context, lock, method)

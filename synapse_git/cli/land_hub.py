@@ -10,10 +10,9 @@ from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import LANDING, MAX_MESSAGE_BYTES, MINIMUM_TTL_SECONDS
 from synapse_git.base.errors import Refused, SynapseError
-from synapse_git.cli import claims
-from synapse_git.cli.common import path_display, worktree_setup
+from synapse_git.cli.common import output, path_display, worktree_setup
 from synapse_git.cli.common.context import Context
-from synapse_git.client import hub_client
+from synapse_git.client import claiming, hub_client
 from synapse_git.landing.branches import Branch
 from synapse_git.landing.outcome import NotLanded
 from synapse_git.repo import checkout
@@ -48,7 +47,7 @@ def worktree_held(context: Context, branch: Branch, people: Collection[str]) -> 
     worktree_setup.ensure_listed(context, there)
     with ExitStack() as stack:
         try:
-            stack.enter_context(claims.held(context, LANDING + tree, wanted, 0.0, _RENEW_S))
+            stack.enter_context(claiming.held(context, LANDING + tree, wanted, 0.0, _RENEW_S, output.message))
             holders = set[str]()
         except Refused as refusal:
             if refusal.reason != "SCOPE_CONFLICT":

@@ -6,20 +6,17 @@ import os
 from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager, suppress
 from typing import NamedTuple
-from urllib.parse import quote
 
 from synapse_git.base import repo_paths
-from synapse_git.base.errors import CheckoutError, HubUnreachable, Refused
+from synapse_git.base.errors import CheckoutError
 from synapse_git.base.read_access import ReadAccess
 from synapse_git.cli.common import output
 from synapse_git.cli.common.context import Context
-from synapse_git.cli.common.work_access import check_not_hidden
-from synapse_git.client import hub_client
-from synapse_git.history import location, moved_repository, old_copies, quarantine, recoveries
+from synapse_git.history import location, opening, recoveries
 from synapse_git.history.readable_archive import ReadableArchive
 from synapse_git.history.recover import Archive
 from synapse_git.history.store import Store
-from synapse_git.repo import checkout, checkout_ids
+from synapse_git.repo import checkout
 
 
 class Opened(NamedTuple):
@@ -54,7 +51,7 @@ class OpenHistories(ExitStack):
         else:
             access = ReadAccess(self._context.env, common_dir)
             archive: Archive = ReadableArchive(self.enter_context(closing(store)), common_dir, access)
-            self._open[root] = archive, bring_up_to_date(self._context, archive, root)
+            self._open[root] = archive, opening.bring_up_to_date(self._context, archive, root, output.message)
         archive, recording = self._open[root]
         # A worktree inside this one may be gone.
         around = (one.root for one in archive.store.worktrees() if repo_paths.covers(one.root, full))
@@ -64,7 +61,7 @@ class OpenHistories(ExitStack):
     def record_changes(self) -> None:
         """Record what the command has written. Raises: CheckoutError."""
         for root, (archive, _) in self._open.items():
-            bring_up_to_date(self._context, archive, root)
+            opening.bring_up_to_date(self._context, archive, root, output.message)
         for archive, _ in self._open.values():
             with suppress(CheckoutError):
                 recoveries.withdraw(archive.store)
@@ -88,26 +85,6 @@ def current_directory(context: Context) -> str:
         return named
 
 
-def bring_up_to_date(context: Context, archive: Archive, root: str) -> bool:
-    """Does a hub record the repository? If none does, the changes are recorded here."""
-    with suppress(HubUnreachable, Refused, CheckoutError):
-        # For any worktree that it records, the hub syncs the whole repository, a new worktree included.
-        for one in dict.fromkeys([root, *(one.root for one in archive.store.worktrees())]):
-            answer = hub_client.ask_running(context.hub, f"/v2/history?root={quote(os.fsencode(one))}")
-            if answer is None:
-                break
-            if answer.document["recording"]:
-                return True
-    try:
-        if archive.store.writable and os.path.lexists(f"{root}/.git"):
-            identity = checkout_ids.lookup(checkout.at(root), "worktree")
-            archive.store.worktree(root, identity and f"wt:{identity}")
-        archive.catch_up()
-    except CheckoutError as error:  # what is on record can be read also on a full disk
-        output.message(f"The latest changes could not be recorded: {error}")
-    return False
-
-
 def _open(context: Context, full: str) -> tuple[Store | None, str, str]:
     """The store, the common git dir ('' if it is gone), and the root of the worktree."""
     around = checkout.root_around(full if os.path.isdir(full) and not os.path.islink(full) else os.path.dirname(full))
@@ -119,14 +96,8 @@ def _open(context: Context, full: str) -> tuple[Store | None, str, str]:
     if not around and checkout.root_around(os.path.realpath(current_directory(context))):
         context.checkout.relative(full, context.directory)  # raises that it is outside
     here = checkout.find(around or current_directory(context), context.env)
-    common_dir, root = os.path.realpath(here.outer.common_dir), os.path.realpath(here.root)
-    if here.outer.installed():
-        check_not_hidden(context.env, common_dir)
-    kept = here.outer.installed() or location.exists(location.folder(context.env, common_dir))
-    if kept or os.path.isdir(old_copies.folder(here.common_dir)) or quarantine.with_content(here.common_dir):
-        identity = checkout_ids.lookup(common_dir, "repository")
-        return moved_repository.open_store(context.env, common_dir, identity), here.common_dir, root
-    return None, "", root
+    kept = opening.open_store(context.env, here)
+    return kept, here.common_dir if kept else "", os.path.realpath(here.root)
 
 
 def _of_deleted(context: Context, full: str, around: str) -> tuple[str, str]:

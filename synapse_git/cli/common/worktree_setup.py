@@ -7,11 +7,11 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from typing import NamedTuple
 
-from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError, SynapseError
 from synapse_git.cli.common import output
 from synapse_git.cli.common.context import Context
-from synapse_git.repo import checkout, checkout_ids, git
+from synapse_git.client.worktree_registry import WorktreeRegistry
+from synapse_git.repo import checkout, git
 from synapse_git.repo.checkout import Checkout
 
 GUARD = "guard"
@@ -82,57 +82,25 @@ def restore_guard(context: Context, here: Checkout) -> None:
 # ---- what the hub is told ----
 
 
+def registry(context: Context) -> WorktreeRegistry:
+    """Registers worktrees together with the state of their Git hooks."""
+    return WorktreeRegistry(context, lambda root: [GUARD] if hooks(root, context.env).active else [], output.message)
+
+
 def ensure_listed(context: Context, here: Checkout) -> None:
-    """Have the hub know the worktree, and where it stands now, before anything is claimed in it. Raises: SynapseError.
-
-    A copy of a checkout that is still there gets ids of its own: claims in the two are not the same.
-    """
-    outer = here.outer
-    if tree := outer.tree():
-        for known in context.query("/v2/worktrees", worktree=tree).document["worktrees"]:
-            root = repo_paths.from_wire(known["root"])
-            if root == outer.root and known["namespace"] == outer.namespace():
-                return
-            with suppress(CheckoutError):
-                _part(outer, checkout.find(root, context.env))
-    tell_hub(context, here)
-
-
-def _part(outer: Checkout, original: Checkout) -> None:
-    """Give ``outer`` ids of its own if it has those of ``original``, another checkout."""
-    if original.tree() != outer.tree() or os.path.samefile(original.git_dir, outer.git_dir):
-        return
-    checkout_ids.put(outer.git_dir, "worktree")
-    if original.namespace() == outer.namespace() and not os.path.samefile(original.common_dir, outer.common_dir):
-        checkout_ids.put(outer.common_dir, "repository")
-    output.message(f"note: this is a copy of {original.root}, so what is claimed there is not claimed here")
-
-
-def tell_hub(context: Context, here: Checkout) -> None:
-    """Tell the hub about the worktree. Raises: SynapseError."""
-    outer = here.outer
-    namespace = outer.namespace(create=True)
-    body = {
-        "worktree": outer.tree(create=True),
-        "root": repo_paths.to_wire(outer.root),
-        "repository": os.fsencode(outer.common_dir).decode("utf-8", "replace"),
-        "namespace": namespace,
-        "branch": checkout.branch(outer.git_dir),
-        "agent": context.agent,
-        "layers": [GUARD] if hooks(outer.root, context.env).active else [],
-    }
-    if moved := texts.relocation(context.command("/v2/worktrees", body).document, namespace):
-        output.message(f"note: {moved}")
+    """Register the worktree unless the hub knows it at this path. Raises: SynapseError."""
+    registry(context).ensure_listed(here)
 
 
 def tell_hub_of_all(context: Context, here: Checkout) -> None:
-    """Tell it also about the repository's other worktrees that it knows: they share its hooks. Raises: SynapseError."""
-    tell_hub(context, here)
+    """Register the worktree, and the others that the hub knows: they share its hooks. Raises: SynapseError."""
+    worktrees = registry(context)
+    worktrees.register(here)
     for root in checkout.all_of(here.root, context.env):
         with suppress(CheckoutError):  # a broken one does not concern this command
             other = checkout.find(root, context.env)
             if other.tree() and other.root != here.root:
-                tell_hub(context, other)
+                worktrees.register(other)
 
 
 def root_of(context: Context, tree: str) -> str:

@@ -1,0 +1,112 @@
+"""Take a claim, waiting for it if need be, and hold it while a block runs."""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import AbstractContextManager, contextmanager, suppress
+from typing import TYPE_CHECKING
+
+from synapse_git.agents import agent_names
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.constants import COMMAND, MAX_WAIT_SECONDS, NAMES_TREE
+from synapse_git.base.errors import HubUnreachable, Refused, SynapseError
+from synapse_git.client.hub_client import Answer
+from synapse_git.repo import checkout_ids
+
+if TYPE_CHECKING:
+    from synapse_git.client.caller import Caller
+
+Say = Callable[[str], None]
+"""Shows the user whom the command waits for."""
+
+# Refusals that end when somebody else is done.
+_PASSING = ("SCOPE_CONFLICT", "LEASE_LIVE")
+_PAUSE_S = 0.3
+# This machine's hub sees when a command has ended, also after the machine slept. That of another one has the name free
+# after so long if it hears nothing more.
+_TTL_S, _TEAM_TTL_S = 7 * 86_400.0, 600.0
+_RENEW_S = 120.0
+_SHOWN = 200
+
+
+def take(caller: Caller, body: dict[str, object], wait: float, say: Say) -> Answer:
+    """Have a claim granted, within ``wait`` seconds. Raises: Refused, HubUnreachable."""
+    reply = _ask(caller, body, wait, say)
+    # Where another hub grants, the answer is its own; the one that was asked is the one to ask again.
+    hub = reply.headers.get("synapse-hub") or reply.document["hub_id"]
+    checkout_ids.confirm(caller.hub, caller.checkout.outer.common_dir, hub)
+    return reply
+
+
+def _ask(caller: Caller, body: dict[str, object], wait: float, say: Say) -> Answer:
+    """Ask for the claim, and go on until it is granted or the time is over.
+
+    A hub that is restarted forgets who waits, and none lets anybody wait for ever: then it is asked again.
+    """
+    try:
+        return caller.command("/v2/claim", body)
+    except Refused as refused:
+        if not wait or refused.reason not in _PASSING:
+            raise
+        holders = sorted({one["owner"] for one in refused.problem.get("conflicts", [])})
+        before = f", after {count} more" if (count := refused.problem.get("waiting")) else ""
+    limit = f"up to {texts.span(wait)} " if wait < float("inf") else ""
+    say(f"waiting {limit}for {', '.join(holders)}{before} … (Ctrl-C ends it)")
+    until, failures = time.monotonic() + wait, 0
+    while True:
+        began = time.monotonic()
+        left = min(max(0.0, until - began), MAX_WAIT_SECONDS)
+        try:
+            return caller.command("/v2/claim", {**body, "wait_s": left}, patience_s=left)
+        except HubUnreachable:
+            # At once, and then again: there is no hub, and none that could be started.
+            failures = failures + 1 if time.monotonic() - began < _PAUSE_S else 0
+            if left < _PAUSE_S or failures > 1:
+                raise
+        except Refused as refused:
+            if refused.reason not in _PASSING or until - time.monotonic() < _PAUSE_S:
+                raise
+        time.sleep(_PAUSE_S)
+
+
+def name_held(
+    caller: Caller, name: str, pid: int, note: str, say: Say, *, slots: int = 1, wait: float = float("inf")
+) -> AbstractContextManager[None]:
+    """Queue for ``name``, and hold it until the block or the process ``pid`` ends. Raises: Refused, HubUnreachable."""
+    wanted = {
+        "worktree": NAMES_TREE,
+        "paths": repo_paths.declare([name]),
+        "slots": slots,
+        "ttl_s": _TEAM_TTL_S if caller.checkout.owned_elsewhere() else _TTL_S,
+        "note": note[:_SHOWN],
+    }
+    return held(caller, f"{COMMAND}{pid}:{agent_names.process_of(pid)[1]}", wanted, wait, _RENEW_S, say)
+
+
+@contextmanager
+def held(
+    caller: Caller, task: str, wanted: Mapping[str, object], wait: float, renew_s: float, say: Say
+) -> Iterator[None]:
+    """Hold a claim during the block, and renew it every ``renew_s``. Raises: Refused, HubUnreachable."""
+    claim = {"agent": caller.agent, "namespace": caller.checkout.namespace(create=True), "task_id": task}
+    # A whole worktree is asked for again, in case the lease ran out while the machine slept.
+    again = claim if wanted["worktree"] == NAMES_TREE else {**claim, **wanted}
+    over = threading.Event()
+
+    def renew() -> None:
+        while not over.wait(renew_s):
+            with suppress(SynapseError):
+                caller.command("/v2/claim", again)
+
+    take(caller, {**claim, **wanted}, wait, say)
+    renewing = threading.Thread(target=renew, daemon=True)
+    renewing.start()
+    try:
+        yield
+    finally:
+        over.set()
+        renewing.join()
+        with suppress(SynapseError):  # then it ends with its process or its lease
+            caller.command("/v2/release", claim)

@@ -1,0 +1,65 @@
+"""Register worktrees with the hub."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import CheckoutError
+from synapse_git.repo import checkout, checkout_ids
+from synapse_git.repo.checkout import Checkout
+
+if TYPE_CHECKING:
+    from synapse_git.client.caller import Caller
+
+
+class WorktreeRegistry:
+    """``layers_of``: what protects the worktree at a root, by the hub's names. ``say`` shows a note to the user."""
+
+    def __init__(self, caller: Caller, layers_of: Callable[[str], list[str]], say: Callable[[str], None]) -> None:
+        self._caller = caller
+        self._layers_of = layers_of
+        self._say = say
+
+    def ensure_listed(self, here: Checkout) -> None:
+        """Have the hub know the worktree and its current path before anything is claimed in it. Raises: SynapseError.
+
+        A copy of a checkout that is still there gets ids of its own: claims in the two are not the same.
+        """
+        outer = here.outer
+        if tree := outer.tree():
+            for known in self._caller.query("/v2/worktrees", worktree=tree).document["worktrees"]:
+                root = repo_paths.from_wire(known["root"])
+                if root == outer.root and known["namespace"] == outer.namespace():
+                    return
+                with suppress(CheckoutError):
+                    self._separate_copy(outer, checkout.find(root, self._caller.env))
+        self.register(here)
+
+    def register(self, here: Checkout) -> None:
+        """Tell the hub about the worktree. Raises: SynapseError."""
+        outer = here.outer
+        namespace = outer.namespace(create=True)
+        body = {
+            "worktree": outer.tree(create=True),
+            "root": repo_paths.to_wire(outer.root),
+            "repository": os.fsencode(outer.common_dir).decode("utf-8", "replace"),
+            "namespace": namespace,
+            "branch": checkout.branch(outer.git_dir),
+            "agent": self._caller.agent,
+            "layers": self._layers_of(outer.root),
+        }
+        if moved := texts.relocation(self._caller.command("/v2/worktrees", body).document, namespace):
+            self._say(f"note: {moved}")
+
+    def _separate_copy(self, outer: Checkout, original: Checkout) -> None:
+        """Give ``outer`` ids of its own if it has those of ``original``, another checkout."""
+        if original.tree() != outer.tree() or os.path.samefile(original.git_dir, outer.git_dir):
+            return
+        checkout_ids.put(outer.git_dir, "worktree")
+        if original.namespace() == outer.namespace() and not os.path.samefile(original.common_dir, outer.common_dir):
+            checkout_ids.put(outer.common_dir, "repository")
+        self._say(f"note: this is a copy of {original.root}, so what is claimed there is not claimed here")
