@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
+import shutil
+import sys
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
 from typing import Any
 
 import click
@@ -13,7 +16,7 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, UsageError
 from synapse_git.base.interruptions import interruptible
 from synapse_git.cli import land_hub
-from synapse_git.cli.common import output
+from synapse_git.cli.common import output, path_display, worktree_setup
 from synapse_git.cli.common.command import command, path
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.land_branch import Lander
@@ -22,10 +25,12 @@ from synapse_git.client import claiming
 from synapse_git.landing import branches, state
 from synapse_git.landing.branches import Branch
 from synapse_git.landing.combine import Method
+from synapse_git.landing.invocation import Conflict, Invocation, Progress
 from synapse_git.landing.outcome import NotLanded, Outcome
 from synapse_git.repo import git, guard_settings, refs
 
 _QUEUE = "land"
+_PROGRESS_EVERY_S = 30.0
 # The guard's question about landing has these words, however the command is spelled.
 _AT_STAKE = "would move the main branch"
 
@@ -73,15 +78,16 @@ def land(
         raise UsageError(f"{repo_paths.show(main)} is the branch to land on. Name another: synapse-git land BRANCH")
     if not chosen and not everything:
         chosen = [_own_branch(context, known, main)]
+    invocation = Invocation(context, context.agent_option, worktree_setup.registry(context), _Report(context))
     if dry_run:
-        outcomes = _plan(context, chosen, main, predict=True)
+        outcomes = _plan(invocation, chosen, main, predict=True)
         for outcome in outcomes:
-            _show(context, outcome, main)
+            invocation.reporter.outcome(outcome, main)
     else:
         if policy.land_agents != "allow":
             _require_approval(context)
-        outcomes = _land_all(context, chosen, main, "merge" if merge else "squash" if squash else "rebase", remove)
-    notes = _general_notes(context, known[main], outcomes)
+        outcomes = _land_all(invocation, chosen, main, "merge" if merge else "squash" if squash else "rebase", remove)
+    notes = _general_notes(invocation, known[main], outcomes)
     if context.json:
         output.structure({"main": main, "branches": [*map(_document, outcomes)], "notes": notes})
     else:
@@ -128,33 +134,39 @@ def _require_approval(context: Context) -> None:
         )
 
 
-def _land_all(context: Context, chosen: Sequence[str], main: str, method: Method, remove: bool) -> list[Outcome]:
+def _land_all(invocation: Invocation, chosen: Sequence[str], main: str, method: Method, remove: bool) -> list[Outcome]:
     """``chosen``: empty for every finished worktree. Those are looked for when the turn has come."""
     with (
         interruptible(),
         claiming.name_held(
-            context, _QUEUE, os.getpid(), " ".join(["land", *map(repo_paths.show, chosen)]), output.message
+            invocation.caller,
+            _QUEUE,
+            os.getpid(),
+            " ".join(["land", *map(repo_paths.show, chosen)]),
+            invocation.reporter.message,
         ),
-        state.locked(context.checkout, lambda: output.message("waiting for the last landing to end …")) as lock,
+        state.locked(
+            invocation.checkout, lambda: invocation.reporter.message("waiting for the last landing to end …")
+        ) as lock,
     ):
-        lander = Lander(context, lock, method)
+        lander = Lander(invocation, lock, method)
         lander.recover()
-        plan = [Outcome(name, "", "planned") for name in chosen] or _plan(context, (), main, predict=False)
+        plan = [Outcome(name, "", "planned") for name in chosen] or _plan(invocation, (), main, predict=False)
         outcomes = []
         for planned in plan:
             outcome = lander.land(planned.branch, main) if planned.status == "planned" else planned
             if remove and outcome.status in ("landed", "already"):
-                _remove(context, lander, outcome, main)
-            _show(context, outcome, main)
+                _remove(invocation, lander, outcome, main)
+            invocation.reporter.outcome(outcome, main)
             outcomes.append(outcome)
         return outcomes
 
 
-def _plan(context: Context, chosen: Sequence[str], main_name: str, *, predict: bool) -> list[Outcome]:
+def _plan(invocation: Invocation, chosen: Sequence[str], main_name: str, *, predict: bool) -> list[Outcome]:
     """What would become of ``chosen``, or of all worktrees. ``predict``: note the conflicts that are to be expected."""
     from synapse_git.landing import order  # loads pygit2
 
-    here = context.checkout
+    here = invocation.checkout
     known, remembered = branches.read(here), state.read(here)
     main = known[main_name]
     outcomes = {}
@@ -163,25 +175,25 @@ def _plan(context: Context, chosen: Sequence[str], main_name: str, *, predict: b
         if not branches.count(here, f"{main.commit}..{branch.commit}"):
             outcome.status = "already"
         try:
-            check_finished(context, branch, remembered)
+            check_finished(invocation, branch, remembered)
             if not chosen and outcome.status == "planned":
                 _check_not_first_checkout(branch)
         except NotLanded as failure:
             outcome.status, outcome.failure = "failed" if chosen else "skipped", failure
-        if chosen or outcome.status != "already" or _had_commits(context, branch):
+        if chosen or outcome.status != "already" or _had_commits(invocation, branch):
             outcomes[branch.name] = outcome
     names = [name for name, one in outcomes.items() if one.status == "planned"]
     try:
         rivals = order.predicted_conflicts(here, main, [known[name] for name in names])
     except CheckoutError as error:
-        output.message(f"note: conflicts cannot be predicted: {error}")
+        invocation.reporter.message(f"note: conflicts cannot be predicted: {error}")
         return [*outcomes.values()]
     names = names if chosen else order.fewest_conflicts_first(names, main.name, rivals)
     landed = {main.name}
     for name in names if predict else ():
         if against := sorted(rivals[name] & landed):
             outcomes[name].notes.append(f"it will conflict with {' and '.join(map(repo_paths.show, against))}")
-        elif obstacle := _obstacle(context, known[name], main):
+        elif obstacle := _obstacle(invocation, known[name], main):
             outcomes[name].notes.append(f"not now: {obstacle}")
         else:
             landed.add(name)
@@ -195,11 +207,11 @@ def _check_not_first_checkout(branch: Branch) -> None:
         raise NotLanded("busy", f"it is in the repository's first checkout. To land it, name it: {typed}")
 
 
-def _obstacle(context: Context, branch: Branch, main: Branch) -> str:
+def _obstacle(invocation: Invocation, branch: Branch, main: Branch) -> str:
     """What in main's checkout would stop the branch now, '' for nothing."""
     try:
-        paths = branches.changes(context.checkout, "--merge-base", main.commit, branch.commit)
-        check_main(context, main, [*paths], land_hub.people_in(context, branch.root))
+        paths = branches.changes(invocation.checkout, "--merge-base", main.commit, branch.commit)
+        check_main(invocation, main, [*paths], land_hub.people_in(invocation, branch.root))
     except NotLanded as failure:
         return failure.detail
     except git.GitFailed:  # no single merge base
@@ -207,19 +219,19 @@ def _obstacle(context: Context, branch: Branch, main: Branch) -> str:
     return ""
 
 
-def _had_commits(context: Context, branch: Branch) -> bool:
+def _had_commits(invocation: Invocation, branch: Branch) -> bool:
     """Tells a branch that has landed from a new one, whose work has not begun and which must not be removed."""
-    log = git.output(context.checkout.common_dir, "log", "--walk-reflogs", "--format=%gs", branch.ref, "--")
+    log = git.output(invocation.checkout.common_dir, "log", "--walk-reflogs", "--format=%gs", branch.ref, "--")
     return any(line.startswith(("commit", "cherry-pick", "am:")) for line in log.splitlines())
 
 
-def _remove(context: Context, lander: Lander, outcome: Outcome, main: str) -> None:
+def _remove(invocation: Invocation, lander: Lander, outcome: Outcome, main: str) -> None:
     from synapse_git.landing import removal
 
-    here = context.checkout
+    here = invocation.checkout
     try:
         branch = branches.current(here, outcome.branch)
-        people = land_hub.people_in(context, branch.root)
+        people = land_hub.people_in(invocation, branch.root)
         why = removal.remove(here, lander.steps, branch, branches.current(here, main), people)
     except (CheckoutError, OSError) as error:
         why = texts.said(error)
@@ -231,31 +243,67 @@ def _remove(context: Context, lander: Lander, outcome: Outcome, main: str) -> No
 # ---- the report ----
 
 
-def _show(context: Context, outcome: Outcome, main: str) -> None:
-    if context.json:
-        return
-    name, main = repo_paths.show(outcome.branch), repo_paths.show(main)
-    headline = {
-        "landed": f"landed {name} on {main} at {outcome.commit[:7]}",
-        "already": f"{name} is already in {main}",
-        "planned": f"would land {name}",
-        "failed": f"{name} did not land",
-        "skipped": f"skipped {name}",
-    }[outcome.status]
-    lines = outcome.notes
-    if outcome.removed:
-        headline += "; removed its worktree and branch" if outcome.root else "; removed the branch"
-    if failure := outcome.failure:
-        headline += f": {failure.detail}"
-        lines = [*lines, *(failure.lines() if outcome.status == "failed" else ())]
-    (output.message if outcome.status == "failed" else output.result)("\n  ".join([headline, *lines]))
-    output.flush()
+class _Report:
+    """The `Reporter` that prints."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+
+    def message(self, text: str) -> None:
+        output.message(text)
+
+    def spelled(self, conflicts: Sequence[Conflict]) -> Sequence[Conflict]:
+        return [*path_display.for_reader(self._context, {"conflicts": conflicts})["conflicts"]]
+
+    def outcome(self, outcome: Outcome, main_name: str) -> None:
+        if self._context.json:
+            return
+        name, main = repo_paths.show(outcome.branch), repo_paths.show(main_name)
+        headline = {
+            "landed": f"landed {name} on {main} at {outcome.commit[:7]}",
+            "already": f"{name} is already in {main}",
+            "planned": f"would land {name}",
+            "failed": f"{name} did not land",
+            "skipped": f"skipped {name}",
+        }[outcome.status]
+        lines = outcome.notes
+        if outcome.removed:
+            headline += "; removed its worktree and branch" if outcome.root else "; removed the branch"
+        if failure := outcome.failure:
+            headline += f": {failure.detail}"
+            lines = [*lines, *(failure.lines() if outcome.status == "failed" else ())]
+        (output.message if outcome.status == "failed" else output.result)("\n  ".join([headline, *lines]))
+        output.flush()
+
+    @contextmanager
+    def progress(self) -> Iterator[Progress]:
+        """On a terminal one line that is redrawn, elsewhere a new line now and then."""
+        redraws = sys.stderr is not None and output.on_terminal(sys.stderr, self._context.env)
+        due_s = _PROGRESS_EVERY_S
+
+        def draw(line: str) -> None:
+            with suppress(OSError):
+                sys.stderr.write(f"\r\x1b[K{line[: shutil.get_terminal_size().columns - 1]}")
+                sys.stderr.flush()
+
+        def show(seconds: float, line: str) -> None:
+            nonlocal due_s
+            if redraws:
+                draw(f"  {texts.span(seconds)}  {line}")
+            elif seconds >= due_s:
+                due_s += _PROGRESS_EVERY_S
+                output.message(f"  {texts.span(seconds)}  {line}")
+
+        try:
+            yield show
+        finally:
+            if redraws:
+                draw("")
 
 
-def _general_notes(context: Context, main: Branch, outcomes: Sequence[Outcome]) -> list[str]:
-    here, notes = context.checkout, []
-    tests = here.settings.get(guard_settings.LAND_TEST, "").strip()
-    if not tests and any(one.status in ("landed", "planned") for one in outcomes):
+def _general_notes(invocation: Invocation, main: Branch, outcomes: Sequence[Outcome]) -> list[str]:
+    here, notes = invocation.checkout, []
+    if not invocation.test_command and any(one.status in ("landed", "planned") for one in outcomes):
         notes.append(
             f"no test command is set, so nothing is tested. Set one: git config {guard_settings.LAND_TEST} COMMAND"
         )

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import os
-import shutil
-import sys
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
@@ -13,18 +11,16 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError, SynapseError
 from synapse_git.base.interruptions import uninterrupted
 from synapse_git.cli import land_hub
-from synapse_git.cli.common import output
-from synapse_git.cli.common.context import Context
 from synapse_git.cli.land_checks import check_finished, check_main
 from synapse_git.landing import branches, combine, move_main, state, steps, submodules, testing, uncommitted_files
 from synapse_git.landing.branches import Branch
 from synapse_git.landing.combine import Method
+from synapse_git.landing.invocation import Invocation
 from synapse_git.landing.outcome import NotLanded, Outcome
 from synapse_git.merging import numbered_files
 from synapse_git.repo import checkout, guard_settings, refs
 
 _MAX_ROUNDS = 10
-_PROGRESS_EVERY_S = 30.0
 # Tests go on for this long at most after `land` was killed.
 _ORPHANED_TESTS_S = 3.0
 
@@ -32,22 +28,22 @@ _ORPHANED_TESTS_S = 3.0
 class Lander:
     """Lands branches one after the other. The caller has the turn in the queue, and ``lock``."""
 
-    def __init__(self, context: Context, lock: int, method: Method) -> None:
-        self._context = context
-        self._here = context.checkout
+    def __init__(self, invocation: Invocation, lock: int, method: Method) -> None:
+        self._invocation = invocation
+        self._here = invocation.checkout
         self._lock = lock
         self._method = method
         self._red = ""
-        named = {"SYNAPSE_AGENT": context.agent_option} if context.agent_option else {}
-        self.steps = steps.Steps({**context.env, **named}, lock)
-        self.command = self._here.settings.get(guard_settings.LAND_TEST, "").strip()
+        named = {"SYNAPSE_AGENT": invocation.agent_option} if invocation.agent_option else {}
+        self.steps = steps.Steps({**invocation.caller.env, **named}, lock)
+        self.command = invocation.test_command
         self.state = state.read(self._here)
 
     def recover(self) -> None:
         """Clean up after a landing that was killed."""
         self._after_tests(_ORPHANED_TESTS_S)
         combine.remove_temporary_worktrees(self._here, self.steps)
-        land_hub.release_abandoned(self._context)
+        land_hub.release_abandoned(self._invocation)
 
     def land(self, name: str, main_name: str) -> Outcome:
         """Raises: HubUnreachable, Refused, KeyboardInterrupt; the branch is put back first."""
@@ -56,9 +52,9 @@ class Lander:
             known = branches.read(self._here)
             branch, main = branches.pick(known, name), branches.pick(known, main_name)
             outcome.root = branch.root
-            people = land_hub.people_in(self._context, branch.root)
+            people = land_hub.people_in(self._invocation, branch.root)
             try:
-                check_finished(self._context, branch, self.state)
+                check_finished(self._invocation, branch, self.state)
                 if branches.count(self._here, f"{main.commit}..{branch.commit}"):
                     with self._workplace(branch, people) as (checked_out, own_steps):
                         self._land(checked_out, main, own_steps, people, outcome)
@@ -80,7 +76,7 @@ class Lander:
             if not branch.root:
                 stack.callback(combine.remove_temporary_worktrees, self._here, self.steps)
                 branch = combine.add_temporary_worktree(self._here, self.steps, branch)
-            holder = stack.enter_context(land_hub.worktree_held(self._context, branch, people)) if claimed else ""
+            holder = stack.enter_context(land_hub.worktree_held(self._invocation, branch, people)) if claimed else ""
             yield branch, self.steps.acting_for(holder) if holder else self.steps
 
     def _land(
@@ -98,7 +94,7 @@ class Lander:
                     outcome.status = "already"
                     return
                 changes = branches.changes(self._here, main.commit, combined)
-                check_main(self._context, main, [*changes], people)
+                check_main(self._invocation, main, [*changes], people)
                 if self.command:
                     self._test_together(branch, main, outcome)
                 with uninterrupted():
@@ -115,10 +111,10 @@ class Lander:
                 with uninterrupted():
                     if outcome.status == "failed":
                         self._put_back(branch, main, combined, own_steps, outcome)
-            output.message(f"{main.shown} has moved meanwhile")
+            self._invocation.reporter.message(f"{main.shown} has moved meanwhile")
             main = branches.current(self._here, main.name)
             if self.command:
-                check_finished(self._context, branch, self.state)
+                check_finished(self._invocation, branch, self.state)
         raise NotLanded("busy", f"{main.shown} moved during each of {_MAX_ROUNDS} test runs", "Land again later")
 
     def _put_back(self, branch: Branch, main: Branch, combined: str, own_steps: steps.Steps, outcome: Outcome) -> None:
@@ -163,7 +159,7 @@ class Lander:
         if main.commit != base:
             return False
         if self.command:
-            check_main(self._context, main, paths, people)
+            check_main(self._invocation, main, paths, people)
         done = move_main.fast_forward(self._here, self.steps, main, combined)
         if done.ok or branches.current(self._here, main_name) != main:
             return done.ok
@@ -203,7 +199,7 @@ class Lander:
 
     def _test(self, running: state.Running, subject: str) -> testing.Result:
         """Raises: NotLanded, if a file is in the way of ``running.detached_at``."""
-        output.message(f"testing {subject}: {texts.said(self.command)}")
+        self._invocation.reporter.message(f"testing {subject}: {texts.said(self.command)}")
         self.state.running = running
         state.write(self._here, self.state)
         try:
@@ -211,7 +207,7 @@ class Lander:
                 raise NotLanded("in_the_way", "a file is in the way")
             if running.detached_at:
                 self._follow_submodules(running.root, running.ref)
-            with _progress(self._context) as progress:
+            with self._invocation.reporter.progress() as progress:
                 log = state.log_file(self._here, main_alone=bool(running.detached_at))
                 return testing.run(self.command, running.root, self.steps.env, log, self._lock, progress)
         finally:
@@ -233,7 +229,9 @@ class Lander:
                 if unmoved and combine.attach(self.steps, running.root, running.ref):
                     self._follow_submodules(running.root, running.detached_at)
                 else:
-                    output.message(f"note: {repo_paths.show(running.root)} has new work, so its HEAD stays detached")
+                    self._invocation.reporter.message(
+                        f"note: {repo_paths.show(running.root)} has new work, so its HEAD stays detached"
+                    )
             ended = state.last_tested_at(self._here) + overrun_s
             self.state.leftovers[running.root] = uncommitted_files.untracked_until(running.root, ended)
         self.state.running = None
@@ -250,10 +248,10 @@ class Lander:
         with suppress(SynapseError):  # it has landed, whatever fails now
             names = texts.few([*map(repo_paths.show, changes)], 10) or "no file"
             text = f"{branch.shown} has landed on {main.shown}, which changed {names} in {repo_paths.show(main.root)}."
-            land_hub.tell(self._context, land_hub.people_in(self._context, main.root), text)
+            land_hub.tell(self._invocation, land_hub.people_in(self._invocation, main.root), text)
             if outcome.commit != branch.commit:
                 text = f"{branch.shown} has landed, and its worktree now has the changes of {main.shown} too."
-                land_hub.tell(self._context, people, text)
+                land_hub.tell(self._invocation, people, text)
         with suppress(CheckoutError):
             if main.root:
                 outcome.notes += self._follow_submodules(main.root, main.commit)
@@ -280,7 +278,7 @@ class Lander:
         failure = outcome.failure
         if failure and failure.reason in ("conflict", "tests"):
             lines = [f"{branch.shown} did not land: {failure.detail}", *outcome.notes, *failure.lines()]
-            told = land_hub.tell(self._context, people, "\n".join(lines))
+            told = land_hub.tell(self._invocation, people, "\n".join(lines))
             self.state.failures[branch.name] = state.Failure(branch.commit, time.time(), failure.detail, told)
         self.state.leftovers = {
             root: left for root, left in self.state.leftovers.items() if left and os.path.isdir(root)
@@ -292,29 +290,3 @@ def _changed_by_tests(root: str, leftovers: Mapping[str, int]) -> Iterator[str]:
     """A note on the files besides ``leftovers``. They are not reset, since one may be somebody's save."""
     if root and (left := uncommitted_files.work(root, leftovers)):
         yield f"changed during the tests, and not landed: {texts.few([*map(repo_paths.show, left)])}"
-
-
-@contextmanager
-def _progress(context: Context) -> Iterator[testing.Progress]:
-    """On a terminal one line that is redrawn, elsewhere a new line now and then."""
-    redraws = sys.stderr is not None and output.on_terminal(sys.stderr, context.env)
-    due_s = _PROGRESS_EVERY_S
-
-    def draw(line: str) -> None:
-        with suppress(OSError):
-            sys.stderr.write(f"\r\x1b[K{line[: shutil.get_terminal_size().columns - 1]}")
-            sys.stderr.flush()
-
-    def show(seconds: float, line: str) -> None:
-        nonlocal due_s
-        if redraws:
-            draw(f"  {texts.span(seconds)}  {line}")
-        elif seconds >= due_s:
-            due_s += _PROGRESS_EVERY_S
-            output.message(f"  {texts.span(seconds)}  {line}")
-
-    try:
-        yield show
-    finally:
-        if redraws:
-            draw("")

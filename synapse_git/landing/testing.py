@@ -5,11 +5,12 @@ from __future__ import annotations
 import os
 import subprocess
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from typing import NamedTuple
 
 from synapse_git.base import files
 from synapse_git.landing import steps
+from synapse_git.landing.invocation import Progress
 
 _POLL_S = 0.25
 # Reads a pipe from `land`. Unless that says "done" before it closes, the tests' process group is ended.
@@ -22,9 +23,6 @@ kill -s KILL -- "-$group"
 """
 # The tests name their own process group before they start, so there is no moment at which nobody would end them.
 _ANNOUNCED = 'echo $$ >&0 && exec /bin/sh -c "$1" </dev/null'
-
-Progress = Callable[[float, str], None]
-"""Called now and then with the seconds so far and the last line of output."""
 
 
 class Result(NamedTuple):

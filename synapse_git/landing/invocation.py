@@ -1,0 +1,57 @@
+"""What a landing is given by the command that starts it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import AbstractContextManager
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Protocol
+
+from synapse_git.client.worktree_registry import WorktreeRegistry
+from synapse_git.landing.outcome import Outcome
+from synapse_git.repo import guard_settings
+from synapse_git.repo.checkout import Checkout
+
+if TYPE_CHECKING:
+    from synapse_git.client.caller import Caller
+
+Progress = Callable[[float, str], None]
+"""Called now and then with the seconds so far and the last line of output."""
+
+Conflict = Mapping[str, Any]
+"""A claim that is in the way, as the hub reports it."""
+
+
+class Reporter(Protocol):
+    """How a landing reaches its user."""
+
+    def message(self, text: str) -> None:
+        """Show a line at once."""
+
+    def progress(self) -> AbstractContextManager[Progress]:
+        """Show one test run while the block lasts."""
+
+    def outcome(self, outcome: Outcome, main_name: str) -> None:
+        """Show what became of a branch."""
+
+    def spelled(self, conflicts: Sequence[Conflict]) -> Sequence[Conflict]:
+        """``conflicts`` with their paths spelled as the user knows them."""
+
+
+@dataclass(frozen=True)
+class Invocation:
+    """``agent_option``: the name that the user chose to act under, or ''. Git's hooks and the tests get it too."""
+
+    caller: Caller
+    agent_option: str
+    worktrees: WorktreeRegistry
+    reporter: Reporter
+
+    @property
+    def checkout(self) -> Checkout:
+        return self.caller.checkout
+
+    @property
+    def test_command(self) -> str:
+        """Empty if none is set."""
+        return self.checkout.settings.get(guard_settings.LAND_TEST, "").strip()
