@@ -15,17 +15,16 @@ from synapse_git.agents import agent_names, pending_calls
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, UsageError
 from synapse_git.base.interruptions import interruptible
-from synapse_git.cli import land_hub
 from synapse_git.cli.common import output, path_display, worktree_setup
 from synapse_git.cli.common.command import command, path
 from synapse_git.cli.common.context import Context
-from synapse_git.cli.land_branch import Lander
-from synapse_git.cli.land_checks import check_finished, check_main
 from synapse_git.client import claiming
-from synapse_git.landing import branches, state
+from synapse_git.landing import branches, coordination, state
 from synapse_git.landing.branches import Branch
+from synapse_git.landing.checks import check_finished, check_main
 from synapse_git.landing.combine import Method
 from synapse_git.landing.invocation import Conflict, Invocation, Progress
+from synapse_git.landing.lander import Lander
 from synapse_git.landing.outcome import NotLanded, Outcome
 from synapse_git.repo import git, guard_settings, refs
 
@@ -211,7 +210,7 @@ def _obstacle(invocation: Invocation, branch: Branch, main: Branch) -> str:
     """What in main's checkout would stop the branch now, '' for nothing."""
     try:
         paths = branches.changes(invocation.checkout, "--merge-base", main.commit, branch.commit)
-        check_main(invocation, main, [*paths], land_hub.people_in(invocation, branch.root))
+        check_main(invocation, main, [*paths], coordination.people_in(invocation, branch.root))
     except NotLanded as failure:
         return failure.detail
     except git.GitFailed:  # no single merge base
@@ -231,7 +230,7 @@ def _remove(invocation: Invocation, lander: Lander, outcome: Outcome, main: str)
     here = invocation.checkout
     try:
         branch = branches.current(here, outcome.branch)
-        people = land_hub.people_in(invocation, branch.root)
+        people = coordination.people_in(invocation, branch.root)
         why = removal.remove(here, lander.steps, branch, branches.current(here, main), people)
     except (CheckoutError, OSError) as error:
         why = texts.said(error)

@@ -6,8 +6,7 @@ import os
 from collections.abc import Sequence
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.cli import land_hub
-from synapse_git.landing import state, uncommitted_files
+from synapse_git.landing import coordination, state, uncommitted_files
 from synapse_git.landing.branches import Branch
 from synapse_git.landing.invocation import Invocation
 from synapse_git.landing.outcome import NotLanded
@@ -21,7 +20,7 @@ def check_finished(invocation: Invocation, branch: Branch, known: state.State) -
         raise NotLanded("busy", f"its worktree {repo_paths.show(branch.root)} is gone", "Forget it: git worktree prune")
     _check_idle(branch, "its worktree")
     if paths := uncommitted_files.work(branch.root, known.leftovers.get(branch.root, {})):
-        detail = f"its worktree has uncommitted work: {land_hub.with_owners(invocation, branch.root, paths)}"
+        detail = f"its worktree has uncommitted work: {coordination.with_owners(invocation, branch.root, paths)}"
         raise NotLanded("uncommitted", detail, "Commit or remove that, then land again", paths=paths)
 
 
@@ -32,10 +31,10 @@ def check_main(invocation: Invocation, main: Branch, paths: Sequence[str], peopl
             raise NotLanded("busy", f"the checkout of {main.shown} is gone", "Forget it: git worktree prune")
         _check_idle(main, f"the checkout of {main.shown}")
         if found := uncommitted_files.in_the_way(main.root, paths):
-            files_named = land_hub.with_owners(invocation, main.root, found)
+            files_named = coordination.with_owners(invocation, main.root, found)
             detail = f"it would overwrite uncommitted work in the checkout of {main.shown}: {files_named}"
             raise NotLanded("in_the_way", detail, "Land again once that is committed or moved away", paths=found)
-    land_hub.check_claims(invocation, main, paths, people)
+    coordination.check_claims(invocation, main, paths, people)
 
 
 def _check_idle(branch: Branch, place: str) -> None:

@@ -10,10 +10,19 @@ from contextlib import ExitStack, contextmanager, suppress
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError, SynapseError
 from synapse_git.base.interruptions import uninterrupted
-from synapse_git.cli import land_hub
-from synapse_git.cli.land_checks import check_finished, check_main
-from synapse_git.landing import branches, combine, move_main, state, steps, submodules, testing, uncommitted_files
+from synapse_git.landing import (
+    branches,
+    combine,
+    coordination,
+    move_main,
+    state,
+    steps,
+    submodules,
+    testing,
+    uncommitted_files,
+)
 from synapse_git.landing.branches import Branch
+from synapse_git.landing.checks import check_finished, check_main
 from synapse_git.landing.combine import Method
 from synapse_git.landing.invocation import Invocation
 from synapse_git.landing.outcome import NotLanded, Outcome
@@ -43,7 +52,7 @@ class Lander:
         """Clean up after a landing that was killed."""
         self._after_tests(_ORPHANED_TESTS_S)
         combine.remove_temporary_worktrees(self._here, self.steps)
-        land_hub.release_abandoned(self._invocation)
+        coordination.release_abandoned(self._invocation)
 
     def land(self, name: str, main_name: str) -> Outcome:
         """Raises: HubUnreachable, Refused, KeyboardInterrupt; the branch is put back first."""
@@ -52,7 +61,7 @@ class Lander:
             known = branches.read(self._here)
             branch, main = branches.pick(known, name), branches.pick(known, main_name)
             outcome.root = branch.root
-            people = land_hub.people_in(self._invocation, branch.root)
+            people = coordination.people_in(self._invocation, branch.root)
             try:
                 check_finished(self._invocation, branch, self.state)
                 if branches.count(self._here, f"{main.commit}..{branch.commit}"):
@@ -76,7 +85,9 @@ class Lander:
             if not branch.root:
                 stack.callback(combine.remove_temporary_worktrees, self._here, self.steps)
                 branch = combine.add_temporary_worktree(self._here, self.steps, branch)
-            holder = stack.enter_context(land_hub.worktree_held(self._invocation, branch, people)) if claimed else ""
+            holder = (
+                stack.enter_context(coordination.worktree_held(self._invocation, branch, people)) if claimed else ""
+            )
             yield branch, self.steps.acting_for(holder) if holder else self.steps
 
     def _land(
@@ -248,10 +259,10 @@ class Lander:
         with suppress(SynapseError):  # it has landed, whatever fails now
             names = texts.few([*map(repo_paths.show, changes)], 10) or "no file"
             text = f"{branch.shown} has landed on {main.shown}, which changed {names} in {repo_paths.show(main.root)}."
-            land_hub.tell(self._invocation, land_hub.people_in(self._invocation, main.root), text)
+            coordination.tell(self._invocation, coordination.people_in(self._invocation, main.root), text)
             if outcome.commit != branch.commit:
                 text = f"{branch.shown} has landed, and its worktree now has the changes of {main.shown} too."
-                land_hub.tell(self._invocation, people, text)
+                coordination.tell(self._invocation, people, text)
         with suppress(CheckoutError):
             if main.root:
                 outcome.notes += self._follow_submodules(main.root, main.commit)
@@ -278,7 +289,7 @@ class Lander:
         failure = outcome.failure
         if failure and failure.reason in ("conflict", "tests"):
             lines = [f"{branch.shown} did not land: {failure.detail}", *outcome.notes, *failure.lines()]
-            told = land_hub.tell(self._invocation, people, "\n".join(lines))
+            told = coordination.tell(self._invocation, people, "\n".join(lines))
             self.state.failures[branch.name] = state.Failure(branch.commit, time.time(), failure.detail, told)
         self.state.leftovers = {
             root: left for root, left in self.state.leftovers.items() if left and os.path.isdir(root)
