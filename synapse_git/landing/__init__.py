@@ -1,1 +1,1 @@
-"""Land a branch: combine it with main in its worktree, test that, and move main. Nothing here talks to the hub."""
+"""Land branches: wait for the turn, combine each with main in its worktree, test that, and move main."""

@@ -9,18 +9,16 @@ from __future__ import annotations
 import os
 import shutil
 import tempfile
-from typing import Literal
+from enum import Enum, auto
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.landing import branches, state, uncommitted_files
 from synapse_git.landing.branches import Branch
-from synapse_git.landing.outcome import NotLanded
+from synapse_git.landing.outcome import NotLanded, Reason
 from synapse_git.landing.steps import Steps
 from synapse_git.repo import checkout, git, refs
 from synapse_git.repo.checkout import Checkout
-
-Method = Literal["rebase", "merge", "squash"]
 
 _TEMPORARY = "synapse-git-land-"
 _LIST_CONFLICTS = "git diff-files -z --name-only --diff-filter=U"
@@ -59,15 +57,21 @@ squash() {
 }"""
 
 
+class Method(Enum):
+    REBASE = auto()
+    MERGE = auto()
+    SQUASH = auto()
+
+
 def combine(here: Checkout, steps: Steps, branch: Branch, main: Branch, method: Method) -> str:
     """Move ``branch`` to a commit that contains ``main``, and return that. Raises: NotLanded, CheckoutError."""
     _protect_ignored(here, branch, main)
     given = {"base": main.commit, "tip": branch.commit, "ref": branch.ref}
     title = f"Merge branch '{branch.name}'"
     saved = f"{state.folder(here)}/saved-{os.urandom(4).hex()}.patch"
-    if method == "rebase":
+    if method is Method.REBASE:
         done = steps.run(branch.root, _REBASE, **given, saved=saved)
-    elif method == "merge":
+    elif method is Method.MERGE:
         done = steps.run(branch.root, _NO_SQUASH + _MERGE, **given, title=title, unchecked="")
     else:
         given |= _squash_details(here, branch, main)
@@ -77,16 +81,16 @@ def combine(here: Checkout, steps: Steps, branch: Branch, main: Branch, method: 
     if os.path.lexists(saved):
         detail = f"Git could not rebase it on {main.shown}, and files in its worktree were saved meanwhile"
         fix = f"Bring those edits back: git -C {texts.shell(branch.root)} apply --3way {texts.shell(saved)}"
-        raise NotLanded("git", detail, fix)
+        raise NotLanded(Reason.GIT, detail, fix)
     if paths := sorted(set(os.fsdecode(done.printed).split("\0")[:-1])):
-        verb = "rebase" if method == "rebase" else "merge"
+        verb = "rebase" if method is Method.REBASE else "merge"
         raise NotLanded(
-            "conflict",
+            Reason.CONFLICT,
             f"it conflicts with {main.shown} in {texts.few([*map(repo_paths.show, paths)], 10)}",
             f"Resolve that on the branch, then land again: git {verb} {texts.shell_operand(main.name)}",
             paths=paths,
         )
-    raise NotLanded("git", f"Git could not combine it with {main.shown}", output=done.errors)
+    raise NotLanded(Reason.GIT, f"Git could not combine it with {main.shown}", output=done.errors)
 
 
 def put_back(steps: Steps, branch: Branch, combined: str) -> bool:
@@ -119,7 +123,7 @@ def add_temporary_worktree(here: Checkout, steps: Steps, branch: Branch) -> Bran
     false"""
     done = steps.run(here.common_dir, script, root=root, tip=branch.commit, ref=branch.ref)
     if not done.ok:
-        raise NotLanded("git", "Git could not make a temporary worktree for it", output=done.errors)
+        raise NotLanded(Reason.GIT, "Git could not make a temporary worktree for it", output=done.errors)
     return branch._replace(root=root)
 
 
@@ -144,7 +148,7 @@ def _protect_ignored(here: Checkout, branch: Branch, main: Branch) -> None:
     if paths := uncommitted_files.in_the_way(branch.root, written):
         names = texts.few([*map(repo_paths.show, paths)])
         detail = f"combining it with {main.shown} would overwrite untracked files in its worktree: {names}"
-        raise NotLanded("in_the_way", detail, "Move them away, then land again", paths=paths)
+        raise NotLanded(Reason.IN_THE_WAY, detail, "Move them away, then land again", paths=paths)
 
 
 def _squash_details(here: Checkout, branch: Branch, main: Branch) -> dict[str, str]:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from synapse_git.client.worktree_registry import WorktreeRegistry
 from synapse_git.landing.outcome import Outcome
-from synapse_git.repo import guard_settings
+from synapse_git.repo import checkout, guard_settings
 from synapse_git.repo.checkout import Checkout
 
 if TYPE_CHECKING:
@@ -55,3 +55,10 @@ class Invocation:
     def test_command(self) -> str:
         """Empty if none is set."""
         return self.checkout.settings.get(guard_settings.LAND_TEST, "").strip()
+
+    def checkout_at(self, root: str) -> Checkout:
+        """Another worktree of the same repository."""
+        here, git_dir = self.checkout, checkout.at(root)
+        if here.outer is not here:  # a submodule
+            return checkout.beside(here, git_dir, self.caller.env)
+        return Checkout(root, git_dir, here.common_dir, here.settings)

@@ -4,9 +4,29 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import Literal
+from enum import StrEnum
 
-Reason = Literal["conflict", "tests", "uncommitted", "in_the_way", "claimed", "busy", "git"]
+
+class Status(StrEnum):
+    """The values are those of ``land --json``."""
+
+    LANDED = "landed"
+    ALREADY = "already"
+    FAILED = "failed"
+    SKIPPED = "skipped"
+    PLANNED = "planned"
+
+
+class Reason(StrEnum):
+    """Why a branch did not land. The values are those of ``land --json``."""
+
+    CONFLICT = "conflict"
+    TESTS = "tests"
+    UNCOMMITTED = "uncommitted"
+    IN_THE_WAY = "in_the_way"
+    CLAIMED = "claimed"
+    BUSY = "busy"
+    GIT = "git"
 
 
 class NotLanded(Exception):
@@ -33,7 +53,7 @@ class Outcome:
 
     branch: str
     root: str
-    status: Literal["landed", "already", "failed", "skipped", "planned"] = "failed"
+    status: Status = Status.FAILED
     commit: str = ""
     tested: bool = False
     removed: bool = False

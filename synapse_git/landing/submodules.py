@@ -9,6 +9,7 @@ import os
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from synapse_git.base import repo_paths, texts
 from synapse_git.landing.steps import Steps
 from synapse_git.repo import checkout, git, refs
 from synapse_git.repo.checkout import Checkout
@@ -25,17 +26,18 @@ class _Update(NamedTuple):
 
 
 def follow(here: Checkout, steps: Steps, root: str, earlier: str) -> list[str]:
-    """The worktree at ``root`` has just left the commit ``earlier``. Returns the submodules that could not follow.
+    """The worktree at ``root`` has just left the commit ``earlier``. Returns a note for each submodule left behind.
 
     One stays where it is if it is at a commit of its own, or its uncommitted work is in the way. Raises: CheckoutError.
     """
-    behind = []
+    notes = []
     for path, old, new in _updates(root, earlier):
         inner = f"{root}/{path}"
         at = refs.head(checkout.at(inner)) if os.path.lexists(f"{inner}/.git") else new
         if at != new and not (at == old and _check_out(here, steps, inner, path, new)):
-            behind.append(path)
-    return behind
+            update = f"git -C {texts.shell(root)} submodule update -- {texts.shell(path)}"
+            notes.append(f"the submodule {repo_paths.show(path)} is not at its new commit: {update}")
+    return notes
 
 
 def _updates(root: str, earlier: str) -> Iterator[_Update]:

@@ -1,0 +1,49 @@
+"""Notes for the report on what the user may want to look at after a landing."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.landing import branches, uncommitted_files
+from synapse_git.landing.branches import Branch
+from synapse_git.landing.invocation import Invocation
+from synapse_git.landing.outcome import Outcome, Status
+from synapse_git.merging import numbered_files
+from synapse_git.repo import checkout, guard_settings, refs
+from synapse_git.repo.checkout import Checkout
+
+
+def on_landed(here: Checkout, branch: Branch, main: Branch, changes: dict[str, str], outcome: Outcome) -> Iterator[str]:
+    """``branch`` and ``main`` are as they were before the landing. Raises: CheckoutError."""
+    if outcome.tested:
+        moved = refs.head(checkout.at(branch.root)) != outcome.commit
+        if later := moved and branches.count(here, f"{outcome.commit}..{branch.ref}"):
+            yield f"{later} commit{'s' * (later > 1)} arrived during the tests, and did not land"
+        yield from changed_by_tests(outcome.root, {})
+    pushed = branch.upstream.startswith("refs/remotes/") and branch.upstream != main.upstream
+    if pushed and branches.count(here, branch.upstream, f"^{outcome.commit}"):
+        yield f"{repo_paths.show(branch.upstream.removeprefix('refs/remotes/'))} still has its earlier commits"
+    if numbered_files.taken(changes):
+        of_main = branches.changes(here, "--merge-base", branch.commit, main.commit)
+        for pair in numbered_files.taken_twice(changes, of_main):
+            yield f"{' and '.join(map(repo_paths.show, pair))} have the same number"
+
+
+def changed_by_tests(root: str, leftovers: Mapping[str, int]) -> Iterator[str]:
+    """A note on the files besides ``leftovers``. They are not reset, since one may be somebody's save."""
+    if root and (left := uncommitted_files.work(root, leftovers)):
+        yield f"changed during the tests, and not landed: {texts.few([*map(repo_paths.show, left)])}"
+
+
+def on_all(invocation: Invocation, main: Branch, outcomes: Sequence[Outcome]) -> list[str]:
+    """What concerns no single branch."""
+    here, notes = invocation.checkout, []
+    if not invocation.test_command and any(outcome.status in (Status.LANDED, Status.PLANNED) for outcome in outcomes):
+        notes.append(
+            f"no test command is set, so nothing is tested. Set one: git config {guard_settings.LAND_TEST} COMMAND"
+        )
+    if behind := main.upstream and branches.count(here, main.upstream, f"^{main.ref}"):
+        upstream = repo_paths.show(main.upstream.removeprefix("refs/remotes/"))
+        notes.append(f"{main.shown} is {behind} commit{'s' * (behind > 1)} behind {upstream}. Pull before you push")
+    return notes

@@ -1,0 +1,38 @@
+"""Find the branches that the user means."""
+
+from __future__ import annotations
+
+import os
+
+from synapse_git.base import repo_paths
+from synapse_git.base.errors import UsageError
+from synapse_git.landing import state
+from synapse_git.landing.branches import Branch
+from synapse_git.repo import refs
+from synapse_git.repo.checkout import Checkout
+
+
+def named(known: dict[str, Branch], name: str, directory: str) -> Branch:
+    """The branch of this name, or that of the worktree with this name or path. Raises: UsageError.
+
+    A relative path starts at ``directory``.
+    """
+    if branch := known.get(name) or known.get(name.removeprefix("refs/heads/")):
+        return branch
+    root = os.path.realpath(os.path.join(directory, name))
+    fitting = [branch for branch in known.values() if branch.root == root or os.path.basename(branch.root) == name]
+    if len(fitting) == 1:
+        return fitting[0]
+    raise UsageError(f"there is no local branch {repo_paths.show(name)}. See: git branch")
+
+
+def own_branch(here: Checkout, known: dict[str, Branch], main: str) -> str:
+    """The name of the branch in the current worktree. Raises: UsageError, if that is main or none."""
+    name = refs.branch(here.git_dir) or next((branch.name for branch in known.values() if branch.root == here.root), "")
+    running = state.read(here).running
+    if not name and running and running.root == here.root:  # a landing tests main here, or was killed while it did
+        name = running.ref.removeprefix("refs/heads/")
+    if name in known and name != main:
+        return name
+    what = f"this is the checkout of {repo_paths.show(main)}" if name == main else "this worktree is on no branch"
+    raise UsageError(f"{what}. Name a branch: synapse-git land BRANCH    Or land all: synapse-git land --all")

@@ -1,0 +1,64 @@
+"""Wait for the turn in the landing queue, then land branches one after the other."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import CheckoutError
+from synapse_git.base.interruptions import interruptible
+from synapse_git.client import claiming
+from synapse_git.landing import branches, state
+from synapse_git.landing.combine import Method
+from synapse_git.landing.invocation import Invocation
+from synapse_git.landing.lander import Lander
+from synapse_git.landing.outcome import Outcome, Status
+from synapse_git.landing.people import people_in
+
+_QUEUE = "land"
+
+
+def land_all(
+    invocation: Invocation, chosen: Sequence[str], main: str, method: Method, *, remove: bool
+) -> list[Outcome]:
+    """``chosen``: empty for every finished worktree. Those are looked for when the turn has come."""
+    say = invocation.reporter.message
+    note = " ".join(["land", *map(repo_paths.show, chosen)])
+    with (
+        interruptible(),
+        claiming.name_held(invocation.caller, _QUEUE, os.getpid(), note, say),
+        state.locked(invocation.checkout, lambda: say("waiting for the last landing to end …")) as lock,
+    ):
+        lander = Lander(invocation, lock, method)
+        lander.recover()
+        plan = [Outcome(name, "", Status.PLANNED) for name in chosen] or _plan_all(invocation, main)
+        outcomes = []
+        for planned in plan:
+            outcome = lander.land(planned.branch, main) if planned.status is Status.PLANNED else planned
+            if remove and outcome.status in (Status.LANDED, Status.ALREADY):
+                _remove(invocation, lander, outcome, main)
+            invocation.reporter.outcome(outcome, main)
+            outcomes.append(outcome)
+        return outcomes
+
+
+def _plan_all(invocation: Invocation, main: str) -> list[Outcome]:
+    from synapse_git.landing import planning  # loads pygit2
+
+    return planning.plan(invocation, (), main, predict=False)
+
+
+def _remove(invocation: Invocation, lander: Lander, outcome: Outcome, main: str) -> None:
+    from synapse_git.landing import removal
+
+    here = invocation.checkout
+    try:
+        branch = branches.current(here, outcome.branch)
+        people = people_in(invocation, branch.root)
+        why = removal.remove(here, lander.steps, branch, branches.current(here, main), people)
+    except (CheckoutError, OSError) as error:
+        why = texts.said(error)
+    outcome.removed = not why
+    if why:
+        outcome.notes.append(f"not removed: {why}")
