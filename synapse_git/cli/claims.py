@@ -19,7 +19,6 @@ from synapse_git.cli.common import output, path_display, patterns, worktree_setu
 from synapse_git.cli.common.command import command, complete_files, duration, path, task_option, text
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.output import Claim
-from synapse_git.cli.common.own_claims import own_claim, paths_of
 from synapse_git.client import claiming, hub_client
 from synapse_git.repo import guard_settings
 from synapse_git.repo.checkout import Checkout
@@ -71,6 +70,8 @@ def claim(
     tree = NAMES_TREE if name else "" if shared or here.shares() else here.tree(create=True)
     body: dict[str, object] = {"agent": agent, "namespace": here.namespace(create=True)}
     if add and not task:
+        from synapse_git.cli.common.own_claims import own_claim
+
         task = own_claim(context)["task_id"]
     renewed = None if task else _claimed_already(context, tree, wanted)
     if renewed:
@@ -111,7 +112,7 @@ def _claimed_already(context: Context, tree: str, wanted: Sequence[str]) -> Clai
     here = context.checkout
     for one in hub_client.claims(context.hub, agent=context.agent, namespace=here.namespace(), worktree=tree):
         by_name = one["worktree"] == tree and not one["task_id"].startswith((AUTOMATIC, COMMAND))
-        held = paths_of(one) if by_name else []
+        held = claiming.paths_of(one) if by_name else []
         if all(any(repo_paths.covers(outer, inner) for outer in held) for inner in wanted or (repo_paths.ROOT,)):
             return one
     return None

@@ -18,8 +18,9 @@ from synapse_git.cli.common import output, path_display
 from synapse_git.cli.common.command import command, complete_files, duration, epoch_option, path, task_option, text
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.output import Claim, refused
-from synapse_git.cli.common.own_claims import claim_on, claims_here, not_yours, own_claim, paths_of
+from synapse_git.cli.common.own_claims import claim_on, claims_here, not_yours, own_claim
 from synapse_git.client import hub_client
+from synapse_git.client.claiming import paths_of
 from synapse_git.client.hub_client import Answer
 
 # ---- release ----

@@ -6,7 +6,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager, suppress
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
@@ -29,6 +29,11 @@ _PAUSE_S = 0.3
 _TTL_S, _TEAM_TTL_S = 7 * 86_400.0, 600.0
 _RENEW_S = 120.0
 _SHOWN = 200
+
+
+def paths_of(claim: Mapping[str, Any]) -> list[str]:
+    """The paths of a claim; one on everything has the root."""
+    return [repo_paths.from_wire(one) for one in claim["paths"]] or [repo_paths.ROOT]
 
 
 def take(caller: Caller, body: dict[str, object], wait: float, say: Say) -> Answer:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from synapse_git.agents import agent_names
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import texts
 from synapse_git.base.constants import AUTOMATIC
 from synapse_git.base.errors import Refused, UsageError
 from synapse_git.cli.common import output
@@ -47,11 +47,6 @@ def claims_here(context: Context) -> list[dict[str, Any]]:
         return found
     tree, project = here.tree(), here.namespace()
     return [one for one in found if (one["worktree"] == tree if one["worktree"] else one["namespace"] == project)]
-
-
-def paths_of(claim: Claim) -> list[str]:
-    """The paths of a claim; one on everything has the root."""
-    return [repo_paths.from_wire(one) for one in claim["paths"]] or [repo_paths.ROOT]
 
 
 def _only_one(context: Context) -> Claim:

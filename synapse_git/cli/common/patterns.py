@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import glob
 import os
 import re
 
@@ -30,8 +29,12 @@ def refuse(verb: str, given: str, directory: str) -> None:
 
 
 def _is_pattern(given: str, directory: str) -> bool:
-    if not (glob.has_magic(given) or _CERTAIN.search(given)) or os.path.lexists(os.path.join(directory, given)):
+    if not (any(sign in given for sign in "*?[") or _CERTAIN.search(given)) or os.path.lexists(
+        os.path.join(directory, given)
+    ):
         return False
+    import glob  # few arguments need it
+
     if not (_CERTAIN.search(given) or next(glob.iglob(given, root_dir=directory), None)):
         return False
     # It may be the real name of a file that was deleted. Git exits with 128 for a path outside of the worktree.
