@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 
-from synapse_git.agents import agent_names, pending_calls
+from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import Refused
 from synapse_git.landing import claims, state, uncommitted_files
@@ -23,6 +23,8 @@ def check_approved(invocation: Invocation) -> None:
     caller = invocation.caller
     if not agent_names.by_agent(caller.env):
         return
+    from synapse_git.agents import pending_calls  # loads hashlib
+
     if not any(_AT_STAKE in reason for reason in pending_calls.yes_reasons(caller.hub, caller.agent)):
         how = pending_calls.refuse_running(caller.hub, caller.agent, f"synapse-git land {_AT_STAKE}")
         detail = "an agent needs the user's yes to land a branch"
