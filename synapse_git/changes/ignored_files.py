@@ -11,7 +11,7 @@ import msgspec
 
 from synapse_git.changes.undo_steps import Left, Step, load
 from synapse_git.changes.work import Work, by, matches, names_of
-from synapse_git.history import entry_queries, turns
+from synapse_git.history import turns
 from synapse_git.history.records import Entry
 
 
@@ -44,7 +44,7 @@ def last_turn(work: Work, name: str) -> Turn | None:
     chosen = by(name)
     for start in reversed(turns.starts(work.store, name)):
         has_work, ignored, created = False, defaultdict[str, list[Entry]](list), set[str]()
-        for stored in entry_queries.entries_since(work.store, work.worktree, start):
+        for stored in work.store.entries_since(work.worktree, start):
             entry, path = stored.entry, stored.path
             is_own = chosen(entry.writer) and not entry.undone
             has_work = has_work or (is_own and not entry.ignored)

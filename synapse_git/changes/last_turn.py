@@ -69,9 +69,8 @@ def _entries_since_turn(work: Work, name: str) -> dict[str, list[Entry]]:
         return by(name)(entry.writer) and not entry.undone
 
     for start in reversed(starts):
-        since = work.store.entries("worktree = ? AND at >= ?", work.worktree, start)
         found = defaultdict[str, list[Entry]](list)
-        for stored in reversed(since):
+        for stored in work.store.entries_since(work.worktree, start):
             if not stored.entry.ignored and (stored.path in found or is_own(stored.entry)):
                 found[stored.path].append(stored.entry)
         if found:

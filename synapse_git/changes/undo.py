@@ -296,8 +296,7 @@ def _record(
         recorder.record(paths, cause, paths)
     with store.transaction():
         for step in steps:
-            where = "path = ? AND worktree = ?"
-            newest = store.entries(where, repo_paths.to_bytes(step.path), recorder.id, limit=1)
+            newest = store.latest_entries_of(recorder.id, step.path, limit=1)
             own = next((one for one in newest if one.entry.call == call), None)
             entry = own.entry if own else Entry(time.time(), call=call, reason=reason)
             # The last turn may have left the file as HEAD has it, and then there is no state.

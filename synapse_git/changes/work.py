@@ -20,7 +20,7 @@ from synapse_git.history.file_owners import EXISTS, Owned
 from synapse_git.history.git_objects import GITLINK, TreeEntry
 from synapse_git.history.line_owners import Line
 from synapse_git.history.records import FileState
-from synapse_git.history.store import Store
+from synapse_git.history.store import FileSet, Store
 from synapse_git.history.working_tree import WorkingTree, git_mode
 from synapse_git.history.writers import NOBODY, YOU, Writer, Writers
 from synapse_git.repo import git
@@ -240,7 +240,7 @@ class Work:
 
     def files(self, pathspecs: Collection[str] = ()) -> list[FileWork]:
         """Sorted by path. ``pathspecs``: see `matches`."""
-        states = self.store.files(self.worktree, "NOT ignored")
+        states = self.store.files(self.worktree, FileSet.NOT_IGNORED)
         return self._visible({path: states[path] for path in sorted(states) if matches(path, pathspecs)})
 
     def file(self, path: str) -> FileWork | None:
@@ -276,7 +276,7 @@ class Work:
         found = []
         for path in self.tree.submodules():
             inner = (number for root, number in roots.items() if repo_paths.covers(self.tree.full(path), root))
-            states = (state for number in inner for state in self.store.files(number, "NOT ignored").values())
+            states = (state for number in inner for state in self.store.files(number, FileSet.NOT_IGNORED).values())
             if any(chosen(owner) for state in states for owner in state.ownership.owners):
                 found.append(path)
         return found
@@ -317,7 +317,7 @@ class Work:
         ]
 
     def _deleted(self) -> list[Origin]:
-        states = self.store.files(self.worktree, "NOT ignored AND blob = ''")
+        states = self.store.files(self.worktree, FileSet.WITHOUT_BLOB_NOT_IGNORED)
         gone = self._visible({path: state for path, state in states.items() if not state.copy.mode})
         return [Origin(file, texts) for file in gone if (texts := self._lines_in_head(file))]
 

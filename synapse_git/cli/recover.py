@@ -20,6 +20,7 @@ from synapse_git.cli.common.history_access import Opened, OpenHistories, current
 from synapse_git.history import old_copies, periods, selection, upkeep
 from synapse_git.history.git_objects import GITLINK
 from synapse_git.history.recover import Archive, Outcome, Recovered
+from synapse_git.history.store import FileSet
 from synapse_git.history.versions import Version
 
 _TIMES = ("%H:%M", "%H:%M:%S", "%Y-%m-%dT%H:%M:%S", "%Y-%m-%d %H:%M:%S", "%Y-%m-%d %H:%M", "%Y-%m-%d")
@@ -115,9 +116,9 @@ def _coverage(opened: Opened) -> tuple[list[periods.Period], list[str]]:
         return [], []
     store = opened.archive.store
     worktree = next((one.id for one in store.worktrees() if one.root == opened.root), 0)
-    uncopied = store.files(worktree, "pending != '' AND (pending = 'refused' OR blob = '')")
+    uncopied = store.files(worktree, FileSet.UNCOPIED)
     precious = [path for path, state in uncopied.items() if not (state.ignored and selection.is_generated(path))]
-    return periods.recorded(store, worktree), sorted(precious)
+    return store.periods(worktree), sorted(precious)
 
 
 def _list_versions(context: Context, paths: Sequence[str]) -> None:

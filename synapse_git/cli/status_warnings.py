@@ -40,12 +40,12 @@ def _of_history(here: Checkout, env: Mapping[str, str]) -> list[str]:
     if not location.exists(folder):
         return []
     from synapse_git.history import damage, losses, upkeep
-    from synapse_git.history.store import HistoryError, Store
+    from synapse_git.history.store import FileSet, HistoryError, Store
 
     try:
         with closing(Store(folder)) as store:
             lost = losses.recent(store)
-            pending = [store.files(one.id, "pending != '' AND NOT ignored") for one in store.worktrees()]
+            pending = [store.files(one.id, FileSet.PENDING_NOT_IGNORED) for one in store.worktrees()]
     except HistoryError as error:
         return [str(error)]
     found = [

@@ -31,6 +31,8 @@ CREATE TABLE IF NOT EXISTS facts (
 # SQLite uses a partial index, or one on an expression, only for a query that repeats the same text.
 IS_AUTHORSHIP = "kind IN ('commit', 'stash', 'rebase')"
 AUTHOR = "CASE WHEN json_valid(CAST(value AS TEXT)) THEN json_extract(CAST(value AS TEXT), '$.agent') END"
+# An entry's reason has no column. These are the MessagePack bytes of the key "reason" and the value `attribution.EDIT`.
+IS_REMOVAL_WITHOUT_EDIT_TOOL = "status != '' AND instr(entry, x'a6726561736f6ea7616e2065646974') = 0"
 # An index is known by its name, so a changed definition needs a new one. Of two indexes that look equally good,
 # SQLite takes the one that was created later, so the partial ones come last.
 _INDEXES = {
@@ -48,6 +50,7 @@ _INDEXES = {
     "open_entries_by_file": "entries (path, worktree, at) WHERE status != ''",
     "entries_in_stash": "entries (worktree, stash) WHERE status != '' AND stash != ''",
     "entries_in_stash_by_path": "entries (path) WHERE status != '' AND stash != ''",
+    "removals_without_edit_tool": f"entries (worktree, at) WHERE {IS_REMOVAL_WITHOUT_EDIT_TOOL}",
     "facts_by_author": f"facts ({AUTHOR}) WHERE {IS_AUTHORSHIP}",
 }
 _RETIRED_INDEXES = ("entries_by_path", "open_entries", "stashed_entries", "open_entries_by_path")

@@ -8,7 +8,6 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from synapse_git.base import repo_paths
 from synapse_git.history import selection
 from synapse_git.history.drafts import Draft
 from synapse_git.history.git_objects import GITLINK
@@ -57,7 +56,7 @@ class Entries:
             clean=one.clean,
             ignored=old.ignored if old else one.ignored,
         )
-        known = self._had_before(one.path, one.blob)
+        known = bool(one.blob) and self._store.had_content(self._worktree, one.path, one.blob)
         if old and draft.changed:
             rebased, generated = old.base != one.base_key, _is_generated(draft)
             before = _without_placeholder(old.copy)
@@ -67,10 +66,6 @@ class Entries:
             if draft.undone:
                 entry = self._with_losses(replace(entry, base=old.base), draft, old, put_back=known)
         return Change(one.path, one.changed_at, entry, known)
-
-    def _had_before(self, path: str, blob: str) -> bool:
-        where = "path = ? AND worktree = ? AND blob = ?"
-        return bool(blob and self._store.entries(where, repo_paths.to_bytes(path), self._worktree, blob, limit=1))
 
     def _with_losses(self, entry: Entry, draft: Draft, old: FileState, *, put_back: bool) -> Entry:
         one, lost, survival = draft.reading, draft.undone, self._survival

@@ -10,13 +10,13 @@ from msgspec.structs import replace
 from synapse_git.history import relabel
 from synapse_git.history.line_owners import Undone
 from synapse_git.history.relabel import Relabel
-from synapse_git.history.store import Store, Stored
+from synapse_git.history.store import FileSet, Store, Stored
 from synapse_git.history.writers import names
 
 
-def owners(store: Store, worktree: int, where: str = "1") -> set[str]:
+def owners(store: Store, worktree: int, which: FileSet = FileSet.ALL) -> set[str]:
     """The agents that have uncommitted work in the worktree."""
-    states = store.files(worktree, where).values()
+    states = store.files(worktree, which).values()
     return {name for state in states for name in names(state.ownership.owners) if name}
 
 
@@ -26,11 +26,6 @@ def files(store: Store, worktree: int, change: Relabel) -> None:
         states = store.files(worktree).items()
         paths = [path for path, state in states if any(change(one) != one for one in state.ownership.owners)]
         relabel.files(store, worktree, paths, change)
-
-
-def stashed(store: Store, worktree: int) -> list[Stored]:
-    """The changes in the worktree that put work into a stash entry, from which it has not come back."""
-    return store.entries("status != '' AND stash != '' AND worktree = ?", worktree)
 
 
 def stashed_lines(store: Store, entries: Iterable[Stored], change: Relabel) -> None:

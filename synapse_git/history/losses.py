@@ -14,7 +14,7 @@ from synapse_git.history.git_objects import GITLINK
 from synapse_git.history.other_files import OtherFiles
 from synapse_git.history.recorder import Recorder
 from synapse_git.history.records import Copy
-from synapse_git.history.store import REPORTED, Store, Stored
+from synapse_git.history.store import Store, Stored
 from synapse_git.history.survival import Survival
 from synapse_git.history.writers import Cause, Writer, names
 from synapse_git.repo import git
@@ -96,7 +96,7 @@ def grouped(store: Store, entries: Iterable[Stored]) -> list[Loss]:
 def recent(store: Store) -> list[Loss]:
     """The reported losses that are not back yet, as long as they are news."""
     now = time.time()
-    found = store.entries("status != '' AND status = ? AND at > ?", REPORTED, now - _SHOWN_S)
+    found = store.reported_removals(after=now - _SHOWN_S)
     news = (one for one in found if one.entry.writer.agents or one.entry.at > now - _SHOWN_IF_BY_PERSON_S)
     return grouped(store, (one for one in news if one.entry.victims))
 
@@ -116,16 +116,6 @@ def drop_if_carried_over(store: Store, one: Stored) -> bool:
     return True
 
 
-def stashes_with_work(store: Store) -> dict[int, set[str]]:
-    """By worktree, the stash entries that hold work which has not come back."""
-    found: dict[int, set[str]] = {}
-    for worktree, stash in store.execute(
-        "SELECT DISTINCT worktree, stash FROM entries WHERE status != '' AND stash != ''"
-    ):
-        found.setdefault(worktree, set()).add(stash)
-    return found
-
-
 def follow_dropped_stashes(recorder: Recorder, dropped: Collection[str], cause: Cause) -> None:
     """Record as lost what survived only in the stash entries ``dropped``.
 
@@ -134,7 +124,7 @@ def follow_dropped_stashes(recorder: Recorder, dropped: Collection[str], cause: 
     store = recorder.store
     survival = Survival(recorder.tree, "", recorder.head)
     others = OtherFiles(store, recorder.id)
-    for one in store.entries("status != '' AND stash != '' AND worktree = ?", recorder.id):
+    for one in store.stashed_removals(recorder.id):
         if one.entry.stash not in dropped:
             continue
         stash, (stashed, lost) = survival.in_stash(one.path, one.entry.stashed)

@@ -44,8 +44,7 @@ def _open(env: Mapping[str, str], common_dir: str, identity: str) -> Store:
 def _move_worktrees(store: Store, old_top: str, new_top: str) -> None:
     for one in store.worktrees():
         if repo_paths.covers(old_top, one.root):
-            root = os.fsencode(new_top + one.root.removeprefix(old_top))
-            store.execute("UPDATE OR IGNORE worktrees SET root = ? WHERE id = ?", root, one.id)
+            store.move_worktree(one.id, new_top + one.root.removeprefix(old_top))
 
 
 def _take_over(env: Mapping[str, str], folder: str, identity: str) -> str:

@@ -12,7 +12,7 @@ from synapse_git.history.drafts import recorded_content
 from synapse_git.history.line_matching import fingerprint
 from synapse_git.history.line_owners import Undone
 from synapse_git.history.records import Copy, FileState
-from synapse_git.history.store import Store
+from synapse_git.history.store import FileSet, Store
 from synapse_git.history.survival import divide
 from synapse_git.history.writers import Writer, Writers
 
@@ -36,31 +36,31 @@ class OtherFiles:
         """
         roots = {one.id: one.root for one in self._store.worktrees()}
         for number, name in self._with_same_content(state.copy):
-            if (number, name) == (self._worktree, repo_paths.to_bytes(path)):
+            if (number, name) == (self._worktree, path):
                 continue
-            twin = self._store.file(number, repo_paths.from_bytes(name))
+            twin = self._store.file(number, name)
             try:
-                found = os.lstat(os.fsencode(roots[number]) + b"/" + name)
+                found = os.lstat(os.fsencode(roots[number]) + b"/" + repo_paths.to_bytes(name))
             except OSError:
                 continue
             if not twin or (twin.pending and not state.copy.fingerprint) or found.st_ctime_ns != twin.stamp.changed_ns:
                 continue
-            is_namesake = os.path.basename(path) in os.path.basename(repo_paths.from_bytes(name))
+            is_namesake = os.path.basename(path) in os.path.basename(name)
             if is_namesake or any(map(by.overlaps, twin.ownership.owners)):
                 return True
         return False
 
-    def _with_same_content(self, copy: Copy) -> list[tuple[int, bytes]]:
+    def _with_same_content(self, copy: Copy) -> list[tuple[int, str]]:
         """The worktree and the path of each. Large files are compared by their fingerprints."""
         if copy.size and copy.fingerprint:
             return [
-                (self._worktree, repo_paths.to_bytes(path))
-                for path, state in self._store.files(self._worktree, "pending != ''").items()
+                (self._worktree, path)
+                for path, state in self._store.files(self._worktree, FileSet.PENDING).items()
                 if (state.copy.size, state.copy.fingerprint) == (copy.size, copy.fingerprint)
             ]
         if not copy.size or not copy.blob or copy.outdated:
             return []
-        return self._store.execute("SELECT worktree, path FROM files WHERE blob = ? LIMIT ?", copy.blob, _MAX_TWINS)
+        return self._store.files_with_content(copy.blob, _MAX_TWINS)
 
     def not_copied(self, path: str, hunks: Sequence[Undone], by: Writer | None = None) -> list[Undone]:
         """What is left of ``hunks`` without the lines that were added to another file lately, as in copy, then cut.
@@ -89,9 +89,7 @@ class OtherFiles:
         return {path: list(self._added_lines(path, self._worktree)) for path in self._recent_paths()}
 
     def _recent_paths(self) -> Iterator[str]:
-        query = "SELECT path FROM entries WHERE worktree = ? ORDER BY id DESC LIMIT ?"
-        names = dict.fromkeys(name for (name,) in self._store.execute(query, self._worktree, _MAX_RECENT))
-        return (path for path in map(repo_paths.from_bytes, names) if path not in self._changing)
+        return (path for path in self._store.latest_paths(self._worktree, _MAX_RECENT) if path not in self._changing)
 
     def _added_lines(self, path: str, worktree: int) -> Iterator[tuple[bytes, Writers]]:
         state = self._store.file(worktree, path)

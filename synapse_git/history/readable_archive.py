@@ -6,7 +6,7 @@ import os
 from collections.abc import Callable, Sequence
 from functools import partial
 
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.read_access import ReadAccess
 from synapse_git.history.recover import Archive, Outcome
@@ -46,6 +46,6 @@ class ReadableArchive(Archive):
 
     def _may_be_a_secret(self, path: str) -> bool:
         """A Linux sandbox masks only paths that exist. An agent in it cannot delete a masked file."""
-        entries = [stored.entry for stored in self.store.entries("path = ?", repo_paths.to_bytes(path))]
+        entries = [stored.entry for stored in self.store.entries_in_any_worktree(path)]
         deletion = next((entry for entry in entries if not entry.after.mode), None)
         return any(entry.ignored for entry in entries) and not (deletion and deletion.writer.agents)

@@ -21,7 +21,7 @@ from synapse_git.history.git_objects import GITLINK
 from synapse_git.history.other_files import OtherFiles
 from synapse_git.history.reading import Reader, Reading, has_content
 from synapse_git.history.records import FileState
-from synapse_git.history.store import Store, Worktree
+from synapse_git.history.store import FileSet, Store, Worktree
 from synapse_git.history.survival import Survival
 from synapse_git.history.working_tree import WorkingTree
 from synapse_git.history.writers import Cause
@@ -76,7 +76,7 @@ class Recorder:
 
     def due(self) -> list[str]:
         """The files that are still to be copied."""
-        return self.store.paths(self.id, "pending != '' AND pending = 'due'")
+        return self.store.paths(self.id, FileSet.DUE)
 
     def catch_up(self, due: Collection[str], cause_of: CauseOf) -> None:
         """Copy as many of these files as one pass may. Raises: CheckoutError."""

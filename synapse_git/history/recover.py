@@ -17,7 +17,7 @@ from synapse_git.history.calls import Calls
 from synapse_git.history.git_objects import GITLINK, GitObjects, TreeEntry
 from synapse_git.history.reading import Reading, has_content, open_file
 from synapse_git.history.recorder import Cause, Recorder
-from synapse_git.history.store import HistoryError, Store
+from synapse_git.history.store import FileSet, HistoryError, Store
 from synapse_git.history.versions import Version
 from synapse_git.history.working_tree import WorkingTree
 from synapse_git.history.write_back import replacer_for, write_back
@@ -85,7 +85,7 @@ class Archive:
 
     def versions(self, root: str, path: str) -> list[Version]:
         """The contents that a file had, newest first: in the worktree at ``root``, or else in any other."""
-        entries = self.store.entries("path = ?", repo_paths.to_bytes(path))
+        entries = self.store.entries_in_any_worktree(path)
         found = [*versions.recorded(self.store, entries, time.time())]
         found += [version for version, _ in self._earlier() if version.path == path]
         return sorted([one for one in found if one.root == root] or found, key=lambda one: -one.copy.at)
@@ -124,7 +124,7 @@ class Archive:
         if not self.common_dir or not os.path.lexists(f"{root}/.git"):
             return []
         known = [one.id for one in self.store.worktrees() if one.root == root]
-        states = self.store.files(known[0], "blob = ''") if known else {}
+        states = self.store.files(known[0], FileSet.WITHOUT_BLOB) if known else {}
         deleted = (path for path, state in states.items() if state.base and not state.copy.mode)
         return sorted(path for path in deleted if repo_paths.covers(within, path))
 
@@ -183,7 +183,7 @@ class Archive:
         yield from versions.quarantined(self.common_dir)
         with closing(GitObjects(self.common_dir)) as objects:
             for version, head in old_copies.versions(self.common_dir):
-                continued = self.store.entries("path = ?", repo_paths.to_bytes(version.path), limit=1)
+                continued = self.store.has_entries(version.path)
                 if not continued and not selection.is_temporary(version.path) and not _is_in(objects, head, version):
                     yield version._replace(until=min(version.until, version.copy.at + _SAME_LOSS_S))
 

@@ -22,7 +22,7 @@ def announce(store: Store, versions: Iterable[Version]) -> None:
 
 def withdraw(store: Store) -> None:
     """All that was announced is recorded by now."""
-    store.execute("DELETE FROM facts WHERE kind = ?", _KIND)
+    store.delete_facts(_KIND)
 
 
 def is_announced(store: Store, full: str, reading: Reading) -> bool:

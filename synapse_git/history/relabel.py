@@ -6,10 +6,9 @@ from collections.abc import Callable, Iterable
 
 from msgspec.structs import replace
 
-from synapse_git.base import repo_paths
 from synapse_git.history.line_owners import Undone
 from synapse_git.history.records import Entry
-from synapse_git.history.store import OPEN, UNREPORTED, Store
+from synapse_git.history.store import Status, Store
 from synapse_git.history.writers import Writer
 
 Relabel = Callable[[Writer], Writer]
@@ -27,13 +26,13 @@ def files(store: Store, worktree: int, paths: Iterable[str], relabel: Relabel) -
 def provisional(store: Store, relabel: Relabel) -> None:
     """In all files and entries that were written during a call that is not settled yet."""
     with store.transaction():
-        for worktree, path in store.execute("SELECT worktree, path FROM files WHERE provisional"):
-            files(store, worktree, [repo_paths.from_bytes(path)], relabel)
-        for stored in store.entries("provisional"):
+        for worktree, path in store.provisional_files():
+            files(store, worktree, [path], relabel)
+        for stored in store.provisional_entries():
             entry = _relabelled(stored.entry, relabel)
             if entry != stored.entry:
                 store.put_entry(stored.worktree, stored.path, entry, replaces=stored.id)
-                if stored.status not in (OPEN, UNREPORTED):
+                if stored.status not in (Status.OPEN, Status.UNREPORTED):
                     store.set_status([stored.id], stored.status)
 
 

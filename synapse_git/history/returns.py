@@ -13,7 +13,7 @@ from synapse_git.history.drafts import Draft
 from synapse_git.history.line_matching import is_significant
 from synapse_git.history.line_owners import Undone
 from synapse_git.history.records import Copy
-from synapse_git.history.store import Store, Stored
+from synapse_git.history.store import Status, Store, Stored
 from synapse_git.history.survival import divide
 from synapse_git.history.working_tree import git_mode
 from synapse_git.history.writers import NOBODY
@@ -85,7 +85,7 @@ class Returns:
         for one in earlier:
             is_later = one.id > recovered.id and one.worktree == self._worktree
             if is_later and not one.entry.victims and not one.entry.stash:
-                self.reduced[one.id] = one._replace(status="")
+                self.reduced[one.id] = one._replace(status=Status.CLOSED)
 
     def save(self) -> None:
         """An entry keeps its record when it is closed. One that is back in part stays open for the rest."""
@@ -101,7 +101,7 @@ class Returns:
             draft.owned = state.ownership.with_text(draft.new.texts)
         if old is None or old.copy.blob == undo.entry.after.blob:  # only what the undo had put there goes
             draft.undone = []
-        self.reduced[undo.id] = undo._replace(status="")
+        self.reduced[undo.id] = undo._replace(status=Status.CLOSED)
 
     def _follow(self, draft: Draft, stored: Stored, added: Counter[bytes], removed: Counter[bytes]) -> None:
         entry = stored.entry
@@ -110,11 +110,11 @@ class Returns:
         put_back = stored.path == draft.path and _has_content(draft, entry.before)
         if put_back:
             back = [*entry.lost, *entry.stashed]
-            self.reduced[stored.id] = stored._replace(status="")
+            self.reduced[stored.id] = stored._replace(status=Status.CLOSED)
         elif _is_a_return(back, added, removed):
             rest = replace(entry, lost=tuple(lost.missing), stashed=tuple(stashed.missing))
             is_open = any(hunk.size for hunk in (*rest.lost, *rest.stashed))
-            self.reduced[stored.id] = stored._replace(entry=rest, status=stored.status if is_open else "")
+            self.reduced[stored.id] = stored._replace(entry=rest, status=stored.status if is_open else Status.CLOSED)
         else:
             return
         if put_back or entry.stashed or entry.victims:
@@ -125,8 +125,8 @@ class Returns:
     def _earlier(self, path: str) -> Iterator[Stored]:
         yield from self._store.returnable(self._worktree, path, _MAX_RETURNING)
         if self._recent is None:
-            where = "status != '' AND worktree = ? AND stash = '' AND at > ?"
-            found = self._store.entries(where, self._worktree, time.time() - _PASTED_WITHIN_S, limit=_MAX_RETURNING)
+            since = time.time() - _PASTED_WITHIN_S
+            found = self._store.unstashed_removals(self._worktree, after=since, limit=_MAX_RETURNING)
             self._recent = [stored for stored in found if stored.entry.victims]
         yield from (stored for stored in self._recent if stored.path != path)
 

@@ -11,10 +11,10 @@ from msgspec.structs import replace
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import HISTORY_MAX_BYTES, HISTORY_MAX_FILE_BYTES, HISTORY_RETENTION_SECONDS
-from synapse_git.history import damage, handover, selection
+from synapse_git.history import damage, selection
 from synapse_git.history.file_owners import Ownership
 from synapse_git.history.records import Entry, FileState
-from synapse_git.history.store import HistoryError, Store, Stored
+from synapse_git.history.store import FileSet, HistoryError, Store, Stored
 from synapse_git.history.writers import NOBODY, Writers
 
 # Of versions older than the first number, one of each file is kept in each span of the second. In seconds.
@@ -40,8 +40,8 @@ class Forgotten(NamedTuple):
 
 def owners(store: Store) -> Writers:
     """Everybody who has uncommitted work that Git does not ignore, or lines in the stash."""
-    states = (state for one in store.worktrees() for state in store.files(one.id, "NOT ignored").values())
-    entries = (stored for worktree in store.worktrees() for stored in handover.stashed(store, worktree.id))
+    states = (state for one in store.worktrees() for state in store.files(one.id, FileSet.NOT_IGNORED).values())
+    entries = (stored for worktree in store.worktrees() for stored in store.stashed_removals(worktree.id))
     stashed = (hunk for stored in entries for hunk in stored.entry.stashed)
     return NOBODY.union(*(state.ownership.owners for state in states), *(hunk.owners for hunk in stashed))
 
@@ -55,12 +55,8 @@ def thin(store: Store, now: float | None = None, max_bytes: int = _THINNED_BYTES
     """Drop what has expired, and thin out old versions. The content before a loss stays for the whole time."""
     now = now or time.time()
     oldest = now - HISTORY_RETENTION_SECONDS
-    _delete_in_batches(store, [number for (number,) in store.execute("SELECT id FROM entries WHERE at < ?", oldest)])
-    with store.transaction():
-        store.execute("DELETE FROM periods WHERE end < ?", oldest)
-        store.execute("DELETE FROM facts WHERE at < ? AND kind != 'repository'", oldest)
-        resting = "SELECT id FROM worktrees WHERE synced_at < ? AND id NOT IN (SELECT worktree FROM periods)"
-        store.execute(f"DELETE FROM files WHERE worktree IN ({resting})", oldest)  # noqa: S608
+    _delete_in_batches(store, store.ids_of_entries_before(oldest))
+    store.expire_all_but_entries(oldest)
     _drop_removed_worktrees(store)
     _delete_in_batches(store, list(_superfluous(store.all_entries(), now)))
     sizes = store.blobs.sizes()
@@ -98,9 +94,7 @@ def collect_copies(store: Store, now: float) -> None:
 
 def is_empty(store: Store) -> bool:
     """Has everything expired?"""
-    tables = ("entries", "files", "periods", "facts WHERE kind != 'repository'")
-    has_rows = any(store.execute(f"SELECT 1 FROM {table} LIMIT 1") for table in tables)  # noqa: S608
-    return not has_rows and not damage.set_aside_at(store.folder)
+    return not store.has_records() and not damage.set_aside_at(store.folder)
 
 
 def forget(store: Store, within: str) -> Forgotten:
@@ -114,7 +108,7 @@ def forget(store: Store, within: str) -> Forgotten:
     paths, blobs = set[str](), set[str]()
     with store.transaction():
         entries = [one for one in store.all_entries() if repo_paths.covers(within, one.path)]
-        _delete(store, [one.id for one in entries])
+        store.delete_entries([one.id for one in entries])
         for one in entries:
             paths.add(one.path)
             blobs.update(_blobs(one.entry))
@@ -146,9 +140,7 @@ def _without_content(state: FileState) -> FileState:
 def _erase_remnants(store: Store) -> None:
     """Entries quote lines. Free pages, the write-ahead log and a database that was set aside may still hold them."""
     damage.erase(store.folder)
-    store.execute("VACUUM")
-    ((busy, _, _),) = store.execute("PRAGMA wal_checkpoint(TRUNCATE)")
-    if busy:
+    if not store.erase_deleted_rows():
         raise HistoryError(f"the edit history in {store.folder} is in use, so not all is erased yet. Try again")
 
 
@@ -173,13 +165,9 @@ def _is_plain_version(stored: Stored) -> bool:
 
 def _drop_removed_worktrees(store: Store) -> None:
     """Those of which everything has expired. Every call reads the list of worktrees."""
-    unused = " AND ".join(
-        f"NOT EXISTS (SELECT 1 FROM {table} WHERE worktree = worktrees.id)"  # noqa: S608
-        for table in ("entries", "files", "periods")
-    )
     for worktree in store.worktrees():
         if not os.path.lexists(worktree.root):
-            store.execute(f"DELETE FROM worktrees WHERE id = ? AND {unused}", worktree.id)  # noqa: S608
+            store.delete_worktree_if_unused(worktree.id)
 
 
 def _superfluous(entries: Iterable[Stored], now: float) -> Iterator[int]:
@@ -194,17 +182,11 @@ def _superfluous(entries: Iterable[Stored], now: float) -> Iterator[int]:
             yield one.id
 
 
-def _delete(store: Store, entries: Iterable[int]) -> None:
-    with store.transaction():
-        for number in entries:
-            store.execute("DELETE FROM entries WHERE id = ?", number)
-
-
 def _delete_in_batches(store: Store, entries: Sequence[int]) -> None:
     for start in range(0, len(entries), _DELETE_BATCH):
         if start:
             time.sleep(_BATCH_PAUSE_S)
-        _delete(store, entries[start : start + _DELETE_BATCH])
+        store.delete_entries(entries[start : start + _DELETE_BATCH])
 
 
 def _needed(store: Store) -> set[str]:

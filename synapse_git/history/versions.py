@@ -84,7 +84,7 @@ def matches(copy: Copy, full: str) -> bool:
 def removed(store: Store, *, generated: bool = False) -> Iterator[Version]:
     """What each loss or removal took, unless that is back; newest first. ``generated``: also what programs wrote."""
     roots = {one.id: one.root for one in store.worktrees()}
-    for one in store.entries("status != ''"):
+    for one in store.removals():
         is_wanted = generated or not _is_generated(one.entry)
         if one.entry.before and (one.entry.victims or (is_wanted and _is_listed_removal(one.entry))):
             version = before(store, roots[one.worktree], one)
@@ -95,9 +95,8 @@ def removed(store: Store, *, generated: bool = False) -> Iterator[Version]:
 
 def _last_branch(store: Store, one: Stored) -> str:
     """Once a worktree is removed, only earlier entries know its branch."""
-    where = "path = ? AND worktree = ? AND id < ?"
-    earlier = store.entries(where, repo_paths.to_bytes(one.path), one.worktree, one.id, limit=1)
-    return earlier[0].entry.branch if earlier else ""
+    earlier = store.entry_before(one)
+    return earlier.entry.branch if earlier else ""
 
 
 def before(store: Store, root: str, one: Stored) -> Version:

@@ -204,7 +204,7 @@ class RepositoryHistory:
 
     def follow_stash(self) -> None:
         """Work that was only in a stash entry is lost when that entry is dropped."""
-        holding = losses.stashes_with_work(self.store)
+        holding = self.store.stashes_with_work()
         for one in self.checkouts():
             tree = one.recorder.tree
             if one.recorder.id not in holding or not tree.exists():

@@ -12,7 +12,7 @@ from typing import Protocol
 from synapse_git.base import files, shared_mounts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes import index
-from synapse_git.history import periods, replacing
+from synapse_git.history import replacing
 from synapse_git.history.reading import Reading
 from synapse_git.history.recorder import Cause, Change, Recorder
 from synapse_git.repo import git, refs
@@ -185,7 +185,7 @@ class WatchedCheckout:
             self._finds_late_writes = False
         self.synced_at = began
         if self._period is None:
-            self._period = periods.begin(self.recorder.store, self.recorder.id, began)
+            self._period = self.recorder.store.begin_period(self.recorder.id, began)
 
     def _scan(self, named: Collection[str]) -> None:
         began = time.monotonic()
@@ -251,7 +251,7 @@ class WatchedCheckout:
     def beat(self) -> None:
         """Note that recording has gone on until now."""
         if self._period is not None:
-            periods.extend(self.recorder.store, self._period)
+            self.recorder.store.extend_period(self._period)
 
     def _run(self) -> None:
         pause_s = 0.0

@@ -114,7 +114,7 @@ def is_known(context: Context, work: Work, writer: str) -> bool:
         return True
     if any(is_called(writer, one.name) for one in agent_names.sessions(context.hub)):
         return True
-    recent = work.store.entries("worktree = ?", work.worktree, limit=1000)
+    recent = work.store.latest_entries(work.worktree, limit=1000)
     return writer == acting_agent(context) or any(by(writer)(one.entry.writer) for one in recent)
 
 

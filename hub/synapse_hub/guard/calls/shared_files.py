@@ -147,8 +147,8 @@ class SharedFiles:
         with self._lock:
             since = self._reported_until.get(agent, math.inf)
             self._reported_until[agent] = time.time()
-        where = "id > (SELECT MAX(id) FROM entries) - ? AND worktree = ? AND at > ?"
-        earliest = _first_of_last_writes(agent, recorder.store.entries(where, _MAX_RECENT_ENTRIES, recorder.id, since))
+        recent = recorder.store.recent_entries(recorder.id, after=since, among_last=_MAX_RECENT_ENTRIES)
+        earliest = _first_of_last_writes(agent, recent)
         mixed = [path for path, entry in earliest.items() if self._others(agent, entry.owners)]
         for file in self.among([here], [*map(recorder.tree.full, mixed)]):
             state, entry = recorder.store.file(recorder.id, file.path), earliest.get(file.path)
@@ -162,9 +162,8 @@ class SharedFiles:
     def _tell_changes(self, agent: str, file: SharedFile) -> None:
         """Tell ``agent``, which is about to write ``file``, who has changed it since it last did."""
         recorder = self._work.checkout(file.here).recorder
-        where, path = "path = ? AND worktree = ?", repo_paths.to_bytes(file.path)
         since: list[Writer] = []
-        for stored in recorder.store.entries(where, path, recorder.id, limit=_MAX_ENTRIES):
+        for stored in recorder.store.latest_entries_of(recorder.id, file.path, _MAX_ENTRIES):
             if stored.entry.writer.may_be(agent):
                 break
             since.append(stored.entry.writer)

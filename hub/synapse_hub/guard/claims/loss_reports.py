@@ -14,7 +14,7 @@ from synapse_git.base.errors import CheckoutError, SynapseError
 from synapse_git.history import losses, versions
 from synapse_git.history.attribution import EDIT
 from synapse_git.history.losses import Loss
-from synapse_git.history.store import OPEN, REPORTED, UNREPORTED, Stored
+from synapse_git.history.store import Status, Stored
 from synapse_git.history.write_back import replacer_for, write_back
 from synapse_git.repo import checkout, guard_settings
 from synapse_hub.core.commands import RecordEvent
@@ -53,7 +53,7 @@ class LossReports:
         """False if some loss has to wait. ``at_once``: an agent is about to go on. Raises: CheckoutError."""
         store = history.store
         with self._lock:
-            found = store.entries("status != '' AND status = ?", UNREPORTED)
+            found = store.unreported_removals()
             checkouts = {one.root: one for one in history.checkouts()} if found else {}
             waiting = False
             for loss in losses.grouped(store, found) if found else ():
@@ -81,7 +81,7 @@ class LossReports:
             for one in loss.entries
             if (was := versions.before(history.store, loss.root, one)).stands_at(was.full)
         }
-        history.store.set_status([*back], OPEN)
+        history.store.set_status(back, Status.OPEN)
         gone = (one for one in loss.entries if one.id not in back)
         return [one for one in gone if not losses.drop_if_carried_over(history.store, one)]
 
@@ -90,7 +90,7 @@ class LossReports:
         is_loss = bool(loss.entries[0].entry.victims)
         # The person may throw away what an ended session has left.
         is_news = is_loss and bool(listeners or loss.writer.agents)
-        history.store.set_status([stored.id for stored in loss.entries], REPORTED if is_news else OPEN)
+        history.store.set_status([stored.id for stored in loss.entries], Status.REPORTED if is_news else Status.OPEN)
         by = " or ".join(loss.writer.agents) or "Somebody"
         if not is_loss:
             text = f"{by} has put your uncommitted work in {loss.files()} into the stash. Wait until it is back."

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from synapse_git.agents import agent_names
 from synapse_git.history.git_objects import GITLINK
 from synapse_git.history.records import FileState
+from synapse_git.history.store import FileSet
 from synapse_git.history.writers import Writer
 from synapse_git.repo import git, uncommitted
 from synapse_git.repo.checkout import Checkout
@@ -116,12 +117,12 @@ class Scene:
         """The files that differ from HEAD on the disk, without ignored ones."""
         if here.root not in self._unfinished:
             recorder = self.work.synced(here, self._began).recorder
-            self._unfinished[here.root] = recorder.store.files(recorder.id, "NOT ignored")
+            self._unfinished[here.root] = recorder.store.files(recorder.id, FileSet.NOT_IGNORED)
         return self._unfinished[here.root]
 
     def ignored(self, here: Checkout) -> dict[str, FileState]:
         recorder = self.work.synced(here, self._began).recorder
-        return recorder.store.files(recorder.id, "ignored")
+        return recorder.store.files(recorder.id, FileSet.IGNORED)
 
     def owners(self, writers: Iterable[Writer]) -> frozenset[Owner]:
         return frozenset(owner_of(writer, self.agent, self.sessions.is_live) for writer in writers)

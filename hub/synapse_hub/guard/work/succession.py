@@ -15,7 +15,7 @@ from synapse_git.base import processes
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history import handover
 from synapse_git.history.relabel import Relabel
-from synapse_git.history.store import Store
+from synapse_git.history.store import FileSet, Store
 from synapse_git.history.writers import Writer
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.dialects.agent_event import AgentEvent
@@ -118,7 +118,7 @@ class Succession:
             return
         left = self._left_behind(store, here)
         others = [other.id for other in store.worktrees() if other.id not in ids]
-        busy = {top(name) for other in others for name in handover.owners(store, other, "NOT ignored")}
+        busy = {top(name) for other in others for name in handover.owners(store, other, FileSet.NOT_IGNORED)}
         busy |= {top(name) for other in others for name in _stash_owners(store, other)}
         for one in agent_names.sessions(self._sessions.env):
             if one.name not in left or not one.name.startswith(f"{event.harness}-"):
@@ -153,7 +153,7 @@ class Succession:
 
     def _has_rival(self, store: Store, here: Collection[WatchedCheckout], agent: str) -> bool:
         """Has another session, which still runs, unfinished work here?"""
-        owners = {top(name) for one in here for name in handover.owners(store, one.recorder.id, "NOT ignored")}
+        owners = {top(name) for one in here for name in handover.owners(store, one.recorder.id, FileSet.NOT_IGNORED)}
         return any(agent_names.is_session(name) and self._sessions.is_live(name) for name in owners - {agent})
 
     def _left_behind(self, store: Store, here: Collection[WatchedCheckout]) -> set[str]:
@@ -174,7 +174,7 @@ class Succession:
         """Also what ended sessions have put aside here, and a rebase that one of them has left unfinished."""
         session = self._sessions.id_of(heir)
         for one in here:
-            entries = handover.stashed(store, one.recorder.id)
+            entries = store.stashed_removals(one.recorder.id)
             things = {("stash", stored.entry.stash) for stored in entries}
             for kind, key in {*things, ("rebase", rebase_key(one.recorder.tree.git_dir))}:
                 agent, made_in = handover.author(store, kind, key)
@@ -184,7 +184,7 @@ class Succession:
                 handover.set_author(store, kind, key, heir, session)
                 change = _to_heir(heir, {top(agent): "" if owner == heir else made_in})
                 with one.lock:
-                    current = handover.stashed(store, one.recorder.id)
+                    current = store.stashed_removals(one.recorder.id)
                     handover.stashed_lines(store, [stored for stored in current if stored.entry.stash == key], change)
 
     # ---- subagents ----
@@ -214,7 +214,7 @@ def _subagents_with_work(store: Store, session: str) -> set[str]:
 
 
 def _stash_owners(store: Store, worktree: int) -> set[str]:
-    hunks = (hunk for one in handover.stashed(store, worktree) for hunk in one.entry.stashed)
+    hunks = (hunk for one in store.stashed_removals(worktree) for hunk in one.entry.stashed)
     return {name for hunk in hunks for owner in hunk.owners for name in owner.agents}
 
 
@@ -222,7 +222,7 @@ def _relabel(store: Store, checkouts: Collection[WatchedCheckout], change: Relab
     for one in checkouts:
         with one.lock:
             handover.files(store, one.recorder.id, change)
-            handover.stashed_lines(store, handover.stashed(store, one.recorder.id), change)
+            handover.stashed_lines(store, store.stashed_removals(one.recorder.id), change)
 
 
 def _to_heir(heir: str, ended: dict[str, str]) -> Relabel:

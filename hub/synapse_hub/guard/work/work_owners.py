@@ -12,6 +12,7 @@ from synapse_git.base import repo_paths
 from synapse_git.base.files import written_at
 from synapse_git.history.recorder import Recorder
 from synapse_git.history.records import FileState
+from synapse_git.history.store import FileSet
 from synapse_git.history.writers import NOBODY, PERSON, Writer, Writers, names
 from synapse_git.repo import git, refs
 from synapse_git.repo.checkout import Checkout
@@ -81,8 +82,7 @@ class WorkOwners:
     def was_begun_by_an_agent(self, here: Checkout, path: str) -> bool:
         """Had the person no uncommitted change in the file when an agent first wrote there?"""
         recorder = self.checkout(here).recorder
-        where, name = "path = ? AND worktree = ?", repo_paths.to_bytes(path)
-        for stored in recorder.store.entries(where, name, recorder.id, limit=_MAX_ENTRIES):
+        for stored in recorder.store.latest_entries_of(recorder.id, path, _MAX_ENTRIES):
             typed = [owner for owner in stored.entry.owners if owner.how != "git"]
             if stored.entry.writer.agents and not any(owner.agents for owner in typed):
                 return not typed
@@ -94,8 +94,7 @@ class WorkOwners:
         state = recorder.store.file(recorder.id, path)
         if not state or state.base:
             return False
-        where, name = "path = ? AND worktree = ?", repo_paths.to_bytes(path)
-        entries = (stored.entry for stored in recorder.store.entries(where, name, recorder.id, limit=_MAX_ENTRIES))
+        entries = (stored.entry for stored in recorder.store.latest_entries_of(recorder.id, path, _MAX_ENTRIES))
         creation = next((entry for entry in entries if not entry.before or not entry.before.mode), None)
         return creation is not None and creation.writer.how == "sure" and creation.writer.may_be(agent)
 
@@ -104,7 +103,7 @@ class WorkOwners:
         found = set[str]()
         for prefix, one in self._with_submodules(here, self.checkout(here)):
             one.sync()
-            found.update(prefix + path for path in one.recorder.store.paths(one.recorder.id, "NOT ignored"))
+            found.update(prefix + path for path in one.recorder.store.paths(one.recorder.id, FileSet.NOT_IGNORED))
         return found
 
     def runs(self, agent: str) -> bool:
@@ -141,10 +140,10 @@ class WorkOwners:
             for prefix, inner in self._with_submodules(here, one):
                 if prefix.startswith(path + "/"):
                     inner.sync()
-                    states = store.files(inner.recorder.id, "NOT ignored").values()
+                    states = store.files(inner.recorder.id, FileSet.NOT_IGNORED).values()
                     owners = owners.union(*(state.ownership.owners for state in states))
         if not owners:  # only the index differs: it has what the file had last
-            last = store.entries("path = ? AND worktree = ?", repo_paths.to_bytes(path), worktree, limit=1)
+            last = store.latest_entries_of(worktree, path, limit=1)
             owners = last[0].entry.owners if last else NOBODY
         return owners or frozenset({PERSON})
 
@@ -160,8 +159,7 @@ class WorkOwners:
 def _has_a_copy(recorder: Recorder, path: str, state: FileState, doomed: Collection[str]) -> bool:
     """A copy has the file's name in its own, so that its owner would find it."""
     roots = {one.id: one.root for one in recorder.store.worktrees()}
-    for number, name in recorder.store.execute("SELECT worktree, path FROM files WHERE blob = ?", state.copy.blob):
-        other = repo_paths.from_bytes(name)
+    for number, other in recorder.store.files_with_content(state.copy.blob):
         twin = recorder.store.file(number, other)
         if (number == recorder.id and other in doomed) or os.path.basename(path) not in os.path.basename(other):
             continue
