@@ -10,6 +10,7 @@ import hashlib
 import json
 import os
 import stat
+import tempfile
 import time
 from collections.abc import Mapping
 from contextlib import suppress
@@ -17,6 +18,8 @@ from typing import Any, NamedTuple
 
 from synapse_git.base import files, repo_paths
 from synapse_git.base.errors import CheckoutError, InvalidScope
+from synapse_git.history.blobs import blob_id
+from synapse_git.history.replacing import Changed, NewFile, Replacer, snapshot
 from synapse_git.repo import checkout, checkout_ids
 
 FORMAT = 1
@@ -116,19 +119,19 @@ def apply(entry: Entry, agent: str) -> Entry:
     left = f"{repo_paths.show(entry.path)} is left as it is"
     if obstacle := _obstacle(entry):
         raise CheckoutError(f"{left}: {obstacle}. Move it away, and try again")
-    draft = f"{full}.{os.getpid()}{files.DRAFT}"
     try:
-        before = _read_if_there(full)
+        standing, before = snapshot(full), _read_if_there(full)
+        if standing.blob != ("" if before is None else blob_id(before)):
+            raise Changed
         kept = _add(entry, before, {"agent": agent, "put": _sha256(content)})
         os.makedirs(os.path.dirname(full), exist_ok=True)
-        files.write(draft, content, entry.mode)
-        if _read_if_there(full) != before:
-            raise CheckoutError(f"{left}: it is being written to right now. Try again")
-        os.replace(draft, full)
+        # Not in the git dir: a sandbox can write there, and a log says which files to delete.
+        with tempfile.TemporaryDirectory() as log_folder, Replacer(log_folder) as replacer:
+            replacer.replace(full, standing, NewFile(stat.S_IFREG | entry.mode, content))
+    except Changed as error:
+        raise CheckoutError(f"{left}: {error.strerror}") from error
     except OSError as error:
         raise CheckoutError(f"{left}: {error}") from error
-    finally:
-        files.remove(draft)
     return kept
 
 
