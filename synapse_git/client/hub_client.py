@@ -28,8 +28,9 @@ if TYPE_CHECKING:
     from synapse_git.client.sandbox_relay import Exchange
 
 _SANDBOXED = (
-    "a sandbox keeps this command from the hub. Allow it: network_access = true under [sandbox_workspace_write] in "
-    "the config.toml of Codex, or sandbox.network.allowAllUnixSockets = true in the settings of Claude Code"
+    "a sandbox keeps this command from the hub. For Codex, add the repository's .git to writable_roots under "
+    "[sandbox_workspace_write] in its config.toml; commands outside of a repository need network_access = true there. "
+    "For Claude Code, set sandbox.network.allowAllUnixSockets = true"
 )
 
 MISDIRECTED = 421

@@ -144,8 +144,8 @@ CODING_AGENTS: dict[str, CodingAgent] = {
         settings=("config.toml",),
         project_settings=(".codex/config.toml",),
         switches={"features.hooks": False, "features.codex_hooks": False},
-        note="In its sandbox Codex keeps `synapse-git` from the hub, unless its config.toml says network_access = true "
-        "under [sandbox_workspace_write]. The hooks work either way.",
+        note="In its sandbox Codex cannot commit or use `synapse-git`, unless its config.toml lists the repository's "
+        ".git in writable_roots under [sandbox_workspace_write]. The hooks work either way.",
     ),
     "gemini": CodingAgent(
         program="gemini",
