@@ -18,7 +18,7 @@ from tests.hub.watch.watching import until
 # It dies when it has swapped the second file with its draft.
 UNDO_AND_DIE = """
 import contextlib, os, sys
-from synapse_git import watchdog
+from synapse_git.base import watchdog
 from synapse_git.changes import undo
 from synapse_git.history import moved_repository, replacing
 from synapse_git.history.git_objects import GitObjects

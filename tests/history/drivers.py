@@ -13,7 +13,7 @@ from synapse_git.history import location, losses
 from synapse_git.history.drafts import recorded_content
 from synapse_git.history.git_objects import GitObjects
 from synapse_git.history.recorder import Recorder
-from synapse_git.history.store import Store
+from synapse_git.history.store import FileSet, Store
 from synapse_git.history.working_tree import WorkingTree
 from synapse_git.history.writers import Cause, Writer
 from synapse_hub.watch import file_events
@@ -30,7 +30,7 @@ class Driver:
 
     def owners(self):
         (worktree,) = self.store.worktrees()
-        for path, state in self.store.files(worktree.id, "NOT ignored").items():
+        for path, state in self.store.files(worktree.id, FileSet.NOT_IGNORED).items():
             owned = state.ownership.with_text(recorded_content(state, self.store.blobs).texts)
             if owned.lines is None or owned.whole:
                 yield Mark(path, REMOVED, FILE), _names(owned.whole)
@@ -43,7 +43,7 @@ class Driver:
 
     def losses(self, *, still_open=False):
         """The entry's id, the path, the owner, and the word or ''."""
-        for stored in self.store.entries("status != ''" if still_open else "1"):
+        for stored in self.store.removals() if still_open else self.store.entries():
             for hunk in stored.entry.lost:
                 for owner in _names(hunk.owners & stored.entry.victims):
                     words = [text.decode() for text in hunk.added] + [""] * bool(hunk.removed)
@@ -89,7 +89,7 @@ class InProcess(Driver):
         dropped = self._watcher == "failing" and self._dice.random() < 0.3
         late = self._events and not self._events.ordered
         self.recorder.record(None if dropped or late else touched, lambda _: cause)
-        holding = losses.stashes_with_work(self.store).get(self.recorder.id, set())
+        holding = self.store.stashes_with_work().get(self.recorder.id, set())
         losses.follow_dropped_stashes(self.recorder, holding.difference(self.recorder.tree.stashes()), cause)
 
 

@@ -2,10 +2,10 @@
 
 import time
 
-from synapse_git.history import handover, periods, turns
+from synapse_git.history import handover, turns
 from synapse_git.history.line_owners import Undone
 from synapse_git.history.records import Copy, Entry
-from synapse_git.history.store import REPORTED
+from synapse_git.history.store import Status
 from synapse_git.history.writers import Writer
 
 DAY_S = 86_400.0
@@ -26,11 +26,11 @@ def grow(store, worktree, entries, busy_path):
             is_removal, is_loss = number % 7 == 0, number % 21 == 0
             store.put_entry(worktree if number % 5 else other, path, _entry(number, at, is_removal, is_loss))
             if is_loss:
-                store.set_status([store.newest_entry_id()], REPORTED)
+                store.set_status([store.newest_entry_id()], Status.REPORTED)
             if number % 10 == 0:
                 handover.set_author(store, "commit", f"{number:040x}", "earlier", "session")
             if number % 100 == 0:
-                periods.begin(store, worktree, at)
+                store.begin_period(worktree, at)
                 turns.record(store, f"earlier-{number // 1000}", at)
 
 

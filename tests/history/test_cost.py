@@ -7,10 +7,11 @@ from contextlib import closing
 import pytest
 
 from synapse_git.history import handover, losses, turns, upkeep
-from synapse_git.history.attribution import Call
+from synapse_git.history.attribution import EDIT, Call
 from synapse_git.history.calls import Calls
+from synapse_git.history.records import Entry
 from synapse_git.history.recover import Archive
-from synapse_git.history.store import UNREPORTED, Store
+from synapse_git.history.store import Store
 from tests.history.grown import grow
 from tests.history.in_process import store_of
 
@@ -60,12 +61,12 @@ def costs(box, entries, monkeypatch, *, as_last_release=False):
 
 def keep_only_the_first_indexes(store):
     first = {"files_by_blob", "provisional_files", "pending_files", "provisional_entries"}
-    for (name,) in store.execute("SELECT name FROM sqlite_master WHERE type = 'index' AND sql IS NOT NULL"):
+    for (name,) in store._execute("SELECT name FROM sqlite_master WHERE type = 'index' AND sql IS NOT NULL"):
         if name not in first:
-            store.execute(f"DROP INDEX {name}")
-    store.execute("CREATE INDEX entries_by_path ON entries (path)")
-    store.execute("CREATE INDEX stashed_entries ON entries (worktree, stash) WHERE status != '' AND stash != ''")
-    store.execute("CREATE INDEX open_entries ON entries (status) WHERE status != ''")
+            store._execute(f"DROP INDEX {name}")
+    store._execute("CREATE INDEX entries_by_path ON entries (path)")
+    store._execute("CREATE INDEX stashed_entries ON entries (worktree, stash) WHERE status != '' AND stash != ''")
+    store._execute("CREATE INDEX open_entries ON entries (status) WHERE status != ''")
 
 
 def actions(box, store, worktree):
@@ -83,14 +84,12 @@ def actions(box, store, worktree):
         "a stash": lambda: record("echo two >>src/a.py") or record("git stash -q") or record("git stash pop -q"),
         "a call": lambda: calls.put(call) or calls.close(call),
         "a turn": lambda: turns.record(store, "ana", now),
-        "the last turn": lambda: store.entries("worktree = ? AND at >= ?", worktree, now),
+        "the last turn": lambda: store.entries_since(worktree, now),
         "a file's last change": lambda: next(store.entries_of(worktree, "src/a.py")),
         "a new worktree's edit": lambda: store.returnable(worktree + 9, "src/a.py", 10),
-        "work that is aside": lambda: store.entries(
-            "path = ? AND worktree = ? AND status != '' AND at > ?", b"src/a.py", worktree, now
-        ),
-        "losses": lambda: (losses.recent(store), store.entries("status != '' AND status = ?", UNREPORTED)),
-        "stashes": lambda: losses.stashes_with_work(store),
+        "work that is aside": lambda: store.removals_since(worktree, 0.0),
+        "losses": lambda: (losses.recent(store), store.unreported_removals()),
+        "stashes": store.stashes_with_work,
         "owners": lambda: upkeep.owners(store),
         "a subagent's end": lambda: handover.rename_author(store, ("commit", "stash"), ["ana/1"], "ana"),
         "diff": lambda: box.done("synapse-git", "diff"),
@@ -108,6 +107,21 @@ def test_nothing_reads_more_of_a_larger_history(box, monkeypatch, as_last_releas
     many = costs(box, MANY, monkeypatch, as_last_release=as_last_release)
     assert all(few.values())
     assert {name: (few[name], steps) for name, steps in many.items() if steps > few[name] + SLACK_STEPS} == {}
+
+
+@pytest.mark.parametrize(
+    "later", [{"reason": EDIT, "removal": True}, {"reason": EDIT}, {"reason": "a command"}], ids=str
+)
+def test_later_changes_neither_hide_a_removal_nor_make_it_costly_to_find(tmp_path, monkeypatch, later):
+    steps = Steps(monkeypatch)
+    with closing(Store(str(tmp_path / "history"))) as store:
+        store.put_entry(1, "put aside", Entry(1.0, reason="git commit", removal=True))
+        alone = steps.of(lambda: store.removals_since(1, 0.0))
+        with store.transaction():
+            for number in range(500):
+                store.put_entry(1, "edited", Entry(2.0 + number, **later))
+        assert [stored.path for stored in store.removals_since(1, 0.0)] == ["put aside"]
+        assert steps.of(lambda: store.removals_since(1, 0.0)) < alone + SLACK_STEPS
 
 
 def test_a_subagents_commits_go_to_its_session(tmp_path):

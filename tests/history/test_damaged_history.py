@@ -47,7 +47,7 @@ def folder(tmp_path):
 )
 def test_a_value_that_cannot_be_decoded_is_damage(folder, statement, read):
     with closing(Store(folder)) as store:
-        store.execute(statement)
+        store._execute(statement)
         with pytest.raises(HistoryDamaged), store.transaction():
             read(store)
     with closing(Store(folder)) as store:
@@ -87,7 +87,7 @@ def test_a_running_hub_goes_on_in_a_new_history_and_doctor_says_so(box, repo):
         box.write("src/b.py", "the person's\n")
         session.writes("src/a.py")
         with store_of(box.env, repo) as store:
-            store.execute("UPDATE files SET state = x'c1'")
+            store._execute("UPDATE files SET state = x'c1'")
         assert session.tries("git checkout src/b.py").status != 0
         assert "src/b.py" in session.tries("git checkout src/b.py").asked
         session.writes("notes", "later")
@@ -115,5 +115,5 @@ def test_no_checkpoint_or_write_overlaps_another_connections_write(folder, monke
         with writer.transaction():
             assert len(other.entries()) == 20
             with pytest.raises(HistoryError, match="locked"):
-                other.execute(statement)
-        other.execute(statement)
+                other._execute(statement)
+        other._execute(statement)

@@ -37,7 +37,7 @@ class Checkout:
 
     def lost(self):
         """The open losses: path and owner."""
-        entries = self.driver.store.entries("status != ''")
+        entries = self.driver.store.removals()
         return sorted({(one.path, name) for one in entries for name in names(one.entry.victims)})
 
 

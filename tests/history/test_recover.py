@@ -300,7 +300,7 @@ def test_it_says_when_nothing_was_being_recorded(box, place):
     now = time.time()
     with store_of(box.env, place) as store:
         for start, end in ((now - 900, now - 600), (now - 300, now - 200)):
-            store.execute("INSERT INTO periods (worktree, start, end) VALUES (1, ?, ?)", start, end)
+            store._execute("INSERT INTO periods (worktree, start, end) VALUES (1, ?, ?)", start, end)
     gaps = box.synapse("recover", "--json").json()["gaps"]
     assert [round(now - gap["start"]) for gap in gaps] == [600, 200]
     assert "Not recorded: before" in recover(box) and "Nothing was lost" not in recover(box)

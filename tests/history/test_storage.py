@@ -129,10 +129,10 @@ def test_old_versions_are_thinned_but_the_content_before_a_loss_stays(box, place
     later = time.time() + 2 * 86_400
     with store_of(box.env, place) as store:
         upkeep.thin(store, later)
-        assert len(store.entries("path = ?", b"growing")) <= 2
+        assert len(store.entries_in_any_worktree("growing")) <= 2
         assert len(store.blobs.sizes()) <= 5
         upkeep.thin(store, later, max_bytes=10)
-        assert store.entries("path = ?", b"growing") == []
+        assert store.entries_in_any_worktree("growing") == []
         assert len(store.blobs.sizes()) == 2
     box.done("synapse-git", "recover", "notes")
     assert file.read_text() == "lost\n" and copies(box.env, place)["growing"]

@@ -106,7 +106,7 @@ def test_a_repository_made_around_anothers_files_is_theirs_too(here):
 def test_a_report_says_what_has_no_copy(here):
     here.by("ana", f"{CLONE}; echo note >note")
     here.by("ben", "rm -rf inner note")
-    (loss,) = losses.grouped(here.driver.store, here.driver.store.entries("status != ''"))
+    (loss,) = losses.grouped(here.driver.store, here.driver.store.removals())
     assert loss.way_back() == (
         "No copy was kept of inner: it was a repository of its own. "
         f"The rest has one. Bring it back: synapse-git recover {here.root}/note"

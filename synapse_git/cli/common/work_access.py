@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
 from typing import Any
 
@@ -21,6 +21,7 @@ from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
 from synapse_git.history import location, moved_repository
 from synapse_git.history.git_objects import GitObjects
+from synapse_git.history.sandbox_check import check_not_hidden
 from synapse_git.history.store import HistoryError, Store
 from synapse_git.history.working_tree import WorkingTree
 from synapse_git.history.writers import YOU
@@ -144,13 +145,6 @@ def unreadable(context: Context, work: Work, files: Iterable[FileWork]) -> set[s
     """The paths of those ``files`` that this process may not read. Their content must not be given out."""
     access = ReadAccess(context.env, work.tree.common_dir)
     return {file.path for file in files if not access.allows(work.tree.root, file.path)}
-
-
-def check_not_hidden(env: Mapping[str, str], common_dir: str) -> None:
-    """A Linux sandbox shows a denied history as an empty, writable directory. Raises: CheckoutError."""
-    folder = location.folder(env, common_dir)
-    if not location.exists(folder) and ReadAccess(env, common_dir).in_sandbox:
-        raise CheckoutError(f"the edit history in {folder} is missing or hidden here. {texts.OUTSIDE_SANDBOX}")
 
 
 @contextmanager

@@ -69,7 +69,7 @@ class Hubless:
         return {line.text.decode().strip(): names(line.added_by) for line in owned}
 
     def losses(self):
-        entries = (one.entry for one in self.store.entries("status != ''"))
+        entries = (one.entry for one in self.store.removals())
         return [(entry.writer.name, names(entry.victims)) for entry in entries if entry.victims]
 
 

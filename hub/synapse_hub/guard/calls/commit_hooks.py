@@ -10,8 +10,6 @@ import time
 from collections.abc import Iterable
 from weakref import WeakKeyDictionary
 
-from synapse_git.history import entry_queries
-from synapse_git.history.attribution import EDIT
 from synapse_git.repo import git
 from synapse_hub.guard.claims.loss_reports import LONGEST_HOOKS_S
 from synapse_hub.guard.objection import Objection
@@ -52,5 +50,5 @@ class CommitHooks:
 def _newest_removal(watched: WatchedCheckout) -> int:
     """The id of the last recent entry that took work out of a file, not counting edit tools; 0 if there is none."""
     recorder = watched.recorder
-    removals = entry_queries.removals_since(recorder.store, recorder.id, time.time() - LONGEST_HOOKS_S)
-    return next((stored.id for stored in removals if stored.entry.reason != EDIT), 0)
+    removals = recorder.store.removals_since(recorder.id, time.time() - LONGEST_HOOKS_S)
+    return removals[0].id if removals else 0

@@ -143,7 +143,7 @@ def test_a_filtered_file_of_a_submodule_is_not_undone_and_is_committed_through_i
     sh(box, root, FILTERED_SUBMODULE)
     assert not Agent(box, root).edit("lib/f", "NEW\n")
     undone = box.synapse("undo", "claude-1", cwd=root / "lib")
-    assert undone.code and "no filter" in undone.text
+    assert undone.code and "runs none in a submodule" in undone.text
     assert (root / "lib/f").read_text() == "NEW\n"
     box.done("synapse-git", "commit", "--of", "claude-1", "--of", "you", "-m", "new", cwd=root / "lib")
     assert box.done("git", "show", "HEAD:f", cwd=root / "lib") == "new\n"

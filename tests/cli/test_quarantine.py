@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import sys
 
 import pytest
 
@@ -52,6 +53,15 @@ def test_apply_respects_claims_and_keeps_what_it_replaces(place, name):
     assert (file.read_text(), file.stat().st_mode & 0o777) == ("by bob \x1b[2J\n", 0o755)
     place.done("synapse-git", "quarantine", "apply", kept, agent="ana")
     assert file.read_text() == "by ana\n"
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux tells whether a file is open for writing")
+def test_apply_leaves_a_file_that_a_program_is_still_writing(place, name):
+    file = place.cwd / "src/a.py"
+    with file.open("a") as editor:
+        refused = place.synapse("quarantine", "apply", name)
+        editor.write("saved late\n")
+    assert (refused.code, file.read_text()) == (4, "by ana\nsaved late\n") and "open for writing" in refused.err
 
 
 def test_apply_does_not_write_through_a_link(place, name):
