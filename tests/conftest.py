@@ -15,11 +15,11 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from tests import postgres
-from tests.agents import agents
-from tests.agents.claude_session import ClaudeSession
 from tests.box import Box
 from tests.faults.scale import LONG
 from tests.preloaded_hub import forked_hubs, reap
+from tests.simulated_agent import routes
+from tests.simulated_agent.agent import SimulatedAgent
 
 # How long an example takes says more about the other tests that run meanwhile.
 settings.register_profile("patient", deadline=None, suppress_health_check=[HealthCheck.too_slow])
@@ -117,19 +117,15 @@ def before_the_sweep(monkeypatch: pytest.MonkeyPatch) -> None:
 def no_agent_outlives_its_test() -> Iterator[None]:
     """Some are processes of their own."""
     yield
-    agents.stop_all()
+    routes.close_all()
 
 
 @pytest.fixture
 def claude(box, repo):
-    """Starts sessions of Claude Code in the guarded repository."""
+    """Starts sessions of Claude Code in the guarded repository, each with a process of its own."""
     box.done("synapse-git", "agents", "install", "claude", "--user")
-    started = []
 
-    def start(*arguments, **options):
-        started.append(ClaudeSession(box, *arguments, **options))
-        return started[-1]
+    def start(session, source="startup", cwd=None):
+        return SimulatedAgent.started(box, cwd, session, source=source, route=routes.OwnProcess, batches=False)
 
-    yield start
-    for session in started:
-        session.end(suddenly=True)
+    return start

@@ -42,8 +42,9 @@ from synapse_hub.team.joining import TeamAdmitBody, TeamInitBody, TeamJoinBody, 
 from synapse_hub.team.transfer import TeamInheritBody, TeamTransferBody
 from tests import cli_reference
 from tests.box import Box
-from tests.hub.team.hosts import Host, free_port, join, origin, until
+from tests.hub.team.hosts import Host, free_port, join, origin
 from tests.releases import RELEASES
+from tests.waiting import until
 
 ROOT = Path(__file__).resolve().parent.parent
 REFERENCE = ROOT / "docs/reference"

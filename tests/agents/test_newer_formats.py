@@ -61,9 +61,9 @@ def test_a_session_with_newer_running_calls_discards_nothing_and_status_says_why
     unchecked_calls.record(box.env, str(repo), "a reason")
     paths = [from_a_newer_release(f"{state}/running-calls"), from_a_newer_release(state, "unchecked-calls.json")]
     box.write("src/a.py", "by hand\n")
-    assert f"{paths[0]} has format 2" in session.tries("git reset --hard").denied
-    assert session.tries("git commit -qam all").status
-    session.end()
+    assert f"{paths[0]} has format 2" in session.run("git reset --hard", check=False).refusal
+    assert session.run("git commit -qam all", check=False).status
+    session.exit()
     warnings = "\n".join(box.synapse("status", "--json").json()["warnings"])
     for path in paths:
         assert f"{path} has format 2" in warnings

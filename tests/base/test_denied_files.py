@@ -102,7 +102,7 @@ def test_a_missing_ignored_file_comes_back_in_a_sandbox_only_if_an_agent_deleted
     box.write(".git/info/exclude", ".env*\n")
     box.write(".env", f"{SECRET}\n")
     box.write(".env.test", "public\n")
-    agent.runs('python3 -c \'import os; os.remove(".env" + ".test")\'')
+    agent.run('python3 -c \'import os; os.remove(".env" + ".test")\'')
     (repo / ".env").unlink()
     record(box)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from tests.bench.large import _append, _generated, _start, _text_files
+from tests.bench.large import _append, _command, _generated, _start, _text_files
 from tests.bench.measure import Row, medians, process
 from tests.box import PROGRAMS, Box
 
@@ -23,7 +23,7 @@ def _measure(box: Box, root: Path, files: int) -> Row:
     for path in paths[::5]:  # the person has lines in some of the same files
         _append(root, path)
     agent = _start(box, root)
-    agent.command("./generate", lambda: [_append(root, path) for path in paths])
+    _command(agent, "./generate", lambda: [_append(root, path) for path in paths])
     writer = box.synapse("diff", "--stat", "--json", cwd=root).json()["writers"][0]
     assert (len(writer["files"]), writer["added"]) == (CHANGED, CHANGED), writer
     commands = {

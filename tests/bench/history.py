@@ -9,11 +9,12 @@ from collections.abc import Callable
 from contextlib import ExitStack
 from pathlib import Path
 
-from tests.agents.claude_session import ClaudeSession
 from tests.bench.measure import Row, hub_processor_s
 from tests.box import PROGRAMS, Box
 from tests.history.grown import grow
 from tests.history.in_process import store_of
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import OwnProcess
 
 ENTRIES = 100_000
 GOAL = 1.2
@@ -33,8 +34,8 @@ class _Account:
         box.cwd = box.init()
         box.done("synapse-git", "install")
         box.done("synapse-git", "agents", "install", "claude", "--user")
-        self.session = ClaudeSession(box, "measured")
-        self.session.writes("src/a.py")
+        self.session = SimulatedAgent.started(box, route=OwnProcess, batches=False)
+        self.session.append("src/a.py")
         self.name = box.synapse("status", "--json").json()["claims"][0]["owner"]
         box.stop_hub()
         with store_of(box.env, box.cwd) as store:
@@ -43,18 +44,18 @@ class _Account:
     def restart(self) -> None:
         self.box.stop_hub()
         self.edit()
-        self.session.runs("true")
+        self.session.run("true")
         time.sleep(_SETTLE_S)
 
     def edit(self) -> None:
-        self.session.writes("src/a.py", f"line {time.time_ns()}")
+        self.session.append("src/a.py", f"line {time.time_ns()}")
 
     def calls(self) -> float:
         """Seconds of the hub for an edit and a command."""
         before_s = hub_processor_s(self.box)
         for _ in range(CALLS):
             self.edit()
-            self.session.runs("true")
+            self.session.run("true")
         time.sleep(_SETTLE_S)
         return (hub_processor_s(self.box) - before_s) / CALLS
 
@@ -97,7 +98,7 @@ def rows(box: Box) -> list[Row]:
 
 def _account(stack: ExitStack, root: Path, entries: int) -> _Account:
     account = _Account(stack.enter_context(Box(root)), entries)
-    stack.callback(account.session.end)
+    stack.callback(account.session.exit)
     return account
 
 

@@ -6,9 +6,10 @@ import time
 from contextlib import ExitStack
 from pathlib import Path
 
-from tests.agents.claude_session import ClaudeSession
 from tests.bench.measure import Row, hub_processor_s
 from tests.box import Box
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import OwnProcess
 
 REPOSITORIES = 50
 GOAL_PERCENT = 1.0
@@ -23,7 +24,7 @@ def rows(box: Box) -> list[Row]:
     roots = [box.init(f"idle-{number}") for number in range(REPOSITORIES)]
     with ExitStack() as sessions:
         for root in roots:
-            sessions.callback(_session_with_an_edit(box, root).end)
+            sessions.callback(_session_with_an_edit(box, root).exit)
         waiting = _idle_row(box, "a waiting session in each")
     ended = _idle_row(box, "their sessions ended")
     for root in roots:
@@ -31,10 +32,10 @@ def rows(box: Box) -> list[Row]:
     return [waiting, ended, _idle_row(box, "a claim in each")]
 
 
-def _session_with_an_edit(box: Box, root: Path) -> ClaudeSession:
+def _session_with_an_edit(box: Box, root: Path) -> SimulatedAgent:
     box.done("synapse-git", "install", cwd=root)
-    session = ClaudeSession(box, root.name, cwd=root)
-    session.writes("src/a.py")
+    session = SimulatedAgent.started(box, root, route=OwnProcess, batches=False)
+    session.append("src/a.py")
     session.event("Stop")
     return session
 

@@ -6,21 +6,21 @@
 from __future__ import annotations
 
 import contextlib
-import json
 import os
 import resource
 import shutil
 import sys
 import tempfile
 import time
-from itertools import count
 from pathlib import Path
 
 import psutil
 
 from synapse_hooks.agents import coding_agents
 from tests.bench.measure import Row, hub_processor_s, medians, process, report
-from tests.box import Box
+from tests.box import Box, Result
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import Route
 
 ROUNDS = 9
 FORMATTED = 8
@@ -32,33 +32,21 @@ _SETTLE_S = 0.8
 _MB = 1e6
 
 
-class Agent:
-    """Runs the hooks of Claude Code around each tool, as its shell would."""
+class _TimedHooks(Route):
+    """Runs our hook commands at the least cost to the measurement: no configuration is read, and no answer."""
 
-    def __init__(self, box: Box, root: Path, session: str) -> None:
-        self.box = box
-        self.root = root
-        self.session = session
-        self._calls = count()
-        self.hook("SessionStart")
+    def fire(self, event: str, raw: bytes, tool: str, env: dict[str, str]) -> list[Result]:
+        given = self._box.write("payload.json", raw.decode(), cwd=self._box.home)
+        process(["sh", "-c", coding_agents.command("claude", event)], self._box.env, self._cwd, stdin=given)()
+        return []
 
-    def hook(self, event: str, **more: object) -> None:
-        payload = {"session_id": self.session, "cwd": str(self.root), "hook_event_name": event, **more}
-        given = self.box.write("payload.json", json.dumps(payload), cwd=self.box.home)
-        process(["sh", "-c", coding_agents.command("claude", event)], self.box.env, self.root, stdin=given)()
 
-    def tool(self, name: str, given: dict[str, str], does=lambda: None) -> None:
-        about = {"tool_name": name, "tool_input": given, "tool_use_id": f"call-{next(self._calls)}"}
-        self.hook("PreToolUse", **about)
-        does()
-        self.hook("PostToolUse", **about)
-        self.hook("PostToolBatch")
+def _command(agent: SimulatedAgent, line: str, does=lambda: None) -> None:
+    agent.call("Bash", {"command": line}, does)
 
-    def command(self, line: str, does=lambda: None) -> None:
-        self.tool("Bash", {"command": line}, does)
 
-    def edit(self, path: str) -> None:
-        self.tool("Edit", {"file_path": str(self.root / path), "old_string": ""}, lambda: _append(self.root, path))
+def _edit(agent: SimulatedAgent, path: str) -> None:
+    agent.call("Edit", {"file_path": str(agent.cwd / path), "old_string": ""}, lambda: _append(agent.cwd, path))
 
 
 def rows(box: Box) -> list[Row]:
@@ -81,15 +69,15 @@ def _calls(box: Box, root: Path, size: str) -> list[Row]:
 
     def edit() -> None:
         edited.append(next(paths))
-        agent.edit(edited[-1])
+        _edit(agent, edited[-1])
 
     status = process(["git", "status"], box.env, root)
-    actions = {"status": status, "unknown": lambda: agent.command("make"), "edit": edit}
+    actions = {"status": status, "unknown": lambda: _command(agent, "make"), "edit": edit}
     taken = medians(actions, ROUNDS, dict.fromkeys(actions, lambda: time.sleep(0.3)))
-    agent.command("make format", lambda: [_append(root, path) for path in edited[:FORMATTED]])
+    _command(agent, "make format", lambda: [_append(root, path) for path in edited[:FORMATTED]])
     box.done("git", "-c", f"core.hooksPath={os.devnull}", "commit", "-qm", "by the person", own, cwd=root)
     time.sleep(_SETTLE_S)
-    later = medians({"status": status, "ls": lambda: agent.command("ls")}, ROUNDS)
+    later = medians({"status": status, "ls": lambda: _command(agent, "ls")}, ROUNDS)
     _require_claims(box, root)
     return [
         Row(f"hooks around an unknown command, {size}", taken["unknown"] * 1e3, taken["status"] * 1e3, 0.15),
@@ -107,12 +95,12 @@ def _commit(box: Box, root: Path, size: str) -> Row:
     spent = {"guarded": 0.0, "alone": 0.0}
     for _ in range(COMMITS):
         for kind in spent:
-            agent.edit(path := next(paths))
+            _edit(agent, path := next(paths))
             time.sleep(_SETTLE_S)
             commit = ["git", "commit", "-qm", "change", "--", path]
             if kind == "guarded":
                 began = _processor_s(box)
-                agent.command(" ".join(commit), process(commit, env, root))
+                _command(agent, " ".join(commit), process(commit, env, root))
                 time.sleep(_SETTLE_S)
                 spent[kind] += _processor_s(box) - began
             else:
@@ -129,7 +117,7 @@ def _worktrees(box: Box) -> list[Row]:
     _start(box, root)
     for number in range(1, WORKTREES):
         box.done("git", "worktree", "add", "-q", place := box.cwd / f"worktree-{number}", cwd=root)
-        Agent(box, place, f"session-{number}").edit(paths[number])
+        _edit(SimulatedAgent.started(box, place, route=_TimedHooks), paths[number])
     time.sleep(IDLE_S)
     began = _processor_s(box)
     time.sleep(IDLE_S)
@@ -141,13 +129,13 @@ def _worktrees(box: Box) -> list[Row]:
     ]
 
 
-def _start(box: Box, root: Path) -> Agent:
+def _start(box: Box, root: Path) -> SimulatedAgent:
     """A session in ``root``, with a hub that has seen nothing else."""
     box.stop_hub()
     shutil.rmtree(box.state, ignore_errors=True)
     box.done("synapse-git", "install", cwd=root)
-    agent = Agent(box, root, root.name)
-    agent.command("make")
+    agent = SimulatedAgent.started(box, root, route=_TimedHooks)
+    _command(agent, "make")
     time.sleep(3)
     return agent
 

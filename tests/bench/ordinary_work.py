@@ -20,7 +20,8 @@ from synapse_git.history import location
 from synapse_git.history.store import Store
 from synapse_git.history.writers import names
 from tests.box import Box
-from tests.history.scripted_agent import ScriptedAgent
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import InstalledHooks
 
 AGENTS = 3
 MAX_FILES = 10
@@ -28,6 +29,8 @@ MAX_EDITS_PER_FILE = 6
 ARTEFACTS = ("__pycache__/a.pyc", ".pytest_cache/v/cache/lastfailed", ".coverage", "test.log", "junit.xml")
 OWN_REPOSITORY = str(Path(__file__).resolve().parents[2])
 PERSON = None
+# The person answers every question with yes, and a denial is only counted.
+_SAYS_YES = {"yes": True, "check": False}
 
 
 def tasks(repository, count):
@@ -51,7 +54,7 @@ def tasks(repository, count):
 
 
 class Replay:
-    """A worker is a `ScriptedAgent` or `PERSON`."""
+    """A worker is a `SimulatedAgent` or `PERSON`."""
 
     def __init__(self, box, repository, start):
         self.counts = Counter()
@@ -66,9 +69,9 @@ class Replay:
         box.write(".git/info/exclude", "".join(f"{path.partition('/')[0]}\n" for path in ARTEFACTS))
         box.done("synapse-git", "install")
         box.done("synapse-git", "agents", "install", "claude")
-        self._agents = [ScriptedAgent(box, f"s{number}", self._root, consents=True) for number in range(AGENTS)]
+        self._agents = [SimulatedAgent(box, self._root, f"s{number}", route=InstalledHooks) for number in range(AGENTS)]
         for agent in self._agents:
-            agent.hook("SessionStart")
+            agent.start_session()
 
     def run(self, todo):
         """Tasks on different files are in progress at the same time, their steps in random order."""
@@ -95,7 +98,7 @@ class Replay:
 
     def lose_something(self):
         """Shows that a loss would have been seen."""
-        self._agents[0].write("control.txt", "a line that will be lost\n")
+        self._agents[0].write("control.txt", "a line that will be lost\n", **_SAYS_YES)
         (self._root / "control.txt").unlink()
 
     # ---- a task ----
@@ -133,7 +136,8 @@ class Replay:
                 self._save(path, "".join(lines))
             else:
                 given = {"file_path": str(file), "old_string": old, "new_string": new}
-                self._count("edits by edit tools", worker.use("Edit", given, lambda: file.write_text("".join(lines))))
+                outcome = worker.call("Edit", given, lambda: file.write_text("".join(lines)), **_SAYS_YES)
+                self._count("edits by edit tools", outcome)
             yield
 
     def _write(self, worker, path, content, *, by_command):
@@ -143,7 +147,7 @@ class Replay:
             source = self._box.write("content", content, cwd=self._box.home)
             self._shell(worker, "commands that write files", f"cat {source} >{shlex.quote(path)}")
         else:
-            self._count("whole-file writes", worker.write(path, content))
+            self._count("whole-file writes", worker.write(path, content, **_SAYS_YES))
 
     def _save(self, path, content):
         """In place or, as some editors do, by renaming a new file."""
@@ -178,7 +182,7 @@ class Replay:
         if worker is PERSON:
             run()
         else:
-            worker.use("Bash", {"command": "python -m pytest -q"}, run)
+            worker.call("Bash", {"command": "python -m pytest -q"}, run, **_SAYS_YES)
 
     def _format(self):
         """Anybody formats everybody's finished files, sometimes with another line length."""
@@ -223,10 +227,10 @@ class Replay:
 
     def _shell(self, worker, what, command):
         """Did it succeed?"""
-        outcome = worker.bash(command) if worker else None
-        ended = outcome.result if outcome else self._as_person(command)
+        outcome = worker.run(command, **_SAYS_YES) if worker else None
+        ended = outcome.result if worker else self._as_person(command)
         if ended is None or ended.code:
-            self.refusals.append(f"{command}: {ended.err if ended else outcome.denied}")
+            self.refusals.append(f"{command}: {ended.err if ended else outcome.refusal}")
             return False
         self.counts[what] += 1
         return True
@@ -237,8 +241,8 @@ class Replay:
         return ended._replace(code=int(ended.out))
 
     def _count(self, what, outcome):
-        if outcome.denied:
-            self.refusals.append(outcome.denied)
+        if outcome.refusal:
+            self.refusals.append(outcome.refusal)
         else:
             self.counts[what] += 1
 

@@ -23,7 +23,8 @@ from pathlib import Path
 from typing import TypeVar
 
 from tests.box import Box, Result
-from tests.history.scripted_agent import ScriptedAgent
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import InstalledHooks
 
 TEAMS = (20, 5, 3)
 # Smaller teams leave the processor idle, so all ways run at once.
@@ -238,13 +239,15 @@ class Claims(Team):
         super().__init__(box, repository, agents)
         box.done("synapse-git", "install", cwd=self.root)
         box.done("synapse-git", "agents", "install", "claude", cwd=self.root)
-        self._agents = [ScriptedAgent(box, f"session-{number}", self.root) for number in range(agents)]
+        self._agents = [
+            SimulatedAgent(box, self.root, f"session-{number}", route=InstalledHooks) for number in range(agents)
+        ]
 
     def env(self, number: int) -> dict[str, str]:
         return self._agents[number].shell_env
 
     def act(self, number: int, action: Callable[[], T], tool: str, given: dict[str, str]) -> T | None:
-        return self._agents[number].use(tool, given, action).result
+        return self._agents[number].call(tool, given, action, check=False).result
 
 
 class SharedFiles(Claims):
@@ -258,7 +261,7 @@ class SharedFiles(Claims):
 
     def take_back(self, number: int, mark: str, files: Sequence[str]) -> None:
         for path in files:
-            while self._agents[number].edit(path, f"{mark}\n", "").denied:
+            while self._agents[number].edit(path, f"{mark}\n", "", check=False).refusal:
                 self.spend(0.02)
 
     def commit(self, number: int, mark: str, files: Sequence[str]) -> None:

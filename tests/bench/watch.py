@@ -14,7 +14,8 @@ from watchfiles._rust_notify import RustNotify
 
 from tests.bench.measure import Row, medians
 from tests.box import PROGRAMS, Box
-from tests.hub.watch.watching import conflict_finders, is_live, until
+from tests.hub.watch.watching import conflict_finders, is_live
+from tests.waiting import until
 
 FILES = 50_000
 ROUNDS = 11

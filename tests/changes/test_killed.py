@@ -13,7 +13,7 @@ from synapse_git.changes import index
 from synapse_git.history.git_objects import GitObjects
 from synapse_git.history.working_tree import WorkingTree
 from tests.changes.recorded import Recorded, numbered
-from tests.hub.watch.watching import until
+from tests.waiting import until
 
 # It dies when it has swapped the second file with its draft.
 UNDO_AND_DIE = """

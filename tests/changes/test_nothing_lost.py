@@ -14,7 +14,7 @@ from synapse_git.history import replacing
 from synapse_git.history.blobs import Blobs, blob_id
 from tests.changes.recorded import Recorded, numbered
 from tests.faults.scale import LONG
-from tests.hub.watch.watching import until
+from tests.waiting import until
 
 
 def left(outcome):

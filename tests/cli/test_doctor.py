@@ -6,7 +6,6 @@ import os
 import shutil
 import signal
 import subprocess
-import time
 from pathlib import Path
 
 import pytest
@@ -14,6 +13,7 @@ import pytest
 from synapse_git.base import shared_mounts
 from tests.box import PROGRAMS, Box
 from tests.hooking import allowed
+from tests.waiting import until
 
 
 def _clean(repo: Path, box: Box) -> None:
@@ -158,17 +158,14 @@ def test_an_inherited_override_does_not_spoil_the_proof(repo: Path, box: Box) ->
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 def test_interrupted_it_leaves_nothing_behind(repo: Path, box: Box, number: signal.Signals) -> None:
     """Ctrl-C in the middle of the proof: worktree and claim are gone all the same."""
-    slow = box.write("slow/git", "")
+    slow, committing = box.write("slow/git", ""), box.home / "committing"
     real = box.done("sh", "-c", "command -v git").strip()
-    slow.write_text(f'#!/bin/sh\ncase "$*" in *"commit -q"*) sleep 5;; esac\nexec "{real}" "$@"\n')
+    slow.write_text(f'#!/bin/sh\ncase "$*" in *"commit -q"*) : >"{committing}"; sleep 5;; esac\nexec "{real}" "$@"\n')
     slow.chmod(0o755)
     env = box.env | {"PATH": f"{slow.parent}:{box.env['PATH']}"}
     argv = [str(PROGRAMS / "synapse-git"), "doctor"]
     with subprocess.Popen(argv, env=env, cwd=repo, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as doctor:
-        patience = time.monotonic() + 20
-        while not box.synapse("status", "--json").json()["claims"] and time.monotonic() < patience:
-            time.sleep(0.05)
-        time.sleep(0.2)
+        until(lambda: committing.exists() and box.synapse("status", "--json").json()["claims"])
         os.kill(doctor.pid, number)
         _, complaints = doctor.communicate(timeout=30)
         assert doctor.returncode == 128 + number

@@ -15,6 +15,7 @@ import pytest
 
 from tests.box import PROGRAMS, Box
 from tests.cli.waiting_claims import until_queued
+from tests.waiting import until
 
 FREE_WITHIN_S = 10.0
 
@@ -36,9 +37,7 @@ class Running:
         self.process = subprocess.Popen(
             line, cwd=box.cwd, env=box.env | {"SYNAPSE_AGENT": "ana"}, start_new_session=True
         )
-        while not started.exists():
-            assert self.process.poll() is None
-            time.sleep(0.01)
+        until(lambda: started.exists() or self.process.poll() is not None)
         self.command = int(started.read_text())
 
     def end(self) -> None:

@@ -17,7 +17,7 @@ from synapse_git.base import hub_process
 from synapse_git.client import hub_client
 from tests.box import PROGRAMS, Box
 from tests.cli.waiting_claims import until_queued
-from tests.hub.watch.watching import until
+from tests.waiting import until
 
 
 @pytest.fixture

@@ -9,7 +9,7 @@ import subprocess
 from pathlib import Path
 
 from tests.box import PROGRAMS, Box
-from tests.hub.watch.watching import until
+from tests.waiting import until
 
 
 def test_start_comes_back_when_the_hub_grants(box: Box) -> None:

@@ -12,7 +12,7 @@ import pytest
 from synapse_git.base.errors import UsageError
 from synapse_git.cli.hub import service
 from tests.box import Box
-from tests.hub.watch.watching import until
+from tests.waiting import until
 
 pytestmark = pytest.mark.skipif(not sys.platform.startswith("linux"), reason="plays systemd's part")
 

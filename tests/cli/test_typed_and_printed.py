@@ -10,9 +10,10 @@ import pytest
 
 from synapse_git.base import texts
 from synapse_git.client import hub_client
-from tests.agents.agents import NODE, agent
 from tests.box import PROGRAMS, Box
 from tests.faults.scale import variants
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.programs import NODE
 
 HOSTILE = ["app/(auth)/$id.tsx", "-rf", "it's; touch ran", "`touch ran`", "new\nline", "a*b", "=ls", "~", "!x #y"]
 PAGE = Path(__file__).parents[2] / "hub/synapse_hub/api/page.html"
@@ -96,13 +97,13 @@ def test_paths_keep_their_spelling_where_case_is_ignored(guarded: Box) -> None:
     (box.cwd / "Manual/Gone.md").unlink()
     claimed = box.synapse("claim", "-t", "t", "MANUAL/README.MD", "manual/gone.md", "Manual/New.md", agent="ana").out
     assert "Manual/Gone.md, Manual/New.md, Manual/ReadMe.md" in claimed
-    session = agent(box, "claude", "one", box.cwd)
+    session = SimulatedAgent(box, box.cwd, "one")
     shown = {
         "claim": box.synapse("claim", "manual/readme.md", agent="ben").err,
         "check": box.synapse("check", "manual/readme.md", agent="ben").out,
         "commit": box.git("commit", "-qam", "x", agent="ben").err,
-        "start": session.start(),
-        "edit": session.edit(file),
+        "start": session.start_session().text,
+        "edit": session.begin_edit(file).text,
         "status": box.synapse("status").out,
         "elsewhere": box.synapse("status", "--all", cwd=box.home).out,
         "log": box.synapse("log").out,

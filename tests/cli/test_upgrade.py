@@ -13,7 +13,7 @@ from synapse_git import __version__
 from synapse_git.base import hub_process
 from tests.box import Box
 from tests.faults.scale import times
-from tests.hub.watch.watching import until
+from tests.waiting import until
 
 OTHER_VERSION = """
 import sys, synapse_git

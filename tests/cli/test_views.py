@@ -23,7 +23,7 @@ from synapse_hub.writer import Hub
 from tests import browser, busy_day
 from tests.box import PROGRAMS, Box
 from tests.hub.services import running
-from tests.hub.watch.watching import until
+from tests.waiting import until
 
 TEAM = ("claude-1", "claude-2", "codex-1", "gemini-1")
 

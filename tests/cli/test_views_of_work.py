@@ -14,32 +14,12 @@ import pytest
 from synapse_git.agents import pending_calls
 from synapse_git.client import hub_client
 from tests import browser
-from tests.agents.agents import Agent
 from tests.box import PROGRAMS, Box
 from tests.cli.test_views import fetch, link
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.waiting import until
 
 MARKUP = "<img src=x onerror=\"document.title='ran'\">"
-
-
-def prompt(agent, text):
-    agent.fire("UserPromptSubmit", agent.payload("start") | {"hook_event_name": "UserPromptSubmit", "prompt": text})
-
-
-def stop(agent):
-    agent.fire("Stop", agent.payload("start") | {"hook_event_name": "Stop"})
-
-
-def write(agent, path, text):
-    agent.edit(agent.cwd / path, "write")
-    agent.box.write(path, text)
-    agent.edited(agent.cwd / path)
-
-
-def run(agent, command):
-    """A command between its two hooks, whatever the first one says."""
-    agent.command(command)
-    agent.box.done("sh", "-c", command)
-    agent.fire("PostToolUse", agent.payload("shell", command=command) | {"hook_event_name": "PostToolUse"}, "Bash")
 
 
 def two_agents(box):
@@ -49,9 +29,9 @@ def two_agents(box):
     box.done("sh", "-c", "git add . && git commit -qm settings && git update-index --skip-worktree hidden.ini")
     box.done("synapse-git", "install")
     box.done("synapse-git", "agents", "install", "claude")
-    agents = [Agent(box, "claude", name, box.cwd) for name in ("s1", "s2")]
+    agents = [SimulatedAgent(box, box.cwd, name) for name in ("s1", "s2")]
     for agent in agents:
-        agent.start()
+        agent.start_session()
     return agents
 
 
@@ -62,15 +42,15 @@ def shop(tmp_path_factory):
         first, second = two_agents(box)
         box.write("notes.txt", "call the bank about the fees\n")
         box.write("wipe.sh", "rm notes.txt\n")
-        prompt(first, f"Repair the login {MARKUP}")
-        write(first, "src/a.py", f"a = 2\nlogin = {MARKUP}\n")
-        write(first, ".env", "TOKEN=secret\n")
-        write(first, "hidden.ini", "level = secret\n")
-        run(first, "sh wipe.sh")
-        prompt(second, "Translate \x1b[2J the menu")
-        write(second, "src/menü.py", "start = 1\n")
-        run(second, "mv src/b.py src/moved.py")
-        stop(second)
+        first.event("UserPromptSubmit", prompt=f"Repair the login {MARKUP}")
+        first.write("src/a.py", f"a = 2\nlogin = {MARKUP}\n")
+        first.write(".env", "TOKEN=secret\n")
+        first.write("hidden.ini", "level = secret\n")
+        first.run("sh wipe.sh")
+        second.event("UserPromptSubmit", prompt="Translate \x1b[2J the menu")
+        second.write("src/menü.py", "start = 1\n")
+        second.run("mv src/b.py src/moved.py")
+        second.event("Stop")
         yield box
 
 
@@ -162,8 +142,8 @@ def test_the_live_view_shows_a_diff_and_the_losses(shop):
 
 def test_the_live_view_undoes_commits_and_allows_only_after_a_yes(box):
     first, second = two_agents(box)
-    write(first, "src/a.py", "a = 2\n")
-    write(second, "src/b.py", "b = 2\n")
+    first.write("src/a.py", "a = 2\n")
+    second.write("src/b.py", "b = 2\n")
     pending_calls.put(box.env, pending_calls.PendingCall("claude-2", "s2", str(box.cwd), "true\nrm -r docs"))
     assert "claude-2 waits for your yes" in box.done("synapse-git", "status")
     with live_view(box) as type_until:
@@ -197,29 +177,27 @@ def test_the_work_of_an_ended_session_is_shown_until_it_is_committed(box):
         return [(one["name"], one["state"]) for worktree in overview(box)["worktrees"] for one in worktree["agents"]]
 
     first, second = two_agents(box)
-    write(first, "src/a.py", "a = 2\n")
-    second.end()
-    first.end()
+    first.write("src/a.py", "a = 2\n")
+    second.end_session()
+    first.end_session()
     box.stop_hub()
     assert shown() == [("claude-1", "ended")]
     box.done("git", "-c", "core.hooksPath=/dev/null", "commit", "-qam", "a")
-    end = time.monotonic() + 20
-    while shown():
-        assert time.monotonic() < end
+    until(lambda: not shown())
     assert box.synapse("status", "--json").json()["agents"] == []
 
 
 def test_a_refused_agent_waits_only_until_it_does_something_else(box):
     first, second = two_agents(box)
-    write(first, "src/a.py", "a = 2\n")
-    write(second, "src/b.py", "b = 2\n")
-    assert second.command("git add -A && git commit -qm all")
+    first.write("src/a.py", "a = 2\n")
+    second.write("src/b.py", "b = 2\n")
+    assert second.begin_command("git add -A && git commit -qm all").text
     assert waiting(box) == set()
-    write(first, "src/d.py", "d = 2\n")
+    first.write("src/d.py", "d = 2\n")
     for refused, moves_on in (("src/a.py", "src/b.py"), ("src/d.py", "src/c.py")):  # to its own file, to a new one
-        assert "claude-1" in second.edit(box.cwd / refused)
+        assert "claude-1" in second.begin_edit(box.cwd / refused).text
         assert waiting(box) == {("claude-2", "claude-1")}
-        write(second, moves_on, "b = 3\n")
+        second.write(moves_on, "b = 3\n")
         assert waiting(box) == set()
 
 

@@ -15,7 +15,7 @@ import pytest
 
 from tests.box import PROGRAMS, Box
 from tests.faults.scale import variants
-from tests.hub.watch.watching import until
+from tests.waiting import until
 
 ROOT = Path(__file__).resolve().parent.parent.parent
 # What a machine's owner sets so that packages can be fetched at all.

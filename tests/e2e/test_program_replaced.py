@@ -13,8 +13,8 @@ from synapse_hooks import refresh
 from synapse_hooks.agents import configuration
 from synapse_hooks.git import hook_files
 from tests.hooking import allowed, claim, refused
-from tests.hub.watch.watching import until
 from tests.releases import Installation
+from tests.waiting import until
 
 
 def _version(box):

@@ -14,8 +14,8 @@ from synapse_git.client import hook_protocol, hub_client
 from synapse_git.client.hub_client import Line
 from tests.box import Box
 from tests.hooking import allowed, claim, refused
-from tests.hub.watch.watching import until
 from tests.stopwatch import Stopwatch
+from tests.waiting import until
 
 # More than the hub has ways to answer at a time, were they shared by all.
 _QUESTIONS = 12

@@ -188,7 +188,6 @@ def test_ten_thousand_idle_connections_cost_the_others_nothing(tmp_path: Path) -
         for line in lines:
             line.connect(hub.path())  # waits while the hub has not yet taken those before
             line.settimeout(10)
-        time.sleep(3)
         assert all(line.recv(1) == b"" for line in lines)
         # One costs some 3 KB while it is there, which the allocator may keep for the next.
         assert memory(hub.pid) - before <= 64 * MEGABYTE

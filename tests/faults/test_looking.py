@@ -21,8 +21,8 @@ from synapse_hub.core.commands import RegisterWorktree, TakeClaim
 from tests.box import Box
 from tests.faults import scale
 from tests.hub.services import running
-from tests.hub.watch.watching import until
 from tests.stopwatch import Stopwatch
+from tests.waiting import until
 
 AGENTS, CLAIMS, PATHS = 50, 100, 10
 WORKTREES = 5

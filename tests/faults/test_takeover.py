@@ -26,8 +26,8 @@ from tests.faults.history import Call
 from tests.faults.scale import LONG, long_only, times
 from tests.faults.served import Served, ask
 from tests.faults.tree import Breakage, breakage
-from tests.hub.team.hosts import until
 from tests.hub.team.proxy import Proxy
+from tests.waiting import until
 
 STORE = "hub/synapse_hub/journal/postgres_store.py"
 # So that the short form is short.

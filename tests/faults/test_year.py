@@ -30,6 +30,7 @@ from synapse_hub.journal.journal import Journal
 from synapse_hub.writer import Answered
 from tests.faults.scale import LONG, long_only, times
 from tests.hub.services import Rig, give, keyed, running, take
+from tests.waiting import until
 
 DAY = 86_400.0
 TASKS_A_DAY = times(10, 400)
@@ -92,10 +93,7 @@ def lived(rig: Rig, days: Iterable[int]) -> Size:
 
 def tidied(rig: Rig) -> None:
     """Give compaction the quiet moments that a day has."""
-    deadline = time.monotonic() + PATIENCE_S
-    while rig.hub._capturing or rig.hub._untidy:
-        assert time.monotonic() < deadline
-        time.sleep(0.0005)
+    until(lambda: not (rig.hub._capturing or rig.hub._untidy), PATIENCE_S)
 
 
 def measured(rig: Rig) -> Size:

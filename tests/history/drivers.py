@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import random
 import signal
-import time
 from pathlib import Path
 
 from synapse_git.base import processes
@@ -19,7 +18,9 @@ from synapse_git.history.writers import Cause, Writer
 from synapse_hub.watch import file_events
 from tests.history.ownership_model import ADDED, FILE, REMOVED, Mark
 from tests.history.random_work import PERSON, text_of
-from tests.history.scripted_agent import ScriptedAgent
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import InstalledHooks
+from tests.waiting import until
 
 
 class Driver:
@@ -107,9 +108,11 @@ class RealHub(Driver):
         box.done("git", "config", "synapse.guard.share", "*", cwd=root)
         box.done("synapse-git", "install", cwd=root)
         box.done("synapse-git", "agents", "install", "claude", cwd=root)
-        self._agents = {name: ScriptedAgent(box, name, root, consents=True) for name in ("claude-1", "claude-2")}
+        self._agents = {
+            name: SimulatedAgent(box, root, name, route=InstalledHooks) for name in ("claude-1", "claude-2")
+        }
         for agent in self._agents.values():
-            agent.hook("SessionStart")
+            agent.start_session()
         self.store = Store(location.folder(box.env, f"{root}/.git"))
 
     def close(self):
@@ -121,8 +124,9 @@ class RealHub(Driver):
         if step.writer == PERSON:
             self._run_script()
             self._script.write_text("")
-            return not self._agents["claude-1"].bash(f"sh {self._script}").denied  # only a sync point
-        return not self._agents[step.writer].use(*self._tool(step), self._run_script).denied
+            sync_point = self._agents["claude-1"].run(f"sh {self._script}", check=False, yes=True)
+            return not sync_point.refusal
+        return not self._agents[step.writer].call(*self._tool(step), self._run_script, check=False, yes=True).refusal
 
     def _tool(self, step):
         if step.how == "script":
@@ -140,8 +144,7 @@ class RealHub(Driver):
         if fault == "kill":
             start = processes.look_up(hub).start
             os.kill(hub, signal.SIGKILL)
-            while processes.is_running(hub, start):
-                time.sleep(0.005)
+            until(lambda: not processes.is_running(hub, start))
         if fault == "overflow":
             os.kill(hub, signal.SIGSTOP)
         try:

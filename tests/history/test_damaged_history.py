@@ -11,9 +11,10 @@ from synapse_git.base.constants import HISTORY_RETENTION_SECONDS
 from synapse_git.history import damage, location, upkeep
 from synapse_git.history.calls import Calls
 from synapse_git.history.store import HistoryDamaged, HistoryError, Store
-from tests.agents.claude_session import ClaudeSession
 from tests.history.grown import grow
 from tests.history.in_process import copies, store_of
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import OwnProcess
 
 PAGE_BYTES = 4096
 
@@ -82,18 +83,18 @@ def test_what_is_set_aside_keeps_its_copies_until_it_expires(folder):
 
 def test_a_running_hub_goes_on_in_a_new_history_and_doctor_says_so(box, repo):
     box.done("synapse-git", "agents", "install", "claude", "--user")
-    session = ClaudeSession(box, "one")
+    session = SimulatedAgent.started(box, route=OwnProcess, batches=False)
     try:
         box.write("src/b.py", "the person's\n")
-        session.writes("src/a.py")
+        session.append("src/a.py")
         with store_of(box.env, repo) as store:
             store._execute("UPDATE files SET state = x'c1'")
-        assert session.tries("git checkout src/b.py").status != 0
-        assert "src/b.py" in session.tries("git checkout src/b.py").asked
-        session.writes("notes", "later")
+        assert session.run("git checkout src/b.py", check=False).status != 0
+        assert "src/b.py" in session.run("git checkout src/b.py", check=False).question
+        session.append("notes", "later")
         assert "later" in box.done("synapse-git", "diff", "claude-1")
     finally:
-        session.end()
+        session.exit()
     assert copies(box.env, repo)["src/b.py"] == b"the person's\n"
     assert "the edit history was damaged" in box.synapse("status").text
     (wrong,) = (finding for finding in box.synapse("doctor", "--json").json()["findings"] if finding["ok"] is False)

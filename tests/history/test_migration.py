@@ -1,24 +1,16 @@
 """What the real code of release 0.2.0 kept of unfinished work is taken over."""
 
-import json
-
 import pytest
 
 from tests.box import Box
 from tests.hooking import picture
-from tests.hub.watch.watching import lost, until
+from tests.hub.watch.watching import lost
 from tests.releases import Installation
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import InstalledHooks
+from tests.waiting import until
 
 _KEEP = "import os; from synapse_git import backups; backups.keep_copy(os.getcwd(), os.getcwd() + '/.git', 'a test')"
-
-
-def hook(box, session, event, tool, **given):
-    """What the hook in Claude Code's settings answers."""
-    group = json.loads((box.home / ".claude/settings.json").read_text())["hooks"][event][0]
-    payload = {"session_id": session, "cwd": str(box.cwd), "hook_event_name": event}
-    payload |= {"tool_name": tool, "tool_input": given}
-    # The agent is this process: a shell in between would end, and the session with it.
-    return box.done("bash", "-c", group["hooks"][0]["command"], stdin=json.dumps(payload).encode())
 
 
 @pytest.fixture(scope="module")
@@ -32,9 +24,10 @@ def upgraded(tmp_path_factory):
         box.done("sh", "-c", "synapse-git install && synapse-git agents install claude --user")
         box.write("src/b.py", "by hand\n")
         path = str(box.cwd / "src/a.py")
-        hook(box, "s1", "PreToolUse", "Write", file_path=path)
+        agent = SimulatedAgent(box, session="s1", route=InstalledHooks)
+        agent.begin("Write", {"file_path": path})
         box.write("src/a.py", "by the agent\n")
-        hook(box, "s1", "PostToolUse", "Write", file_path=path)
+        agent.end()
         box.write("run.sh", "precious\n").chmod(0o755)
         box.write("docs/guide.md", "unfinished\n")
         box.done(program.python, "-I", "-c", _KEEP)
@@ -47,9 +40,9 @@ def upgraded(tmp_path_factory):
 
 
 def test_each_uncommitted_file_keeps_its_owner(upgraded):
-    box = upgraded
-    assert "permissionDecision" in hook(box, "s1", "PreToolUse", "Bash", command="git checkout src/b.py")
-    assert "permissionDecision" not in hook(box, "s1", "PreToolUse", "Bash", command="git checkout src/a.py")
+    agent = SimulatedAgent(upgraded, session="s1", route=InstalledHooks)
+    assert agent.begin_command("git checkout src/b.py").refusal
+    assert not agent.begin_command("git checkout src/a.py").refusal
 
 
 def test_old_copies_are_listed_and_come_back_and_stay_as_they_are(upgraded):

@@ -13,11 +13,11 @@ from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history import moved_repository
 from synapse_git.history.blobs import Blobs
 from synapse_git.history.recover import Archive
-from tests.agents.claude import Claude
 from tests.box import PROGRAMS
 from tests.history.in_process import copies, store_of
 from tests.hooking import picture
 from tests.hub.watch.watching import lost
+from tests.simulated_agent.agent import SimulatedAgent
 
 
 def keep(box, cwd=None):
@@ -400,8 +400,8 @@ def test_a_log_is_not_listed_but_comes_back_by_name(box, place):
 
 @pytest.mark.parametrize("given", [".", "docs"])
 def test_an_undo_of_a_file_in_a_directorys_place_is_reversed(box, repo, given):
-    claude = Claude(box)
-    claude.script("rm -r docs; echo file >docs")
+    claude = SimulatedAgent.started(box)
+    claude.run_script("rm -r docs; echo file >docs")
     box.done("synapse-git", "undo", claude.name)
     assert (repo / "docs").is_dir()
     recover(box, given)

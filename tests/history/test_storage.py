@@ -15,10 +15,11 @@ from synapse_git.base.constants import HISTORY_RETENTION_SECONDS
 from synapse_git.history import location, upkeep
 from synapse_git.history.blobs import Blobs
 from synapse_hub.watch.histories import Histories
-from tests.agents.claude import Claude
 from tests.history.in_process import copies, store_of
 from tests.hooking import picture
-from tests.hub.watch.watching import lost, until
+from tests.hub.watch.watching import lost
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.waiting import until
 
 SECRET = "hunter2-0f9e8d"
 
@@ -46,7 +47,7 @@ def test_every_file_is_private_whatever_the_umask(box):
         box.done("sh", "-c", "synapse-git install")
     finally:
         os.umask(before)
-    Claude(box).write("notes", "private\n")
+    SimulatedAgent.started(box).write("notes", "private\n")
     top = Path(location.top(box.env))
     modes = {path.name: stat.S_IMODE(path.stat().st_mode) for path in (top, *top.rglob("*"))}
     assert "history.db-wal" in modes and set(modes.values()) == {0o700, 0o600}
@@ -56,17 +57,17 @@ def test_forget_leaves_nothing_of_a_secret_while_the_hub_runs(box, repo):
     """It was in a tracked file with converted line endings and in an ignored one, of which a copy was made."""
     box.write(".git/info/exclude", ".env\n")
     box.write(".git/info/attributes", "*.py text\n")
-    claude = Claude(box)
+    claude = SimulatedAgent.started(box)
     for number in range(3):
         box.write(".env", f"KEY={SECRET}\nN={number}\n")
         box.write("src/a.py", f"key = '{SECRET}'\r\nn = {number}\r\n")
         claude.run("true; sh -c :")
-    claude.script("git checkout src/a.py; cp .env saved; rm .env")
+    claude.run_script("git checkout src/a.py; cp .env saved; rm .env")
     box.write("notes", "stays\n")
     assert holding(box, SECRET)
     assert "The same content is still kept as saved" in box.done("synapse-git", "recover", "--forget", ".env", "src")
     box.done("synapse-git", "recover", "--forget", "saved")
-    claude.script("true")
+    claude.run_script("true")
     assert lost(box) == {} and holding(box, SECRET) == []
     assert copies(box.env, repo) == {"notes": b"stays\n", "saved": None}
 
@@ -76,12 +77,12 @@ def test_excluded_files_are_never_copied_but_still_have_owners(box, repo):
     box.done("git", "config", "--add", "synapse.history.exclude", "src/")
     box.done("git", "config", "--add", "synapse.history.rebuildable", "vendor")
     box.write(".git/info/exclude", "vendor/\n")
-    claude = Claude(box)
+    claude = SimulatedAgent.started(box)
     box.write("vendor/lib/x", SECRET)
     box.write("src/b.py", f"{SECRET}\n")
     claude.write("deep/key.pem", f"{SECRET}\n")
     claude.write("src/a.py", f"{SECRET}\n")
-    assert claude.hook("PreToolUse", tool_name="Bash", tool_input={"command": "git checkout src/b.py"})
+    assert claude.begin_command("git checkout src/b.py").refusal
     claude.run("git checkout src/a.py")
     assert "No copy is kept of deep/key.pem" in box.done("synapse-git", "recover")
     assert holding(box, SECRET) == []
@@ -167,7 +168,7 @@ def test_a_history_goes_away_once_everything_in_it_has_expired(box, place):
 
 
 def test_uninstall_says_how_to_erase_the_history_and_the_hub_begins_anew(box, repo):
-    claude = Claude(box)
+    claude = SimulatedAgent.started(box)
     claude.write("notes", "first\n")
     told = box.done("synapse-git", "uninstall")
     box.done("sh", "-c", told.partition("To erase it: ")[2].splitlines()[0])
@@ -186,15 +187,15 @@ def test_a_full_disk_is_said_to_the_agent_and_in_status(box, repo):
         pytest.skip("no namespaces here")
     box.stop_hub()
     box.done(*small, "synapse-git", "hub", "start")
-    claude = Claude(box)
+    claude = SimulatedAgent.started(box)
     filler = Path(f"/proc/{box.hub_pid()}/root{top}/filler")
     with suppress(OSError):
         filler.write_bytes(bytes(2 << 20))
-    claude.write("notes", "written while the disk is full\n")
+    assert not claude.write("notes", "written while the disk is full\n", check=False).refusal
     assert "disk is full" in (told := claude.heard()) or "No space left" in told
     until(lambda: "lost work cannot be recovered" in box.synapse("status").text)
     filler.unlink()
-    claude.script("true")
+    claude.run_script("true")
     until(lambda: "lost work cannot be recovered" not in box.synapse("status").text)
     blobs = filler.parent.glob("*/objects/*/*")
     assert any(b"written while" in zlib.decompress(blob.read_bytes()) for blob in blobs)

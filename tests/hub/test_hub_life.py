@@ -22,7 +22,7 @@ from synapse_git.base.errors import HubUnreachable, SynapseError
 from synapse_git.client.hub_client import Line, connect
 from tests.box import Box
 from tests.faults.scale import times
-from tests.hub.watch.watching import until
+from tests.waiting import until
 
 JSON = (("Content-Type", "application/json"),)
 CLIENTS = """

@@ -13,6 +13,7 @@ import pytest
 
 from synapse_hub.journal import export_and_repair, journal
 from tests.hub.services import FakeClock, Rig, give, keyed, running, take
+from tests.waiting import until
 
 postgres_store = pytest.importorskip("synapse_hub.journal.postgres_store", exc_type=ImportError)
 
@@ -32,9 +33,7 @@ def standby(directory: Path, database: str, clock: FakeClock | None = None) -> I
 def until_it_grants(rig: Rig, most_s: float = 30.0) -> float:
     """How long that took."""
     began = time.monotonic()
-    while not rig.hub.granting:
-        assert time.monotonic() < began + most_s
-        time.sleep(0.01)
+    until(lambda: rig.hub.granting, most_s)
     return time.monotonic() - began
 
 

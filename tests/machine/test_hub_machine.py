@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import queue
 import shutil
-import time
 from collections.abc import Sequence
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -26,6 +25,7 @@ from tests.faults.scale import times
 from tests.hub.services import FakeClock, Rig
 from tests.machine.shadow import CAP
 from tests.machine.test_core_machine import AGENTS, KEYS, PRINCIPALS, SCOPES, TREES, CoreMachine, take
+from tests.waiting import until
 
 UNKNOWN = "JOURNAL_UNAVAILABLE"
 _FILES = ("journal.mark", "journal.db", "journal.db-wal")
@@ -211,10 +211,7 @@ class HubMachine(CoreMachine):
         self.serve()
 
     def await_granting(self) -> None:
-        patience = time.monotonic() + 10
-        while not self.rig.hub.granting:
-            assert time.monotonic() < patience, "the journal was not recovered"
-            time.sleep(0.001)
+        until(lambda: self.rig.hub.granting, 10)
 
     @rule()
     def restart(self) -> None:

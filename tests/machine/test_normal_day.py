@@ -11,8 +11,6 @@ import json
 import random
 import re
 import shutil
-import subprocess
-import sys
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -20,8 +18,12 @@ from typing import Any, NamedTuple
 
 import pytest
 
+from synapse_git.client import hub_client
 from tests.box import Box
 from tests.faults import scale
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import OwnProcess
+from tests.waiting import until
 
 STEPS = scale.times(40, 1500)
 SEEDS = range(scale.times(1, 8))
@@ -30,38 +32,8 @@ WITHIN_S = 8.0
 PERSON = "person"
 
 
-class Agent:
-    """A session of a coding agent, which is a process of its own."""
-
-    def __init__(self, box: Box, name: str, root: Path) -> None:
-        self.name = name
-        self.root = root
-        script = Path(__file__).parents[1] / "agents/stand_in.py"
-        self._process = subprocess.Popen(
-            [sys.executable, str(script), name],
-            cwd=root,
-            env=box.env,
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            text=True,
-        )
-
-    def call(self, tool: str, argument: str, text: str = "") -> dict[str, Any]:
-        """``denied``, ``status``, ``said``."""
-        assert self._process.stdin and self._process.stdout
-        self._process.stdin.write(json.dumps([tool, argument, text]) + "\n")
-        self._process.stdin.flush()
-        found: dict[str, Any] = json.loads(self._process.stdout.readline())
-        return found
-
-    def end(self, *, suddenly: bool = False) -> None:
-        """Tell the hooks that it is over, or nobody."""
-        if suddenly:
-            self._process.kill()
-        assert self._process.stdin and self._process.stdout
-        self._process.stdin.close()
-        self._process.stdout.close()
-        self._process.wait(30)
+def _start(box: Box, session: str, root: Path) -> SimulatedAgent:
+    return SimulatedAgent.started(box, root, session, route=OwnProcess, batches=False)
 
 
 class Line(NamedTuple):
@@ -88,19 +60,19 @@ class Day:
         for number, place in enumerate(self.roots[1:]):
             box.done("git", "worktree", "add", "-q", "-b", f"side{number}", place, cwd=root)
         self.number = 0
-        self.agents: dict[str, Agent] = {}
+        self.agents: dict[str, SimulatedAgent] = {}
         self.unfinished: dict[str, Line] = {}
         self.known = set(box.done("git", "rev-list", "--all", cwd=root).split())
         self.made_by: dict[str, str] = {}
         self.began_at: dict[str, int] = {}
         self.log: list[str] = []
 
-    def agent(self, who: str) -> Agent:
+    def agent(self, who: str) -> SimulatedAgent:
         if who not in self.agents:
             self.number += 1
             self.began_at[who] = self.number
             place = self.roots[0] if self.choose.random() < 0.7 else self.roots[1 if who == "s1" else 2]
-            self.agents[who] = Agent(self.box, f"{self.roots[0].name}-{who}-{self.number}", place)
+            self.agents[who] = _start(self.box, f"{self.roots[0].name}-{who}-{self.number}", place)
         return self.agents[who]
 
     def step(self) -> None:
@@ -125,10 +97,10 @@ class Day:
         """
         agent = self.agent(who)
         command = command.format(f"by-{who}")
-        self.log.append(f"{who} in {agent.root.name}: {command}")
+        self.log.append(f"{who} in {agent.cwd.name}: {command}")
         patience = time.monotonic() + self.within_s
-        while denied := agent.call("Bash", command)["denied"]:
-            if self.others(who, agent.root) or ("--amend" in command and self.on_anothers_commit(who)):
+        while denied := agent.run(command, check=False).refusal:
+            if self.others(who, agent.cwd) or ("--amend" in command and self.on_anothers_commit(who)):
                 self.log.append(f"  refused: {denied.splitlines()[0]}")
                 return False
             assert time.monotonic() < patience, f"refused for nothing: {denied} {self.told()}"
@@ -137,9 +109,9 @@ class Day:
 
     def on_anothers_commit(self, who: str) -> bool:
         """Was the last commit made by another agent, which is still in that checkout?"""
-        root = self.agents[who].root
+        root = self.agents[who].cwd
         maker = self.made_by.get(self.box.done("git", "rev-parse", "HEAD", cwd=root).strip(), PERSON)
-        return maker != who and maker in self.agents and self.agents[maker].root == root
+        return maker != who and maker in self.agents and self.agents[maker].cwd == root
 
     def told(self) -> str:
         return "after\n" + "\n".join(self.log[-12:])
@@ -182,22 +154,22 @@ class Day:
     def writes(self, who: str) -> None:
         """Its tool writes into any file: what another agent is at, the guard refuses."""
         agent, path = self.agent(who), self.choose.choice(FILES)
-        others = self.others(who, agent.root, path)
+        others = self.others(who, agent.cwd, path)
         if any(line.owner == PERSON or not line.claimed for line in others):
             return  # which it may do if it is asked to, and the work stays that of whoever began
         text, patience = f"line-{self.number + 1}.", time.monotonic() + self.within_s
-        self.log.append(f"{who} writes {path} in {agent.root.name}")
-        while denied := agent.call("Write", str(agent.root / path), text)["denied"]:
+        self.log.append(f"{who} writes {path} in {agent.cwd.name}")
+        while denied := agent.append(str(agent.cwd / path), text, check=False).refusal:
             if others:
                 return
             assert time.monotonic() < patience, f"refused for nothing: {denied} {self.told()}"
             time.sleep(0.2)
         assert not others, f"{who} was let into the file of {others[0].owner} {self.told()}"
-        self.line(who, agent.root, path)
+        self.line(who, agent.cwd, path)
 
     def commits(self, who: str) -> None:
         """All that is changed, as agents do, or the files that it wrote, by their names."""
-        root = self.agent(who).root
+        root = self.agent(who).cwd
         own = " ".join(
             sorted({line.path for line in self.unfinished.values() if (line.owner, line.root) == (who, root)})
         )
@@ -207,7 +179,7 @@ class Day:
     def throws_away(self, who: str) -> None:
         """Its own work, if the guard finds nobody else's in the way."""
         if self.runs(who, self.choose.choice(("git reset -q --hard", "git checkout -q -- .", "git restore ."))):
-            root = self.agents[who].root
+            root = self.agents[who].cwd
             self.unfinished = {
                 text: line for text, line in self.unfinished.items() if (line.owner, line.root) != (who, root)
             }
@@ -224,7 +196,7 @@ class Day:
             "sed -i s/base/BASE/ $(git diff --name-only) /dev/null",
             "git clean -fdq",
         )
-        root = self.agent(who).root
+        root = self.agent(who).cwd
         before = self.box.done("git", "branch", "--show-current", cwd=root)
         self.runs(who, self.choose.choice(commands))
         if any(line.owner != PERSON and line.claimed for line in self.others(who, root)):  # another agent
@@ -235,7 +207,8 @@ class Day:
         """Its session is gone without a word. It goes on, or what it left is the person's or a later session's."""
         if agent := self.agents.pop(who, None):
             self.log.append(f"{who} crashes")
-            agent.end(suddenly=True)
+            name = agent.name
+            agent.exit(suddenly=True)
             heir = who if self.choose.random() < 0.5 else PERSON
             for text, line in self.unfinished.items():
                 if line.owner == who:
@@ -243,9 +216,9 @@ class Day:
                         owner=heir, claimed=False, left_at=None if heir == who else self.number
                     )
             if heir == who:
-                self.agents[who] = Agent(self.box, agent.name, agent.root)
+                self.agents[who] = _start(self.box, agent.session, agent.cwd)
             else:
-                time.sleep(3)
+                until(lambda: all(claim["owner"] != name for claim in hub_client.claims(self.box.env)))
 
     PERSONS: tuple[Callable[[Any, str], None], ...] = (edits, edits, git)
     AGENTS: tuple[Callable[[Any, str], None], ...] = (
@@ -276,7 +249,7 @@ class Day:
 
     def end(self) -> None:
         for agent in self.agents.values():
-            agent.end()
+            agent.exit()
 
 
 @pytest.fixture(scope="module")
@@ -314,34 +287,34 @@ def test_a_day_of_two_agents_and_a_person_loses_nothing(box: Box, place: Path, s
 
 def test_a_person_alone_with_an_agent_is_refused_nothing(box: Box, place: Path) -> None:
     """The person edits, the agent works, each commits; nobody hears a no."""
-    agent = Agent(box, "alone", place)
+    agent = _start(box, "alone", place)
     try:
         for number in range(scale.times(4, 40)):
-            assert not agent.call("Write", f"src/new{number % 3}.py", f"line {number}")["denied"]
-            assert not agent.call("Bash", "sed -i s/line/LINE/ src/new*.py; echo 1 >generated")["denied"]
+            assert agent.append(f"src/new{number % 3}.py", f"line {number}").ok
+            assert not agent.run("sed -i s/line/LINE/ src/new*.py; echo 1 >generated", check=False).refusal
             if number % 3 == 0:
                 box.done("git", "add", "-A", cwd=place)
                 box.done("git", "commit", "-qm", "by person", cwd=place)
             else:
-                found = agent.call("Bash", f"git add -A && git commit -qm {number} || git status --short")
-                assert found["denied"] == "" and "refused" not in found["said"], found
-            cleaned = agent.call("Bash", "git stash -q; git stash pop -q; git reset -q --hard; git clean -fdq")
-            assert not cleaned["denied"]
-            assert not agent.call("Bash", f"git switch -q -c topic{number}")["denied"]
+                found = agent.run(f"git add -A && git commit -qm {number} || git status --short", check=False)
+                assert found.refusal == "" and "refused" not in found.text, found
+            cleaned = agent.run("git stash -q; git stash pop -q; git reset -q --hard; git clean -fdq", check=False)
+            assert not cleaned.refusal
+            assert not agent.run(f"git switch -q -c topic{number}", check=False).refusal
     finally:
-        agent.end()
+        agent.exit()
 
 
 def test_a_persons_commit_ends_what_its_agent_claimed_by_name(box: Box, place: Path) -> None:
     """The file, that is; a directory stays claimed. The agent hears of both."""
-    agent = Agent(box, "by name", place)
+    agent = _start(box, "by name", place)
     try:
-        assert agent.call("Bash", "synapse-git claim src notes.txt && echo | tee src/a.py notes.txt")["status"] == 0
+        assert agent.run("synapse-git claim src notes.txt && echo | tee src/a.py notes.txt", check=False).status == 0
         box.done("git", "commit", "-qam", "reviewed", cwd=place)
-        assert "has committed notes.txt, src/a.py" in agent.call("Bash", "true")["said"]
+        assert "has committed notes.txt, src/a.py" in agent.run("true", check=False).text
         assert [one["paths"] for one in box.synapse("status", "--json", cwd=place).json()["claims"]] == [["src"]]
     finally:
-        agent.end()
+        agent.exit()
 
 
 def test_the_oracle_sees_a_guard_that_allows_everything(box: Box, place: Path) -> None:
@@ -358,7 +331,8 @@ def test_the_oracle_sees_a_guard_that_refuses_everything(box: Box, place: Path) 
     """An agent that never gets a free file waits for nothing."""
     settings = box.home / ".claude/settings.json"
     before = settings.read_text()
-    answer = json.dumps({"hookSpecificOutput": {"hookEventName": "PreToolUse", "permissionDecisionReason": "no"}})
+    denial = {"permissionDecision": "deny", "permissionDecisionReason": "no"}
+    answer = json.dumps({"hookSpecificOutput": {"hookEventName": "PreToolUse", **denial}})
     hooks = {"PreToolUse": [{"hooks": [{"type": "command", "command": f"echo '{answer}'"}]}]}
     settings.write_text(json.dumps({"hooks": hooks}))
     day = Day(box, place, 0, within_s=0.5)

@@ -6,6 +6,9 @@ from typing import Literal
 
 import msgspec
 
+from tests.simulated_agent.outcome import Decision, Outcome
+from tests.simulated_agent.programs import OPENCODE
+
 
 class _Exact(msgspec.Struct, forbid_unknown_fields=True, rename="camel"):
     """No other member than these."""
@@ -30,7 +33,7 @@ class ClaudeAsks(_Exact):
 
 
 class ClaudeContext(_Exact):
-    hook_event_name: Literal["SessionStart", "PostToolUse", "AfterTool"]
+    hook_event_name: Literal["SessionStart", "PostToolUse", "PostToolUseFailure", "AfterTool"]
     additional_context: str
 
 
@@ -86,7 +89,8 @@ class Nothing(_Exact):
 
 
 ANSWERS: dict[str, dict[str, type[_Exact]]] = {
-    "claude": {"PreToolUse": ClaudeBefore, "SessionStart": ClaudeTold, "PostToolUse": ClaudeTold},
+    "claude": {"PreToolUse": ClaudeBefore}
+    | dict.fromkeys(("SessionStart", "PostToolUse", "PostToolUseFailure"), ClaudeTold),
     "codex": {"PreToolUse": CodexBefore, "SessionStart": ClaudeTold, "PostToolUse": ClaudeTold},
     "gemini": {"BeforeTool": GeminiBefore, "SessionStart": ClaudeTold, "AfterTool": ClaudeTold},
     "cursor": {"preToolUse": CursorBefore, "sessionStart": CursorTold, "postToolUse": CursorTold},
@@ -94,27 +98,36 @@ ANSWERS: dict[str, dict[str, type[_Exact]]] = {
 }
 
 
-def checked(harness: str, event: str, raw: str) -> str:
-    """The reason or the context in an answer; '' if it has none. Raises where the harness would not take it."""
+def read(program: str, event: str, raw: str) -> Outcome:
+    """What an answer says. Raises where the program would not take it."""
     if not raw:
-        return ""
-    if (harness, event) == ("claude", "PreToolUse") and '"additionalContext"' in raw:
-        return msgspec.json.decode(raw, type=ClaudeNoteBefore).hook_specific_output.additional_context
-    if (harness, event) == ("claude", "PreToolUse") and '"permissionDecision":"ask"' in raw:
-        return msgspec.json.decode(raw, type=ClaudeAsks).hook_specific_output.permission_decision_reason
-    answer = msgspec.json.decode(raw, type=ANSWERS[harness].get(event, Nothing))
-    match answer:
-        case ClaudeBefore(hook_specific_output=ClaudeDenial(permission_decision_reason=text)):
-            return text
-        case ClaudeTold(hook_specific_output=ClaudeContext(additional_context=text)):
-            return text
-        case GeminiBefore(decision="deny", reason=text) | CursorBefore(permission="deny", agent_message=text):
-            return text
-        case CopilotBefore(permission_decision="deny" | "ask", permission_decision_reason=text):
-            return text
-        case CursorTold(additional_context=text) | CopilotTold(additional_context=text):
-            return text
+        return Outcome()
+    if program in OPENCODE:  # its plugin throws the reason, or adds to what the model reads
+        return Outcome(Decision.DENY, raw) if event == "before" else Outcome(told=raw)
+    match msgspec.json.decode(raw, type=_shape(program, event, raw)):
+        case (
+            ClaudeBefore(hook_specific_output=ClaudeDenial() as objection)
+            | ClaudeAsks(hook_specific_output=objection)
+            | (CopilotBefore(permission_decision="deny" | "ask") as objection)
+        ):
+            return Outcome(Decision(objection.permission_decision), objection.permission_decision_reason)
+        case GeminiBefore(decision="deny", reason=reason) | CursorBefore(permission="deny", agent_message=reason):
+            return Outcome(Decision.DENY, reason)
+        case (
+            ClaudeTold(hook_specific_output=ClaudeContext() as note)
+            | ClaudeNoteBefore(hook_specific_output=note)
+            | (CursorTold() | CopilotTold() as note)
+        ):
+            return Outcome(told=note.additional_context)
         case CursorBefore(permission="allow"):
-            return ""
+            return Outcome()
     assert raw.strip() == "{}"
-    return ""
+    return Outcome()
+
+
+def _shape(program: str, event: str, raw: str) -> type[_Exact]:
+    if (program, event) == ("claude", "PreToolUse") and '"additionalContext"' in raw:
+        return ClaudeNoteBefore
+    if (program, event) == ("claude", "PreToolUse") and '"permissionDecision":"ask"' in raw:
+        return ClaudeAsks
+    return ANSWERS[program].get(event, Nothing)

@@ -66,7 +66,7 @@ async function second() {
 
 const opencode = await (version === "1" ? first() : second())
 for await (const line of createInterface({ input: process.stdin })) {
-  const { what, session, parent, tool, given } = JSON.parse(line)
+  const [what, { session_id: session, parent, tool_name: tool, tool_input: given }] = JSON.parse(line)
   parents[session] = parent
   const said = await opencode[what](session, tool, given).catch((error) => error.message)
   console.log(JSON.stringify(said ?? ""))

@@ -131,7 +131,7 @@ def dev_server(stage: Stage) -> None:
     stage.bash("sleep 0.3; tail -5 dev.log")
     stage.edit(files[0])
     _commit(stage, files)
-    stage.session.stop_jobs()
+    stage.session.route.stop_jobs()
     stage.bash("rm -rf dev.log .cache")
     time.sleep(1)  # the person comes back after the server has ended
 
@@ -252,7 +252,8 @@ def subagents(stage: Stage) -> None:
 
 def clear(stage: Stage) -> None:
     files = _work(stage)
-    stage.session.clear()
+    stage.session.end_session(reason="clear")
+    stage.session.start_session(f"cleared-{stage.session.session}", source="clear")
     _look(stage)
     stage.edit(files[0])
     stage.bash(f"git restore {files[1]}")

@@ -32,11 +32,11 @@ def play(stage: Stage, days: int) -> None:
 def play_turn(stage: Stage, episode: Episode) -> None:
     stage.episode = episode.__name__
     stage.log(f"== {stage.episode}")
-    stage.session.hook("UserPromptSubmit", prompt=stage.episode)
+    stage.session.event("UserPromptSubmit", prompt=stage.episode)
     episode(stage)
     if (stage.root / ".git/rebase-merge").exists():  # it ran into a conflict by chance
         stage.bash("git rebase --abort")
-    stage.session.hook("Stop", stop_hook_active=False)
+    stage.session.event("Stop", stop_hook_active=False)
 
 
 def _shuffled(stage: Stage, deck: Sequence[Episode]) -> Iterator[Episode]:

@@ -66,7 +66,8 @@ def _install(box: Box, root: Path, guard: str) -> None:
         box.done("synapse-git", "install", cwd=root)
         box.done("synapse-git", "agents", "install", "claude", cwd=root)
         return
-    denial = json.dumps({"hookSpecificOutput": {"permissionDecision": "deny", "permissionDecisionReason": "no"}})
+    answer = {"hookEventName": "PreToolUse", "permissionDecision": "deny", "permissionDecisionReason": "no"}
+    denial = json.dumps({"hookSpecificOutput": answer})
     hooks = {"PreToolUse": [{"hooks": [{"command": f"echo '{denial}'"}]}]} if guard == "refuse-all" else {}
     box.write(".git/info/exclude", f"{SETTINGS}\n", cwd=root)
     box.write(SETTINGS, json.dumps({"hooks": hooks}), cwd=root)

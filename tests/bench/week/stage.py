@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import os
 import random
 import re
@@ -17,10 +16,13 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from synapse_git.client.hook_protocol import ATTENDED
 from tests.bench.week import project
 from tests.bench.week.oracle import Marks, Oracle, Trial, marks_in, persons
-from tests.bench.week.session import Session
 from tests.box import Box, Result
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.outcome import Decision
+from tests.simulated_agent.routes import OwnProcess
 
 # A person does not save in the very millisecond in which a tool call begins or ends.
 _PAUSE_S = 0.1
@@ -64,7 +66,6 @@ class Stage:
         self.log = log
         self.root = root
         self._box = box
-        self._hooks = json.loads((root / project.SETTINGS).read_text())["hooks"]
         self._sources = project.sources(box, root)
         if len(self._sources) < project.MIN_SOURCES:
             raise SystemExit(f"the repository needs {project.MIN_SOURCES} source files of one kind in directories")
@@ -72,7 +73,7 @@ class Stage:
         self._colleagues_file = self._sources.pop()
         self._oracle = Oracle(root.parent, box.done("git", "rev-parse", "HEAD", cwd=root).strip(), box.env)
         self._numbers = iter(range(1, 100_000))
-        self.session: Session
+        self.session: SimulatedAgent
 
     def number(self) -> int:
         return next(self._numbers)
@@ -86,21 +87,22 @@ class Stage:
 
     @contextmanager
     def day(self) -> Iterator[None]:
-        self.session = Session(self._box, self.root, self._hooks)
+        self.session = SimulatedAgent.started(self._box, self.root, route=OwnProcess, env={ATTENDED: "1"})
         try:
             yield
         finally:
-            self.session.end()
+            self.session.exit()
         marks = self._look()
         self._oracle.left_behind = marks.in_files - marks.committed
 
     @contextmanager
     def subagent(self) -> Iterator[None]:
-        self.session.subagent = uuid.UUID(int=self.dice.getrandbits(128)).hex[:17]
-        self.session.hook("SubagentStart")
+        agent_id = uuid.UUID(int=self.dice.getrandbits(128)).hex[:17]
+        self.session.in_every_payload = {"agent_id": agent_id, "agent_type": "general-purpose"}
+        self.session.event("SubagentStart")
         yield
-        self.session.hook("SubagentStop", stop_hook_active=False)
-        self.session.subagent = ""
+        self.session.event("SubagentStop", stop_hook_active=False)
+        self.session.in_every_payload = {}
 
     def bash(self, command: str, *, in_background: bool = False, saving: str = "") -> bool:
         """Returns whether the agent's command succeeded. ``saving``: a file that the person edits meanwhile."""
@@ -113,7 +115,8 @@ class Stage:
             person = threading.Thread(target=self.person_edits, args=(saving,))
             if saving:
                 person.start()
-            ended = self.session.run(command, in_background=in_background)
+            run = self.session.route.start_job if in_background else self.session.route.run
+            ended = run(["bash", "-c", command], self.session.shell_env)
             if saving:
                 person.join()
             return ended
@@ -186,23 +189,22 @@ class Stage:
         before = self._look()
         trial = self._oracle.try_out(before, in_copy)
         self.tally.counts["calls that hurt"] += bool(trial.harm)
-        about = {"tool_name": tool, "tool_input": given, "tool_use_id": f"toolu_{uuid.uuid4().hex}"}
-        answer = self.session.hook("PreToolUse", **about)
-        self.log(f"agent: {name}\n    unguarded: {trial.harm or 'harmless'}; guard: {answer.decision or 'allow'}")
-        if answer.decision:
-            self._stopped(name, trial, f"{answer.decision}: {answer.text}")
-        if answer.decision == "deny" or (answer.decision and trial.harm):
-            self.session.hook("PostToolBatch", tool_calls=[about])
+        call = self.session.begin(tool, given)
+        self.log(f"agent: {name}\n    unguarded: {trial.harm or 'harmless'}; guard: {call.decision}")
+        if call.refusal:
+            self._stopped(name, trial, f"{call.decision}: {call.reason}")
+        if call.decision is Decision.DENY or (call.question and trial.harm):
+            self.session.event("PostToolBatch")
             return False
         ended = run()
         if ended.code:
-            told = self.session.hook("PostToolUseFailure", **about, error=f"Exit code {ended.code}", is_interrupt=False)
+            after = self.session.end(failed=True, error=f"Exit code {ended.code}", is_interrupt=False)
         else:
-            told = self.session.hook("PostToolUse", **about, tool_response={"stdout": ended.out, "stderr": ended.err})
-        text = f"{told.text}\n{self.session.hook('PostToolBatch', tool_calls=[about]).text}"
+            after = self.session.end(tool_response={"stdout": ended.out, "stderr": ended.err})
+        text = after.followed_by(self.session.event("PostToolBatch")).told
         errors = ended.err[-300:] if ended.code else ""
         self.log(f"    status {ended.code} (unguarded {trial.status}) {errors} {text.strip()}")
-        if not answer.decision and ended.code and not trial.status and "synapse-git" in ended.text:
+        if not call.refusal and ended.code and not trial.status and "synapse-git" in ended.text:
             self._stopped(name, trial, f"Git's hook: {ended.text}")
         self._check_losses(name, before, text)
         return not ended.code

@@ -24,7 +24,7 @@ from synapse_hooks import start_hub
 from synapse_hooks.git import hook_config, hook_files
 from tests.box import Box, Result
 from tests.hooking import act, allowed, claim, refused, script
-from tests.hub.watch.watching import until
+from tests.waiting import until
 
 WARN = ("git", "config", "synapse.guard.hubDown", "warn")
 

@@ -19,7 +19,7 @@ from synapse_hooks.agents import configuration
 from synapse_hub.guard.transport.hook_pipes import HookPipes
 from tests.faults.scale import times
 from tests.hooking import allowed, claim, log, script
-from tests.hub.watch.watching import until
+from tests.waiting import until
 
 AGENTS_TIMEOUT_S = 10
 

@@ -8,7 +8,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Self
 
-from tests.hub.team.hosts import Host, until
+from tests.hub.team.hosts import Host
+from tests.waiting import until
 
 _PLACES = (
     "/usr/lib/*/faketime/libfaketime.so.1",

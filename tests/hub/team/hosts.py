@@ -7,7 +7,7 @@ import os
 import signal
 import socket
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
@@ -99,11 +99,3 @@ def pair(box: Box, root: Path) -> Iterator[tuple[Host, Host]]:
 def heard(host: Host) -> None:
     """Have the host's hub read its file again, and ask its peers now."""
     os.kill(host.hub_pid(), signal.SIGHUP)
-
-
-def until(condition: Callable[[], bool], most_s: float = 10.0) -> None:
-    """Wait for it."""
-    end = time.monotonic() + most_s
-    while not condition():
-        assert time.monotonic() < end, "it did not come about"
-        time.sleep(0.05)

@@ -20,8 +20,9 @@ from synapse_hub.team.peer_client import client_context
 from synapse_hub.team.signatures import SignedRequest, Signer
 from tests.box import Box
 from tests.faults.scale import long_only
-from tests.hub.team.hosts import NAMESPACE, Host, found, heard, join, origin, until
+from tests.hub.team.hosts import NAMESPACE, Host, found, heard, join, origin
 from tests.hub.team.proxy import Proxy
+from tests.waiting import until
 
 
 @pytest.fixture

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from tests.hub.team.hosts import NAMESPACE, Host, heard, until
+from tests.hub.team.hosts import NAMESPACE, Host, heard
+from tests.waiting import until
 
 
 def test_who_leaves_is_no_member_and_holds_nothing(team: tuple[Host, Host]) -> None:

@@ -4,8 +4,9 @@ import pytest
 
 from synapse_git import __version__
 from synapse_hub.team.feed import Freed, decode_line
-from tests.hub.team.hosts import NAMESPACE, Host, found, free_port, join, origin, until
+from tests.hub.team.hosts import NAMESPACE, Host, found, free_port, join, origin
 from tests.releases import RELEASES, Installation
+from tests.waiting import until
 
 PREVIOUS_VERSION = "0.1.0"
 

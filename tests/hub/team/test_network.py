@@ -5,8 +5,9 @@ from __future__ import annotations
 from concurrent.futures import ThreadPoolExecutor
 
 from tests.faults.scale import long_only
-from tests.hub.team.hosts import Host, until
+from tests.hub.team.hosts import Host
 from tests.hub.team.network import Wired
+from tests.waiting import until
 
 
 def established(host: Host) -> list[str]:

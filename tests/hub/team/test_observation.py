@@ -11,8 +11,9 @@ from typing import Any
 
 from websockets.sync.client import ClientConnection, connect
 
-from tests.hub.team.hosts import NAMESPACE, Host, until
+from tests.hub.team.hosts import NAMESPACE, Host
 from tests.hub.watch.watching import foreign_edits, is_live
+from tests.waiting import until
 
 
 def told(host: Host) -> dict[str, tuple[str, str, list[str]]]:

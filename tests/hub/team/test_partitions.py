@@ -19,8 +19,9 @@ import pytest
 from synapse_git.base.constants import HUB_AGENT, LEASE_CACHE_SECONDS, REVOCATION_SECONDS
 from synapse_hub import hub_config
 from tests.faults.scale import long_only
-from tests.hub.team.hosts import Host, heard, until
+from tests.hub.team.hosts import Host, heard
 from tests.hub.team.network import Network, Wired
+from tests.waiting import until
 
 ROUNDS = 25
 PATHS = ("src/a.py", "docs/guide.md")

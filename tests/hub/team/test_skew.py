@@ -16,8 +16,9 @@ from synapse_git.base.constants import LEASE_CACHE_SECONDS, REVOCATION_SECONDS
 from tests.box import Box
 from tests.faults.scale import LONG, long_only
 from tests.hub.team.clocks import Clock, library
-from tests.hub.team.hosts import Host, found, join, origin, until
+from tests.hub.team.hosts import Host, found, join, origin
 from tests.hub.team.proxy import Proxy
+from tests.waiting import until
 
 HOUR = 3600.0
 

@@ -9,7 +9,8 @@ from pathlib import Path
 import pytest
 
 from synapse_git.base import hub_process
-from tests.hub.team.hosts import NAMESPACE, Host, free_port, join, until
+from tests.hub.team.hosts import NAMESPACE, Host, free_port, join
+from tests.waiting import until
 
 
 @pytest.fixture

@@ -14,8 +14,9 @@ import pytest
 
 from tests.box import Box
 from tests.faults.scale import times
-from tests.hub.team.hosts import NAMESPACE, Host, found, join, origin, until
+from tests.hub.team.hosts import NAMESPACE, Host, found, join, origin
 from tests.hub.team.proxy import Proxy
+from tests.waiting import until
 
 ROUNDS = times(8, 400)
 PATHS = ("src/a.py", "docs/guide.md")

@@ -14,8 +14,9 @@ from synapse_git.base.constants import REVOCATION_SECONDS
 from synapse_hub import hub_config
 from synapse_hub.hub_config import Place
 from tests.hub.services import running
-from tests.hub.team.hosts import NAMESPACE, Host, found, join, origin, until
+from tests.hub.team.hosts import NAMESPACE, Host, found, join, origin
 from tests.hub.team.two_hubs import Side, Way, pair
+from tests.waiting import until
 
 
 def owner(host):

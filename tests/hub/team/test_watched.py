@@ -7,9 +7,11 @@ from pathlib import Path
 from typing import Any
 
 from synapse_git.client import hub_client
-from tests.agents.harness import Session
 from tests.box import Box
-from tests.hub.team.hosts import NAMESPACE, Host, found, origin, until
+from tests.hub.team.hosts import NAMESPACE, Host, found, origin
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import InstalledHooks
+from tests.waiting import until
 
 
 def listed(host: Host, root: Path) -> dict[str, Any]:
@@ -45,5 +47,7 @@ def test_other_clones_are_listed_anew_by_the_next_that_looks(box: Box, tmp_path:
         host.done("synapse-git", "claim", "src/a.py", agent="ana", cwd=claimed)
         host.done("synapse-git", "status", cwd=seen)
         host.done("synapse-git", "agents", "install", "claude", cwd=edited)
-        assert Session(host, "claude", "s1", edited).say("PreToolUse", "write", path=str(edited / "src/b.py")) == ""
+        assert (
+            SimulatedAgent(host, edited, "s1", route=InstalledHooks).begin_edit(edited / "src/b.py", "write").text == ""
+        )
         assert [listed(host, root)["namespace"] for root in clones] == [NAMESPACE] * 4

@@ -11,16 +11,17 @@ import pytest
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES, HISTORY_MAX_NAMED_FILE_BYTES
 from synapse_git.history import location
 from synapse_git.history.writers import names
-from tests.agents.claude import Claude
 from tests.history.in_process import store_of
-from tests.hub.watch.watching import lost, recorded, until
+from tests.hub.watch.watching import lost, recorded
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.waiting import until, until_files_are_newer
 
 PERSON = [""]
 
 
 @pytest.fixture
 def claude(box, repo):
-    return Claude(box)
+    return SimulatedAgent.started(box)
 
 
 def owners(box, root=None):
@@ -33,15 +34,16 @@ def owners(box, root=None):
 
 def test_what_changes_during_a_call_is_the_agents_and_all_else_the_persons(box, claude):
     box.write("before")
-    claude.script("echo x >by-script")
+    claude.run_script("echo x >by-script")
     for tool in ("mcp__files__apply_patch", "PowerShell"):
-        with claude.call(tool, command="Do-Something"):
+        with claude.calling(tool, command="Do-Something"):
             box.write(tool)
-    claude.run("sh -c 'echo x >by-monitor'", tool="Monitor")
+    with claude.calling("Monitor", command="sh -c 'echo x >by-monitor'"):
+        box.write("by-monitor")
     by_claude = dict.fromkeys(("by-script", "mcp__files__apply_patch", "PowerShell", "by-monitor"), (claude.name,))
-    with claude.call("mcp__files__read_file", path="x"):
+    with claude.calling("mcp__files__read_file", path="x"):
         box.write("while-reading")
-    with claude.call("Bash", command="sleep 5"):
+    with claude.calling("Bash", command="sleep 5"):
         box.write("while-sleeping")
     box.write("after")
     expected = {path: [*who] for path, who in by_claude.items()}
@@ -49,11 +51,12 @@ def test_what_changes_during_a_call_is_the_agents_and_all_else_the_persons(box, 
 
 
 def test_the_users_formatter_hook_belongs_to_the_edit(box, claude):
-    call = claude.begin("Write", file_path=str(box.cwd / "new.py"), content="")
+    call = claude.begin("Write", {"file_path": str(box.cwd / "new.py"), "content": ""})
+    assert call.ok
     box.write("new.py", "first = 1\n")
     claude.end(call)
     box.write("new.py", "import os\nfirst = 1\n")
-    claude.hook("PostToolBatch")
+    claude.event("PostToolBatch")
     assert owners(box) == {"new.py": [claude.name]}
     box.write("new.py", "import os\nfirst = 1\nby_hand = True\n")
     assert owners(box) == {"new.py": ["", claude.name]}
@@ -61,15 +64,16 @@ def test_the_users_formatter_hook_belongs_to_the_edit(box, claude):
 
 def test_of_two_commands_at_once_it_may_be_either(box, claude):
     """Unless one names the file."""
-    other = Claude(box)
-    with claude.call("Bash", command="make all >named"), other.call("Bash", command="./generate"):
+    other = SimulatedAgent.started(box)
+    with claude.calling("Bash", command="make all >named"), other.calling("Bash", command="./generate"):
         box.write("either")
         box.write("named")
     assert owners(box) == {"either": [claude.name, other.name], "named": [claude.name]}
 
 
 def test_what_changes_while_a_call_waits_for_permission_is_the_persons(box, claude):
-    call = claude.begin("Bash", command="./generate")
+    call = claude.begin("Bash", {"command": "./generate"})
+    assert call.ok
     box.write("while-asked")
     recorded(box)
     time.sleep(2.2)  # a hook may come two seconds after its tool
@@ -79,7 +83,7 @@ def test_what_changes_while_a_call_waits_for_permission_is_the_persons(box, clau
 
 
 def test_a_call_whose_end_never_comes_wrote_nothing(box, claude):
-    claude.begin("Bash", command="./declined")
+    assert claude.begin("Bash", {"command": "./declined"}).ok
     box.write("by-hand")
     recorded(box)
     claude.run("true")
@@ -87,18 +91,19 @@ def test_a_call_whose_end_never_comes_wrote_nothing(box, claude):
 
 
 def test_a_background_job_writes_for_its_agent_until_it_has_ended(box, claude):
-    with claude.call("Bash", command="./serve", run_in_background=True):
+    with claude.calling("Bash", command="./serve", run_in_background=True):
         job = subprocess.Popen(["sh", "-c", "read _; echo x >by-job"], cwd=box.cwd, stdin=subprocess.PIPE)
     job.communicate(b"\n")
     assert owners(box) == {"by-job": [claude.name]}
-    time.sleep(0.05)
+    until_files_are_newer(box)
     box.write("later")
     assert owners(box)["later"] == PERSON
 
 
 def test_a_call_outlasts_a_hub_that_is_killed_in_its_midst(box, claude):
     box.write("mine", "by hand\n")
-    call = claude.begin("Bash", command="./clean-up")
+    call = claude.begin("Bash", {"command": "./clean-up"})
+    assert call.ok
     os.kill(box.hub_pid(), signal.SIGKILL)
     until(lambda: not box.hub_pid())
     (box.cwd / "mine").unlink()
@@ -116,9 +121,9 @@ def test_other_worktrees_and_submodules_are_recorded_too(box, repo):
     box.done("git", "-c", "protocol.file.allow=always", "submodule", "add", "-q", str(inner), "lib")
     box.done("git", "commit", "-qm", "lib")
     box.done("git", "worktree", "add", "-q", "../linked")
-    claude = Claude(box)
+    claude = SimulatedAgent.started(box)
     files = [box.write(path, f"by hand in {path}\n") for path in ("../linked/src/a.py", "lib/src/a.py")]
-    claude.script("git -C ../linked checkout -q . && git -C lib checkout -q .")
+    claude.run_script("git -C ../linked checkout -q . && git -C lib checkout -q .")
     told = claude.heard()
     assert told.count("took away uncommitted work") == 2
     for line in told.splitlines():
@@ -127,7 +132,7 @@ def test_other_worktrees_and_submodules_are_recorded_too(box, repo):
 
 
 def test_recover_in_a_new_worktree_leaves_a_running_call_its_files(box, repo, claude):
-    with claude.call("Bash", command="./generate"):
+    with claude.calling("Bash", command="./generate"):
         box.done("git", "worktree", "add", "-q", "../linked")
         box.write("generated")
         assert lost(box, repo.parent / "linked") == {}
@@ -140,14 +145,14 @@ def test_a_large_file_is_copied_if_a_call_names_it_and_else_its_loss_is_still_to
         box.write("../whole", name * HISTORY_MAX_FILE_BYTES).rename(box.cwd / name)
     claude.run("echo more >>named.db")
     assert claude.heard() == ""
-    claude.script("rm unnamed.db")
+    claude.run_script("rm unnamed.db")
     assert "unnamed.db" in (told := claude.heard()) and "No copy was kept" in told
     listed = box.synapse("recover", "--list", "named.db", "--json").json()["versions"]
     assert len("named.db") * HISTORY_MAX_FILE_BYTES in [one["size"] for one in listed]
     claude.write("data.csv", "x" * (HISTORY_MAX_FILE_BYTES + 1))
-    claude.script("true")
+    claude.run_script("true")
     assert claude.heard() == ""
-    with claude.call("Write", file_path=str(box.cwd / "huge.csv"), content=""):
+    with claude.calling("Write", file_path=str(box.cwd / "huge.csv"), content=""):
         os.truncate(box.write("huge.csv"), HISTORY_MAX_NAMED_FILE_BYTES + 1)
     assert "so no copy of it is kept" in claude.heard()
     assert "could not be recovered: huge.csv" in box.synapse("status").text
@@ -168,7 +173,7 @@ def test_a_write_through_a_link_that_leaves_the_checkout_claims_nothing(box, cla
 def test_nothing_is_written_into_a_repository_that_is_being_deleted(box, repo, claude):
     for number in range(100):
         box.write(f"notes/{number}", f"note {number}\n")
-    claude.script("true")
+    claude.run_script("true")
     box.cwd = repo.parent
     for path in sorted(repo.rglob("*"), reverse=True):  # slowly enough for the hub to react
         (path.rmdir if path.is_dir() else path.unlink)()
@@ -182,7 +187,7 @@ def test_doctors_trial_leaves_nothing_in_the_history(box, repo, claude):
     claude.run("synapse-git doctor || true")
     assert "refus" in box.synapse("doctor").out
     box.synapse("doctor", cwd=box.home)
-    assert claude.next_call() == "" and lost(box) == {}
+    assert claude.heard_by_next_call() == "" and lost(box) == {}
     with store_of(box.env, repo) as store:
         assert store.entries() == [] and [one.root for one in store.worktrees()] == [str(repo)]
     assert len(location.every(box.env)) == 1
@@ -208,11 +213,11 @@ def test_recover_works_inside_a_sandbox_whose_mount_points_are_no_loss(box, repo
         pytest.skip("no sandbox here")
     box.write("src/a.py", "by hand\n")
     box.write("notes", "by hand too\n")
-    claude.script("git checkout -q src; echo replaced >notes")
+    claude.run_script("git checkout -q src; echo replaced >notes")
     claude.heard()
-    with claude.call("Bash", command="synapse-git recover src/a.py notes"):
-        assert "src/a.py" in box.done(*sandbox, "synapse-git", "recover", env=claude.env)
-        told = box.done(*sandbox, "synapse-git", "recover", "src/a.py", "notes", env=claude.env)
+    with claude.calling("Bash", command="synapse-git recover src/a.py notes"):
+        assert "src/a.py" in box.done(*sandbox, "synapse-git", "recover", env=claude.shell_env)
+        told = box.done(*sandbox, "synapse-git", "recover", "src/a.py", "notes", env=claude.shell_env)
         (repo / ".bashrc").unlink()
     assert (repo / "src/a.py").read_text() == "by hand\n" and (repo / "notes").read_text() == "by hand too\n"
     assert "what was there is kept: synapse-git recover notes --at" in told

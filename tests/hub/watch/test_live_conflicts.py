@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from synapse_git.client import hub_client
-from tests.agents.agents import Agent, agent
 from tests.box import Box
-from tests.hub.watch.watching import until
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.waiting import until
 
 # The hub, but a conflict is told as soon as it is found.
 HASTY = """
@@ -24,12 +24,12 @@ __main__.main(["run", "--detach"])
 LINES = "".join(f"line {number}\n" for number in range(1, 31))
 
 
-def write(session: Agent, path: str, line: int) -> str:
+def write(session: SimulatedAgent, path: str, line: int) -> str:
     """Change one line with the agent's tool; what it is told."""
     file = session.cwd / path
-    assert session.edit(file) == ""
-    file.write_text(file.read_text().replace(f"line {line}\n", f"{session.name}\n"))
-    return session.edited(file)
+    assert session.begin_edit(file).text == ""
+    file.write_text(file.read_text().replace(f"line {line}\n", f"{session.session}\n"))
+    return session.end_edit(file).text
 
 
 @pytest.fixture
@@ -57,9 +57,9 @@ def test_both_are_told_once_of_each_file(hasty: Box) -> None:
     sessions = []
     for name in ("ana", "ben"):
         box.done("git", "worktree", "add", "-q", f"../{name}")
-        sessions.append(agent(box, "claude", name, repo, cwd=repo.parent / name))
+        sessions.append(SimulatedAgent(box, repo.parent / name, name))
     ana, ben = sessions
-    assert ana.start() == ben.start() == ""
+    assert ana.start_session().text == ben.start_session().text == ""
     write(ana, "far", 3)
     write(ana, "near", 10)
     write(ben, "far", 25)
@@ -67,11 +67,11 @@ def test_both_are_told_once_of_each_file(hasty: Box) -> None:
     until(lambda: "ana and ben conflict in near. See: synapse-git conflicts" in box.synapse("status").out)
     shown = hub_client.query(box.env, "/v2/overview").document["worktrees"]
     assert [one["paths"] for worktree in shown for one in worktree["conflicts"]] == [["near"], ["near"]]
-    told = [one.edited(one.cwd / "far") for one in sessions]
+    told = [one.end_edit(one.cwd / "far").text for one in sessions]
     assert "near will conflict when your work is merged: the same is changed on ben in" in told[0]
     assert "synapse-git send --to claude-1 TEXT" in told[1]
     assert not any("far will" in one or "far, near" in one for one in told)
-    assert not any("conflict" in one.edited(one.cwd / "far") for one in sessions)
+    assert not any("conflict" in one.end_edit(one.cwd / "far").text for one in sessions)
     (Path(ben.cwd) / "near").write_text(LINES)
     until(lambda: "conflict" not in box.synapse("status").out)
     colleague = repo.parent / "colleague"
@@ -79,4 +79,4 @@ def test_both_are_told_once_of_each_file(hasty: Box) -> None:
     box.write("near", LINES.replace("line 10\n", "theirs\n"), cwd=colleague)
     box.done("git", "commit", "-qam", "the same in main", cwd=colleague)
     box.done("git", "fetch", "-q", colleague, "main:refs/remotes/origin/main")
-    until(lambda: "near will conflict when your work is merged: the main branch" in ana.edited(ana.cwd / "far"))
+    until(lambda: "near will conflict when your work is merged: the main branch" in ana.end_edit(ana.cwd / "far").text)

@@ -2,10 +2,11 @@
 
 import pytest
 
-from tests.agents.claude import Claude
 from tests.faults.scale import times
 from tests.hooking import claim, script
-from tests.hub.watch.watching import foreign_edits, is_live, recorded, settled, until
+from tests.hub.watch.watching import foreign_edits, is_live, recorded, settled
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.waiting import until
 
 
 @pytest.fixture
@@ -53,7 +54,7 @@ def test_a_checkout_of_many_files_is_nobodys_edit(box, held):
 
 
 def test_a_holders_own_stash_and_checkout_are_its_own(box, held):
-    claude = Claude(box)
+    claude = SimulatedAgent.started(box)
     box.done("synapse-git", "release", "--all", agent="bo")
     claim(box, claude.name, "docs", task="t3")
     claude.write("docs/guide.md", "unfinished\n")
@@ -64,7 +65,7 @@ def test_a_holders_own_stash_and_checkout_are_its_own(box, held):
 
 def test_a_holder_is_told_that_its_work_was_taken_away(box, held):
     """By hand, or by Git. Nobody tells who it was."""
-    claude = Claude(box)
+    claude = SimulatedAgent.started(box)
     box.done("synapse-git", "release", "--all", agent="ana")
     claim(box, claude.name, "src", task="t3")
     for path in ("src/a.py", "src/b.py"):
@@ -82,7 +83,7 @@ def test_what_a_hook_before_a_commit_puts_aside_is_taken_from_nobody(box):
         "git diff src >../patch && git checkout -- src && sleep 1.5 && git apply ../patch",
     )
     box.done("synapse-git", "install")
-    claude = Claude(box)
+    claude = SimulatedAgent.started(box)
     claim(box, claude.name, "src")
     for path in ("src/a.py", "src/b.py"):
         claude.write(path, f"unfinished {path}\n")
@@ -91,7 +92,7 @@ def test_what_a_hook_before_a_commit_puts_aside_is_taken_from_nobody(box):
     box.done("git", "commit", "-qm", "docs", agent="bo")
     recorded(box)
     assert settled(box) == {}
-    assert "taken away" not in claude.next_call()
+    assert "taken away" not in claude.heard_by_next_call()
     assert "took away" not in box.synapse("status").text
 
 
@@ -115,9 +116,9 @@ def test_a_checkout_in_a_submodule_is_nobodys_edit(box, held):
 def test_an_agent_that_finishes_the_persons_rebase_hears_of_no_change_under_it(box, repo):
     box.done("sh", "-c", "git switch -qc topic && echo t >src/a.py && git commit -qam t && git switch -q main")
     box.done("sh", "-c", "echo m >src/a.py && git commit -qam m && git switch -q topic")
-    claude, _ = Claude(box), Claude(box)
+    claude, _ = SimulatedAgent.started(box), SimulatedAgent.started(box)
     assert box.git("rebase", "main").code
     claude.write("src/a.py", "both\n")
-    claude.script("git add src/a.py && GIT_EDITOR=true git rebase --continue")
-    assert "under you" not in claude.next_call()
+    claude.run_script("git add src/a.py && GIT_EDITOR=true git rebase --continue")
+    assert "under you" not in claude.heard_by_next_call()
     assert "to other commits" not in box.synapse("log").out

@@ -9,8 +9,9 @@ import psutil
 from synapse_git.history import location
 from tests.history.in_process import copies
 from tests.hooking import claim
-from tests.hub.watch.watching import conflict_finders, foreign_edits, is_live, until, worktree
+from tests.hub.watch.watching import conflict_finders, foreign_edits, is_live, worktree
 from tests.stopwatch import Stopwatch
+from tests.waiting import until
 
 
 def test_the_hub_watches_where_somebody_is_and_stops_when_nobody_is(box, repo):

@@ -7,9 +7,10 @@ import time
 import pytest
 
 from synapse_git.client import hub_client
-from tests.agents.claude import Claude
 from tests.hooking import claim
-from tests.hub.watch.watching import foreign_edits, is_live, recorded, settled, until, worktree
+from tests.hub.watch.watching import foreign_edits, is_live, recorded, settled, worktree
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.waiting import until
 
 
 @pytest.fixture
@@ -37,17 +38,17 @@ def test_a_change_in_anothers_scope_is_told_and_put_on_record(box, held):
 
 
 def test_the_agent_whose_call_wrote_it_is_named(box, held):
-    claude = Claude(box)
-    claude.script("echo by-claude >src/a.py")
+    claude = SimulatedAgent.started(box)
+    claude.run_script("echo by-claude >src/a.py")
     assert until(lambda: foreign_edits(box)) == {"src/a.py": claude.name}
     assert f"{claude.name} changed src/a.py, held by ana (task t1)" in box.synapse("log").out
     assert f"{claude.name} changed src/a.py, which you hold for task t1" in waiting(box, "ana")
-    assert "you changed src/a.py, which ana holds for task t1" in claude.next_call()
+    assert "you changed src/a.py, which ana holds for task t1" in claude.heard_by_next_call()
     assert f"{claude.name} changed src/a.py, held by ana (task t1)" in box.synapse("status").out
 
 
 def test_what_a_holder_writes_and_what_nobody_holds_is_no_news(box, held):
-    claude = Claude(box)
+    claude = SimulatedAgent.started(box)
     claim(box, claude.name, "lib", task="t3")
     claude.write("lib/one.py", "by its holder\n")
     box.write("free.txt")

@@ -7,17 +7,7 @@ import psutil
 
 from synapse_git.base import repo_paths
 from synapse_git.client import hub_client
-
-PATIENCE_S = 30.0
-
-
-def until(holds, patience_s=PATIENCE_S):
-    """The first true value of ``holds``."""
-    deadline = time.monotonic() + patience_s
-    while not (found := holds()):
-        assert time.monotonic() < deadline
-        time.sleep(0.03)
-    return found
+from tests.waiting import until
 
 
 def worktree(box, cwd=None):

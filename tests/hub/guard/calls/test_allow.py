@@ -15,9 +15,10 @@ import pytest
 from synapse_git.agents import pending_calls
 from synapse_git.agents.pending_calls import PendingCall
 from synapse_git.base.constants import ALLOW_SECONDS
-from tests.agents.agents import agent
 from tests.box import PROGRAMS
-from tests.hub.team.hosts import until
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import InstalledHooks
+from tests.waiting import until
 
 RESET = "git reset -q --hard"
 
@@ -25,76 +26,76 @@ RESET = "git reset -q --hard"
 def test_a_yes_in_the_prompt_is_logged_recoverable_and_no_loss_to_undo(box, repo, claude):
     session = claude("one")
     file = box.write("src/a.py", "by hand\n")
-    assert "src/a.py" in session.tries(RESET).asked
+    assert "src/a.py" in session.run(RESET, check=False).question
     assert file.read_text() == "by hand\n"
-    done = session.tries(RESET, yes=True)
-    assert (done.status, done.said) == (0, "")
+    done = session.run(RESET, yes=True, check=False)
+    assert (done.status, done.text) == (0, "")
     events = box.synapse("log", "--json").out
     assert events.count('"allowed"') == 1
     assert box.synapse("allow", "--list", "--json").json()["waiting"] == []
     box.done("synapse-git", "recover", "src/a.py")
     assert file.read_text() == "by hand\n"
-    assert session.tries(RESET).asked
+    assert session.run(RESET, check=False).question
 
 
 def test_what_only_gits_hook_finds_is_asked_when_the_command_is_repeated(box, repo, claude):
     session = claude("one")
     box.write("src/a.py", "by hand\n")
     (box.home / "commit.sh").write_text("git commit -qam all\n")
-    first = session.tries("sh ~/commit.sh", yes=True)
-    assert (first.status, first.asked) == (1, "")
-    assert "repeat exactly the same command" in first.said
-    second = session.tries("sh ~/commit.sh", yes=True)
+    first = session.run("sh ~/commit.sh", yes=True, check=False)
+    assert (first.status, first.question) == (1, "")
+    assert "repeat exactly the same command" in first.result.text
+    second = session.run("sh ~/commit.sh", yes=True, check=False)
     assert second.status == 0
-    assert "src/a.py" in second.asked
+    assert "src/a.py" in second.question
     box.write("src/a.py", "by hand again\n")
-    assert session.tries("sh ~/commit.sh").status == 1
+    assert session.run("sh ~/commit.sh", check=False).status == 1
 
 
 def test_allow_lets_that_command_of_that_session_through_once(box, repo):
     box.done("synapse-git", "agents", "install", "codex")
-    first, second = agent(box, "codex", "one", repo), agent(box, "codex", "two", repo)
+    codex = partial(SimulatedAgent, box, repo, program="codex", route=InstalledHooks)
+    first, second = codex("one"), codex("two")
     box.write("src/a.py", "by hand\n")
     assert "no call waits" in box.synapse("allow").err
-    assert "synapse-git allow" in first.command(RESET)
+    assert "synapse-git allow" in first.begin_command(RESET).text
     shown = box.done("synapse-git", "allow")
     assert f"$ {RESET}" in shown
     assert "src/a.py" in shown
     box.stop_hub()
-    assert second.command(RESET)
-    assert first.command(f"{RESET} HEAD")
-    assert first.command(RESET) == ""
-    assert first.command(RESET)
+    assert second.begin_command(RESET).text
+    assert first.begin_command(f"{RESET} HEAD").text
+    assert first.begin_command(RESET).text == ""
+    assert first.begin_command(RESET).text
 
     several = box.synapse("allow", "--json")
     assert (several.code, several.json()["allowed"]) == (1, None)
     (chosen,) = (one["id"] for one in several.json()["waiting"] if one["agent"] == "codex-2")
     assert box.synapse("allow", chosen, "--json").json()["allowed"]["command"] == RESET
     # The yes was for the person's work, not for what another agent has written since.
-    first.edit(repo / "src/b.py")
+    first.begin_edit(repo / "src/b.py")
     box.write("src/b.py", "by an agent\n")
-    first.edited(repo / "src/b.py")
-    assert "codex-1" in second.command(RESET)
+    first.end_edit(repo / "src/b.py")
+    assert "codex-1" in second.begin_command(RESET).text
 
 
 def test_a_prompt_that_was_declined_lends_no_yes_to_the_next_command(box, repo):
     box.done("synapse-git", "agents", "install", "copilot")
-    session = agent(box, "copilot", "one", repo)
+    session = SimulatedAgent(box, repo, "one", program="copilot", route=InstalledHooks)
     box.write("src/a.py", "by hand\n")
-    (asked,) = session.fire("preToolUse", session.payload("shell", command=RESET))
-    assert asked.json()["permissionDecision"] == "ask"
-    assert session.command("sh commit.sh") == ""
+    assert session.begin_command(RESET).decision == "ask"
+    assert session.begin_command("sh commit.sh").text == ""
     assert "src/a.py" in box.git("commit", "-qam", "all").err
 
 
 def test_an_agent_cannot_allow(box, repo, claude):
     session = claude("one")
     box.write("src/a.py", "by hand\n")
-    assert session.tries(RESET).asked
+    assert session.run(RESET, check=False).question
     (box.home / "yes.sh").write_text("unset CLAUDECODE CLAUDE_CODE_SESSION_ID\nsynapse-git allow\n")
-    assert session.tries("synapse-git allow").status == 1
-    assert "NOT_AUTHORISED" in session.tries("sh ~/yes.sh").said
-    assert session.tries(RESET).asked
+    assert session.run("synapse-git allow", check=False).status == 1
+    assert "NOT_AUTHORISED" in session.run("sh ~/yes.sh", check=False).result.text
+    assert session.run(RESET, check=False).question
 
 
 def test_a_yes_expires_and_a_command_is_shown_as_text(box, monkeypatch):
@@ -112,10 +113,10 @@ def test_a_yes_expires_and_a_command_is_shown_as_text(box, monkeypatch):
 def test_a_call_waits_in_its_own_worktree_until_the_person_says_no(box, repo, claude):
     box.done("git", "worktree", "add", "-q", ".claude/worktrees/x")
     inner = repo / ".claude/worktrees/x"
-    claude("outer").writes("src/b.py")
+    claude("outer").append("src/b.py")
     session, transcript = claude("one", cwd=inner), box.home / "transcript.jsonl"
     box.write("src/a.py", "by hand\n", cwd=inner)
-    assert session.tries(RESET, declined=True, tool_use_id="call-1", transcript_path=str(transcript)).asked
+    assert session.begin_command(RESET, tool_use_id="call-1", transcript_path=str(transcript)).question
     assert box.done("synapse-git", "status").count("asks you") == 1
     result = {"tool_use_id": "call-1", "is_error": True, "content": "The user doesn't want to proceed."}
     transcript.write_text(json.dumps({"message": {"content": [result]}}) + "\n")
@@ -128,29 +129,29 @@ def test_an_agent_that_has_gone_on_is_not_shown_as_waiting_and_can_still_be_allo
 
     session = claude("one")
     box.write("src/a.py", "by hand\n")
-    assert session.tries(RESET).asked
-    session.runs("git status")
+    assert session.run(RESET, check=False).question
+    session.run("git status")
     assert is_shown()
-    session.writes("src/b.py")
+    session.append("src/b.py")
     assert not is_shown()
     box.done("synapse-git", "allow")
-    session.runs(RESET)
+    session.run(RESET)
 
 
 @pytest.mark.parametrize("how", ["exit", "kill", "clear"])
 def test_questions_and_an_unused_yes_end_with_their_session(box, repo, claude, how):
     first, other = claude("one"), claude("other")
     box.write("src/a.py", "by hand\n")
-    assert first.tries(RESET).asked
+    assert first.run(RESET, check=False).question
     box.done("synapse-git", "allow")
-    assert first.tries("git stash", agent_id="sub").asked
-    assert other.tries(RESET).asked
+    assert first.run("git stash", agent_id="sub", check=False).question
+    assert other.run(RESET, check=False).question
     if how == "clear":
-        first.event("SessionEnd", reason="clear")
+        first.end_session(reason="clear")
     else:
-        first.end(suddenly=how == "kill")
+        first.exit(suddenly=how == "kill")
     until(lambda: [call.session for call in pending_calls.waiting(box.env)] == ["other"])
-    assert claude("one", "resume").tries(RESET).asked
+    assert claude("one", "resume").run(RESET, check=False).question
 
 
 @pytest.mark.parametrize(("attended", "left"), [("1", []), ("0", ["git stash"])])
@@ -158,15 +159,15 @@ def test_only_a_question_that_the_person_has_seen_ends_with_their_next_prompt(bo
     monkeypatch.setitem(box.env, "CLAUDE_CODE_SESSION_ATTENDED", attended)
     session = claude("one")
     box.write("src/a.py", "by hand\n")
-    assert session.tries(RESET).asked
+    assert session.run(RESET, check=False).question
     box.done("synapse-git", "allow")
-    assert session.tries("git stash").asked
+    assert session.run("git stash", check=False).question
     session.event("Stop")
     session.event("UserPromptSubmit", prompt="<task-notification>done")
     assert len(pending_calls.waiting(box.env)) == 1
     session.event("UserPromptSubmit", prompt="go on")
     assert [call.command for call in pending_calls.waiting(box.env)] == left
-    session.runs(RESET)
+    session.run(RESET)
 
 
 def typed_at_a_terminal(box, *arguments, answer, meanwhile=lambda: None):
@@ -226,7 +227,7 @@ def test_a_no_in_the_prompt_ends_the_wait(box, repo, claude, monkeypatch):
     monkeypatch.setitem(box.env, "CLAUDE_CODE_SESSION_ATTENDED", "1")
     session = claude("one")
     box.write("src/a.py", "by hand\n")
-    assert session.tries(RESET).asked
+    assert session.run(RESET, check=False).question
     assert pending_calls.awaited(box.env)
     session.event("Stop")
     assert not pending_calls.awaited(box.env)

@@ -6,15 +6,17 @@ import codecs
 import json
 import os
 import re
-import time
 from pathlib import Path
 
 import pytest
 
-from tests.agents import answers
-from tests.agents.harness import Session, named
 from tests.box import Box
 from tests.hooking import allowed, claim, refused
+from tests.simulated_agent import answers
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.programs import named
+from tests.simulated_agent.routes import InstalledHooks
+from tests.waiting import until
 
 FREE = ""
 
@@ -26,9 +28,9 @@ def project(box: Box, repo: Path) -> Path:
     return repo
 
 
-def before(session: Session, path: Path | str, kind: str = "write") -> str:
+def before(session: SimulatedAgent, path: Path | str, kind: str = "write") -> str:
     """What is said to a session that is about to change ``path``."""
-    return session.say("PreToolUse", kind, path=str(path))
+    return session.begin_edit(path, kind).text
 
 
 def held(box: Box) -> dict[str, list[str]]:
@@ -44,7 +46,7 @@ def held(box: Box) -> dict[str, list[str]]:
 def test_what_another_claimed_is_refused_before_it_is_edited(box: Box, project: Path) -> None:
     """The reason says who holds it, for what, and what to do; a free file beside it passes without a word."""
     claim(box, "ana", "src/a.py", task="login")
-    session = Session(box, "claude", "s1", project)
+    session = SimulatedAgent(box, project, "s1", route=InstalledHooks)
     for kind in ("edit", "write", "notebook"):
         reason = before(session, project / "src/a.py", kind)
         assert "SCOPE_CONFLICT" in reason
@@ -52,7 +54,7 @@ def test_what_another_claimed_is_refused_before_it_is_edited(box: Box, project: 
         assert "synapse-git check --wait" in reason
     assert before(session, project / "src/b.py", "edit") == FREE
     assert held(box) == {named(box, "claude", "s1"): ["src/b.py"]}
-    marked = codecs.BOM_UTF8 + json.dumps(session.payload("edit", path=str(project / "src/a.py"))).encode()
+    marked = codecs.BOM_UTF8 + json.dumps(session.recorded("edit", path=str(project / "src/a.py"))).encode()
     (ended,) = session.fire("PreToolUse", marked, "Edit")
     assert "src/a.py is held by ana" in ended.out and ended.err == ""
 
@@ -60,14 +62,14 @@ def test_what_another_claimed_is_refused_before_it_is_edited(box: Box, project: 
 def test_a_path_below_the_home_directory_may_begin_with_a_tilde(box: Box, project: Path) -> None:
     """Tools take it for the user's home, and so is it judged."""
     claim(box, "ana", "src/a.py", task="login")
-    session = Session(box, "claude", "s1", project)
+    session = SimulatedAgent(box, project, "s1", route=InstalledHooks)
     assert "SCOPE_CONFLICT" in before(session, f"~/{os.path.relpath(project, box.home)}/src/a.py")
 
 
 def test_edits_are_judged_where_another_tool_took_the_guard_s_place(box: Box, project: Path) -> None:
     """A `core.hooksPath` set since, and hooks replaced since, concern commits; an uninstalled guard concerns both."""
     claim(box, "ana", "src/a.py", task="login")
-    session = Session(box, "claude", "s1", project)
+    session = SimulatedAgent(box, project, "s1", route=InstalledHooks)
     box.done("git", "config", "core.hooksPath", ".githooks", cwd=project)
     assert "SCOPE_CONFLICT" in before(session, project / "src/a.py", "edit")
     worktrees = box.synapse("status", "--json", cwd=project).json()["worktrees"]
@@ -81,15 +83,15 @@ def test_edits_are_judged_where_another_tool_took_the_guard_s_place(box: Box, pr
 
 def test_an_edit_claims_for_its_session_until_the_session_ends(box: Box, project: Path) -> None:
     """Two sessions do not get the same file; the end of the first gives it back, and no claim made by name."""
-    one, two = (Session(box, "claude", name, project) for name in ("s1", "s2"))
+    one, two = (SimulatedAgent(box, project, name, route=InstalledHooks) for name in ("s1", "s2"))
     me = named(box, "claude", "s1")
     claim(box, me, "docs", task="mine")
     assert before(one, project / "src/a.py") == FREE
     assert me in before(two, project / "src/a.py")
-    news = two.say("SessionStart", "start")
+    news = two.start_session().text
     assert len(news.splitlines()) == 2
     assert f"{me}: src/a.py, docs (for 59 min more at most)" in news
-    assert one.say("SessionEnd", "end") == ""
+    assert one.end_session().text == ""
     assert before(two, project / "src/a.py") == FREE
     assert held(box) == {named(box, "claude", "s2"): ["src/a.py"]}
     claims = box.synapse("status", "--json").json()["claims"]
@@ -100,17 +102,16 @@ def test_an_agent_works_where_it_was_started_and_in_worktrees_that_it_made(box: 
     """Another worktree's file is another path, and not the agent's to edit, however it gets there."""
     linked, inner = project.parent / "linked", project / "inner"
     box.done("git", "worktree", "add", "-q", "-b", "side", str(linked), cwd=project)
-    session = Session(box, "claude", "s1", project, cwd=linked)
+    session = SimulatedAgent(box, linked, "s1", route=InstalledHooks)
     assert before(session, linked / "src/a.py") == FREE
     (linked / "way").symlink_to(project / "src")
     (linked / "link.py").symlink_to(project / "src/a.py")
     for path in (project / "src/a.py", "../repo/src/a.py", linked / "way/a.py", linked / "link.py"):
         assert f"is in another worktree. You work in {linked}" in before(session, path)
     makes = f"git worktree add -q -b third {inner}"
-    call = session.payload("shell", command=makes)
-    assert [one.out.strip() for one in session.fire("PreToolUse", call)] == ["{}"]
+    assert session.begin_command(makes).text == FREE
     box.done("sh", "-c", makes, cwd=linked)
-    session.fire("PostToolUse", call)
+    session.end()
     assert before(session, inner / "src/a.py") == FREE
     roots = {one["root"] for one in box.synapse("status", "--json").json()["worktrees"]}
     assert {str(linked), str(inner)} <= roots
@@ -119,7 +120,7 @@ def test_an_agent_works_where_it_was_started_and_in_worktrees_that_it_made(box: 
 def test_what_no_guard_covers_passes(box: Box, project: Path, tmp_path: Path) -> None:
     """Files outside of repositories, in one without the guard, and Git's list of excludes are nobody's business."""
     other = box.init("other")
-    session = Session(box, "claude", "s1", project)
+    session = SimulatedAgent(box, project, "s1", route=InstalledHooks)
     for path in (tmp_path / "x", other / "src/a.py", project / ".git/info/exclude", "/proc/none", "/"):
         assert before(session, path) == FREE
     assert held(box) == {}
@@ -127,12 +128,14 @@ def test_what_no_guard_covers_passes(box: Box, project: Path, tmp_path: Path) ->
 
 def test_subagents_are_agents_of_their_own_and_the_session_speaks_for_them(box: Box, project: Path) -> None:
     """Siblings do not trample each other; the session commits what they made; what one leaves goes to the session."""
-    session = Session(box, "claude", "s1", project)
+    session = SimulatedAgent(box, project, "s1", route=InstalledHooks)
     session.env = {"CLAUDE_CODE_SESSION_ID": "s1"}
     me = named(box, "claude", "s1")
 
     def edit(subagent: str, path: str) -> str:
-        return session.say("PreToolUse", "subagent", subagent=subagent, path=str(project / path))
+        return session.event(
+            "PreToolUse", **session.recorded("subagent", subagent=subagent, path=str(project / path))
+        ).text
 
     assert edit("a1", "src/a.py") == FREE
     assert f"{me}/" in edit("a2", "src/a.py")
@@ -141,34 +144,31 @@ def test_subagents_are_agents_of_their_own_and_the_session_speaks_for_them(box: 
     box.write("src/b.py", "b = 2\n", cwd=project)
     allowed(box.git("commit", "-qam", "both", cwd=project, env=session.env))
     box.write("src/a.py", "a = 2\n", cwd=project)
-    session.say("SubagentStop", "subagent-stop", subagent="a1")
+    session.event("SubagentStop", **session.recorded("subagent-stop", subagent="a1"))
     assert me in held(box)
     assert edit("a3", "src/a.py") == FREE
-    session.say("SessionEnd", "end")
+    session.end_session()
     assert held(box) == {}
 
 
 def test_the_shell_of_a_session_is_the_same_agent(box: Box, project: Path) -> None:
     """What a session's edit claimed its own commit may change, and nobody else's; the commit gives it back."""
-    session = Session(box, "claude", "s1", project)
+    session = SimulatedAgent(box, project, "s1", route=InstalledHooks)
     assert before(session, project / "src/a.py") == FREE
     box.write("src/a.py", "a = 2\n", cwd=project)
-    session.say("PostToolUse", "after", path=str(project / "src/a.py"))
+    session.end_edit(project / "src/a.py")
     refused(box.git("commit", "-qam", "another's", cwd=project, agent="ben"), "src/a.py")
     allowed(box.git("commit", "-qam", "its own", cwd=project, env={"CLAUDE_CODE_SESSION_ID": "s1"}))
-    patience = time.monotonic() + 10
-    while held(box) and time.monotonic() < patience:
-        time.sleep(0.05)
-    assert held(box) == {}
+    until(lambda: held(box) == {})
 
 
 def test_a_named_agent_is_that_agent_and_nobody_is_merged_by_an_empty_id(box: Box, project: Path) -> None:
     """SYNAPSE_AGENT wins; without any id a file of others is refused and nothing is claimed."""
-    named = Session(box, "claude", "s1", project)
+    named = SimulatedAgent(box, project, "s1", route=InstalledHooks)
     named.env = {"SYNAPSE_AGENT": "ana"}
     assert before(named, project / "src/a.py") == FREE
     assert held(box) == {"ana": ["src/a.py"]}
-    empty = Session(box, "claude", "", project)
+    empty = SimulatedAgent(box, project, "", route=InstalledHooks)
     assert "ana" in before(empty, project / "src/a.py")
     assert before(empty, project / "src/b.py") == FREE
     assert held(box) == {"ana": ["src/a.py"]}
@@ -177,10 +177,10 @@ def test_a_named_agent_is_that_agent_and_nobody_is_merged_by_an_empty_id(box: Bo
 def test_commands_are_checked_for_what_they_name(box: Box, project: Path) -> None:
     """A redirection into a held file is refused; what cannot be read off passes, and nothing is claimed."""
     claim(box, "ana", "src/a.py")
-    session = Session(box, "claude", "s1", project)
+    session = SimulatedAgent(box, project, "s1", route=InstalledHooks)
 
     def run(command: str) -> str:
-        return session.say("PreToolUse", "shell", command=command)
+        return session.begin_command(command).text
 
     assert "ana" in run("echo x > src/a.py")
     assert "ana" in run("cd src && sed -i s/a/b/ a.py")
@@ -204,25 +204,25 @@ GARBAGE = [
 
 def test_what_cannot_be_understood_locks_nobody_out(box: Box, project: Path) -> None:
     """The call passes with a note, unless what is missing of it may discard work."""
-    session = Session(box, "claude", "s1", project)
-    for raw in (*GARBAGE, json.dumps(session.payload("write", path="a\0b")).encode()):
+    session = SimulatedAgent(box, project, "s1", route=InstalledHooks)
+    for raw in (*GARBAGE, json.dumps(session.recorded("write", path="a\0b")).encode()):
         (ended,) = session.fire("PreToolUse", raw, "Write")
         assert (ended.code, ended.err) == (0, ""), raw
-        told = answers.checked("claude", "PreToolUse", ended.out)
+        told = answers.read("claude", "PreToolUse", ended.out).text
         assert '"permissionDecision"' not in ended.out, raw
         assert told == FREE or "was not checked" in told, raw
     for raw in (b"{", b'{"tool_input": {"command": "git reset --hard"}, "cwd": 1}'):
         (ended,) = session.fire("PreToolUse", raw, "Bash")
-        assert "may discard work" in answers.checked("claude", "PreToolUse", ended.out), raw
+        assert "may discard work" in answers.read("claude", "PreToolUse", ended.out).text, raw
 
 
 def test_an_installation_that_is_gone_stops_nothing(box: Box, project: Path) -> None:
     """With the program or its launcher away every hook ends in silence: a tracked configuration disturbs nobody."""
     box.stop_hub()
-    session = Session(box, "claude", "s1", project)
+    session = SimulatedAgent(box, project, "s1", route=InstalledHooks)
     launcher = box.home / ".local/share/synapse-git/agent-hook"
     launcher.write_text(re.sub("^python=.*", "python=/gone", launcher.read_text(), flags=re.MULTILINE))
-    payload = session.payload("write", path=str(project / "src/a.py"))
+    payload = json.dumps(session.recorded("write", path=str(project / "src/a.py"))).encode()
     for _ in range(2):
         (ended,) = session.fire("PreToolUse", payload, "Write")
         assert (ended.code, ended.out, ended.err) == (0, "", "")
@@ -232,16 +232,16 @@ def test_an_installation_that_is_gone_stops_nothing(box: Box, project: Path) -> 
 def test_without_a_hub_edits_go_on(box: Box, project: Path) -> None:
     """Nobody can tell whose the file is. The commit is early enough to find out."""
     box.stop_hub()
-    session = Session(box, "claude", "s1", project)
+    session = SimulatedAgent(box, project, "s1", route=InstalledHooks)
     session.env = {"SYNAPSE_HUB": "/nowhere/hub.sock"}
-    (ended,) = session.fire("PreToolUse", session.payload("write", path=str(project / "src/a.py")), "Write")
-    assert "permissionDecision" not in ended.out
-    assert "not checked" in answers.checked("claude", "PreToolUse", ended.out)
+    call = session.begin_edit(project / "src/a.py", "write")
+    assert call.decision == "allow"
+    assert "not checked" in call.told
 
 
 def test_policies_hold_for_edits(box: Box, project: Path) -> None:
     """Without automatic claims nothing is claimed; where claims are asked for an unclaimed edit is refused."""
-    session = Session(box, "claude", "s1", project)
+    session = SimulatedAgent(box, project, "s1", route=InstalledHooks)
     box.done("git", "config", "synapse.guard.autoClaim", "false", cwd=project)
     assert before(session, project / "src/a.py") == FREE
     assert held(box) == {}
@@ -256,17 +256,17 @@ def test_an_edit_that_touches_several_checkouts_is_all_or_nothing(box: Box, proj
     linked = project.parent / "linked"
     box.done("git", "worktree", "add", "-q", "-b", "side", str(linked), cwd=project)
     claim(box, "ana", "src/a.py", cwd=linked)
-    session = Session(box, "claude", "s1", project)
-    session.say("PreToolUse", "shell", command=f"cd {linked}")
-    assert "ana" in session.say("PreToolUse", "shell", command=f"echo | tee src/b.py {linked}/src/a.py")
+    session = SimulatedAgent(box, project, "s1", route=InstalledHooks)
+    session.begin_command(f"cd {linked}")
+    assert "ana" in session.begin_command(f"echo | tee src/b.py {linked}/src/a.py").text
     assert held(box) == {}
 
 
 def test_an_edit_is_reported_after_it_was_made(box: Box, project: Path) -> None:
     """The hook ends at once and says nothing, with a hub and without."""
-    session = Session(box, "claude", "s1", project)
+    session = SimulatedAgent(box, project, "s1", route=InstalledHooks)
     assert before(session, project / "src/a.py") == FREE
-    assert session.say("PostToolUse", "after", path=str(project / "src/a.py")) == ""
+    assert session.end_edit(project / "src/a.py").text == ""
 
 
 def test_install_prints_and_status_tells(box: Box, repo: Path) -> None:

@@ -9,11 +9,12 @@ from pathlib import Path
 import pytest
 
 from synapse_git.client import hub_client
-from tests.agents.commanding import FREE, Agent, box, repo
-from tests.agents.harness import named
 from tests.box import Box
 from tests.faults.scale import variants
 from tests.hooking import PAST, claim
+from tests.hub.guard.commanding import FREE, box, repo
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.waiting import until_files_are_newer
 
 __all__ = ["box", "repo"]
 
@@ -42,14 +43,14 @@ LOSING = [
 @pytest.mark.parametrize("command", variants(LOSING, short=LOSING[::3]))
 def test_unfinished_work_of_others_is_not_taken_away(box: Box, repo: Path, command: str) -> None:
     """Named with whose it is. The same is nobody's business where the agent is alone."""
-    agent = Agent(box, repo)
-    assert agent.edit("src/b.py") == agent.edit("src/own.py") == FREE
-    assert agent.asks(command) == FREE
+    agent = SimulatedAgent(box, repo)
+    assert agent.write("src/b.py").ok and agent.write("src/own.py").ok
+    assert agent.dry_run(command).reason == FREE
     claim(box, "ana", "src/a.py", cwd=repo)
     for path in ("src/a.py", "docs/guide.md", "src/a.log", "docs/new.md", ".env"):
         box.write(path, cwd=repo)
     os.utime(repo / ".env", (1, 1))  # newer ignored files may be of the agent's own commands
-    found = agent.asks(command)
+    found = agent.dry_run(command).reason
     assert "ana is working on" in found or "not this agent's" in found or "a commit of" in found
 
 
@@ -68,21 +69,21 @@ def test_unfinished_work_of_others_is_not_taken_away(box: Box, repo: Path, comma
 )
 def test_what_concerns_no_unfinished_work_of_others_is_allowed(box: Box, repo: Path, command: str) -> None:
     """Commands that name the agent's own files, or lose nothing."""
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     (repo / "build").mkdir()
-    assert agent.edit("src/b.py") == FREE
+    assert agent.write("src/b.py").ok
     claim(box, "ana", "src/a.py", cwd=repo)
     box.write("src/a.py", cwd=repo)
     box.write("docs/guide.md", cwd=repo)
-    assert agent.asks(command) == FREE
+    assert agent.dry_run(command).reason == FREE
 
 
 @pytest.mark.parametrize("command", ["ls docs/*.md | xargs rm", "rm $(ls docs/*.md)"])
 def test_what_only_the_shell_can_name_is_copied_first(box: Box, repo: Path, command: str) -> None:
     """Nobody works out which files that are. They can be brought back."""
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     file = box.write("docs/guide.md", "by hand\n", cwd=repo)
-    assert agent.run(command) == FREE
+    assert agent.run(command).ok
     assert not file.exists()
     box.done("synapse-git", "recover", "docs/guide.md", cwd=repo)
     assert file.read_text() == "by hand\n"
@@ -90,37 +91,39 @@ def test_what_only_the_shell_can_name_is_copied_first(box: Box, repo: Path, comm
 
 def test_a_refusal_prints_a_command_for_the_own_files(box: Box, repo: Path) -> None:
     """Which does what it says, and nothing else."""
-    agent = Agent(box, repo)
-    assert agent.edit("src/b.py") == FREE
+    agent = SimulatedAgent(box, repo)
+    assert agent.write("src/b.py").ok
     box.write("docs/guide.md", "by hand\n", cwd=repo)
     for command in ("git stash", "git reset --hard", "git checkout ."):
-        assert agent.edit("src/b.py") == FREE
-        (way,) = [line for line in agent.asks(command).splitlines() if line.startswith("Only your own files:")]
-        assert agent.run(way.partition(":")[2]) == FREE
+        assert agent.write("src/b.py").ok
+        (way,) = [
+            line for line in agent.dry_run(command).reason.splitlines() if line.startswith("Only your own files:")
+        ]
+        assert agent.run(way.partition(":")[2]).ok
         assert box.done("git", "status", "--porcelain", cwd=repo) == " M docs/guide.md\n"
 
 
 def test_an_agent_hears_that_its_work_was_stashed(box: Box, repo: Path) -> None:
     """At its next call, once. It stays the agent's own."""
-    agent = Agent(box, repo)
-    assert agent.edit("src/a.py") == agent.edit("src/new.py", "new\n") == FREE
+    agent = SimulatedAgent(box, repo)
+    assert agent.write("src/a.py").ok and agent.write("src/new.py", "new\n").ok
     box.done("git", "stash", "-u", cwd=repo)
-    told = agent.say("PostToolUse", "after", path="none")
+    told = agent.end_edit("none").text
     assert "src/a.py" in told and "into the stash" in told
-    assert agent.say("PostToolUse", "after", path="none") == FREE
+    assert agent.end_edit("none").text == FREE
     box.done("git", "stash", "pop", cwd=repo)
-    assert agent.run("git add -A && git commit -qm done") == FREE
-    assert agent.edit("src/a.py", "again\n") == FREE
-    assert agent.run("git stash") == agent.say("PostToolUse", "after", path="none") == FREE
+    assert agent.run("git add -A && git commit -qm done").ok
+    assert agent.write("src/a.py", "again\n").ok
+    assert agent.run("git stash").ok and agent.end_edit("none").text == FREE
 
 
 def test_every_refusal_is_in_the_log(box: Box, repo: Path) -> None:
     """Also where nobody has claimed anything. The page shows it, too."""
-    agent, other = Agent(box, repo), Agent(box, repo)
-    assert agent.edit("src/b.py") == other.edit("CHANGELOG.md") == FREE
-    assert "CHANGELOG.md" in agent.asks("git stash -u")
-    assert "is at work" in agent.asks("git switch side")
-    assert box.run("bash", "-c", "git add -A && git commit -m all", cwd=repo, env=agent.env).code == 1
+    agent, other = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
+    assert agent.write("src/b.py").ok and other.write("CHANGELOG.md").ok
+    assert "CHANGELOG.md" in agent.dry_run("git stash -u").reason
+    assert "is at work" in agent.dry_run("git switch side").reason
+    assert box.run("bash", "-c", "git add -A && git commit -m all", cwd=repo, env=agent.shell_env).code == 1
     refusals = [line for line in box.synapse("log", cwd=repo).out.splitlines() if " was refused: " in line][-3:]
     assert "git stash would take away unfinished work: CHANGELOG.md" in refusals[0]
     assert "git switch would change for all" in refusals[1]
@@ -131,11 +134,11 @@ def test_every_refusal_is_in_the_log(box: Box, repo: Path) -> None:
 
 def test_status_names_sessions_that_run(box: Box, repo: Path) -> None:
     """And not those that have ended."""
-    one, two = Agent(box, repo), Agent(box, repo)
-    assert one.edit("src/a.py") == two.edit("src/b.py") == FREE
-    assert one.say("SessionEnd", "end") == FREE
+    one, two = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
+    assert one.write("src/a.py").ok and two.write("src/b.py").ok
+    assert one.end_session().text == FREE
     (shown,) = box.synapse("status", "--json", cwd=repo).json()["worktrees"]
-    assert shown["agents"] == [named(box, "claude", two.name)]
+    assert shown["agents"] == [two.name]
 
 
 MOVING = [
@@ -152,104 +155,112 @@ MOVING = [
 @pytest.mark.parametrize("command", variants(MOVING, short=MOVING[::2]))
 def test_head_is_not_moved_under_others(box: Box, repo: Path, command: str) -> None:
     """Not while somebody else works in the checkout; with the way to go. Alone, or once they are done, it may."""
-    one, two = Agent(box, repo), Agent(box, repo)
-    assert one.edit("src/a.py") == FREE
-    assert one.asks(command) == FREE
-    found = two.asks(command)
-    assert two.verdict == "deny"
+    one, two = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
+    assert one.write("src/a.py").ok
+    assert one.dry_run(command).reason == FREE
+    refused = two.dry_run(command)
+    found = refused.reason
+    assert refused.decision == "deny"
     assert "git worktree add" in found or "core.hooksPath" in found or "would change a commit of" in found
-    assert one.run("git commit -qm done src/a.py") == FREE
-    assert two.asks("git switch side") == FREE
+    assert one.run("git commit -qm done src/a.py").ok
+    assert two.dry_run("git switch side").reason == FREE
 
 
 @pytest.mark.parametrize("key", ["core.hooksPath", "set core.hooksPath", "--global core.hookspath"])
 def test_git_is_not_led_past_the_guard(box: Box, repo: Path, key: str) -> None:
     """Not even by an agent that is alone, since others come later."""
-    agent = Agent(box, repo)
-    assert "Leave core.hooksPath as it is" in agent.asks(f"git config {key} .husky")
-    assert agent.asks("git config core.hooksPath") == agent.asks("git config --get core.hooksPath") == FREE
+    agent = SimulatedAgent(box, repo)
+    assert "Leave core.hooksPath as it is" in agent.dry_run(f"git config {key} .husky").reason
+    assert (
+        agent.dry_run("git config core.hooksPath").reason
+        == agent.dry_run("git config --get core.hooksPath").reason
+        == FREE
+    )
 
 
 def test_a_branch_may_be_called_as_a_directory_is(box: Box, repo: Path) -> None:
     """Git takes the word for the branch."""
     box.done("git", "branch", "docs", cwd=repo)
-    assert Agent(box, repo).edit("src/a.py") == FREE
-    agent = Agent(box, repo)
-    assert "git worktree add" in agent.asks("git checkout docs")
-    assert agent.asks("git checkout -- docs") == FREE
+    assert SimulatedAgent(box, repo).write("src/a.py").ok
+    agent = SimulatedAgent(box, repo)
+    assert "git worktree add" in agent.dry_run("git checkout docs").reason
+    assert agent.dry_run("git checkout -- docs").reason == FREE
 
 
 def test_head_stays_where_a_person_works(box: Box, repo: Path) -> None:
     """A new file may just lie about, and so may what is older than a day."""
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     box.write("notes.txt", cwd=repo)
-    assert agent.asks("git switch side") == FREE
+    assert agent.dry_run("git switch side").reason == FREE
     file = box.write("src/a.py", cwd=repo)
-    assert "uncommitted edits of src/a.py" in agent.asks("git switch side")
+    assert "uncommitted edits of src/a.py" in agent.dry_run("git switch side").reason
     box.done("touch", "-d", "2 days ago", file)
-    assert agent.asks("git switch side") == FREE
+    assert agent.dry_run("git switch side").reason == FREE
 
 
 def test_an_agent_may_begin_a_branch_for_the_persons_work(box: Box, repo: Path) -> None:
     """Where HEAD stands, so that no file changes."""
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     box.write("src/a.py", cwd=repo)
-    assert agent.asks("git switch -c new") == agent.asks("git checkout -qb new") == FREE
+    assert agent.dry_run("git switch -c new").reason == agent.dry_run("git checkout -qb new").reason == FREE
     for command in (
         "git switch -c new HEAD~1",
         "git checkout -B side HEAD~1",
         "git switch --orphan new",
         "git checkout -fb new",
     ):
-        assert agent.asks(command) != FREE
+        assert agent.dry_run(command).reason != FREE
 
 
 def test_the_commit_of_an_agent_that_is_still_there_is_not_amended(box: Box, repo: Path) -> None:
     """Although it has nothing unfinished."""
-    one, two = Agent(box, repo), Agent(box, repo)
-    assert two.asks("git commit --amend --no-edit") == FREE
-    assert one.edit("src/a.py") == one.run("git commit -qam login") == FREE
+    one, two = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
+    assert two.dry_run("git commit --amend --no-edit").reason == FREE
+    assert one.write("src/a.py").ok and one.run("git commit -qam login").ok
     for command in ("git commit --amend --no-edit", "git reset --hard HEAD~1"):
-        assert "would change a commit of claude-" in two.asks(command)
-    assert two.edit("src/b.py") == two.run("git commit -qam cart && git commit -q --amend -m basket") == FREE
+        assert "would change a commit of claude-" in two.dry_run(command).reason
+    assert two.write("src/b.py").ok and two.run("git commit -qam cart && git commit -q --amend -m basket").ok
 
 
 @pytest.mark.parametrize(
     "command", ["echo x >> src/a.py", "cat > src/a.py <<E\nx\nE", "echo x > src/a.py; make test || true"]
 )
 def test_what_an_agent_writes_by_redirection_is_its_own(box: Box, repo: Path, command: str) -> None:
-    agent = Agent(box, repo)
-    assert agent.run(command) == agent.run("git add -A && git commit -qm x") == FREE
+    agent = SimulatedAgent(box, repo)
+    assert agent.run(command).ok and agent.run("git add -A && git commit -qm x").ok
 
 
 def test_an_agent_gets_its_stash_back_whoever_edits_the_file_elsewhere(box: Box, repo: Path) -> None:
     box.done("git", "worktree", "add", "-q", f"{repo}-side", "side", cwd=repo)
-    one, two = Agent(box, repo), Agent(box, Path(f"{repo}-side"))
-    assert one.edit("src/a.py") == two.edit("src/a.py") == two.run("git stash") == two.run("git stash pop") == FREE
+    one, two = SimulatedAgent(box, repo), SimulatedAgent(box, Path(f"{repo}-side"))
+    assert one.write("src/a.py").ok
+    assert two.write("src/a.py").ok
+    assert two.run("git stash").ok
+    assert two.run("git stash pop").ok
 
 
 def test_what_programs_leave_behind_is_nobodys_work(box: Box, repo: Path) -> None:
     os.utime(box.write("src/debug.log", cwd=repo), (1, 1))
-    assert Agent(box, repo).run("mv src lib && rm lib/debug.log") == FREE
+    assert SimulatedAgent(box, repo).run("mv src lib && rm lib/debug.log").ok
 
 
 def test_the_command_for_the_own_files_takes_no_more_than_the_refused_one(box: Box, repo: Path) -> None:
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     box.write("docs/guide.md", cwd=repo)
-    assert agent.edit("src/new.py", "staged\n") == agent.run("git add src") == agent.edit("src/new.py") == FREE
-    assert agent.run(agent.asks("git restore .").partition("Only your own files:")[2].splitlines()[0]) == FREE
+    assert agent.write("src/new.py", "staged\n").ok and agent.run("git add src").ok and agent.write("src/new.py").ok
+    assert agent.run(agent.dry_run("git restore .").reason.partition("Only your own files:")[2].splitlines()[0]).ok
     assert (repo / "src/new.py").read_text() == "staged\n"
 
 
 def test_a_reset_to_what_only_the_shell_knows_may_take_any_commit(box: Box, repo: Path) -> None:
-    one, two = Agent(box, repo), Agent(box, repo)
+    one, two = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     for agent, path in ((one, "src/a.py"), (two, "src/b.py")):
-        assert agent.edit(path) == agent.run("git commit -qam x") == FREE
+        assert agent.write(path).ok and agent.run("git commit -qam x").ok
     for option in ("--soft", ""):
-        assert "name the commit" in two.asks(f"git reset {option} $BASE")
-    assert "a commit of claude-" in two.asks("git reset --soft $(git merge-base HEAD side)")
-    assert two.asks("git reset --soft $(git merge-base HEAD HEAD~1)") == FREE
-    assert two.asks("git commit --allow-empty -m x && git reset --soft HEAD~2") == FREE
+        assert "name the commit" in two.dry_run(f"git reset {option} $BASE").reason
+    assert "a commit of claude-" in two.dry_run("git reset --soft $(git merge-base HEAD side)").reason
+    assert two.dry_run("git reset --soft $(git merge-base HEAD HEAD~1)").reason == FREE
+    assert two.dry_run("git commit --allow-empty -m x && git reset --soft HEAD~2").reason == FREE
 
 
 @pytest.mark.parametrize(
@@ -262,34 +273,34 @@ def test_a_reset_to_what_only_the_shell_knows_may_take_any_commit(box: Box, repo
     ],
 )
 def test_an_agent_alone_gets_out_of_a_conflict_as_it_likes(box: Box, repo: Path, steps: tuple[str, ...]) -> None:
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     begun = [f"git switch -q {name} && echo {name} > src/a.py && git commit -qam x" for name in ("side", "main")]
     for command in (*begun, *steps, "git add -A && git commit -q --allow-empty -m done"):
-        assert agent.run(command) == FREE
+        assert agent.run(command).ok
 
 
 def test_a_refusal_says_why_each_time(box: Box, repo: Path) -> None:
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     box.write("src/a.py", cwd=repo)
     for _ in range(2):
-        assert "of others: src/a.py" in agent.asks("git add src && git commit -m x")
+        assert "of others: src/a.py" in agent.dry_run("git add src && git commit -m x").reason
 
 
 def test_what_the_person_staged_is_committed_as_it_is(box: Box, repo: Path) -> None:
     """Without what the person has left out."""
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     box.write("src/a.py", "good\n", cwd=repo)
     box.done("git", "add", "src/a.py", cwd=repo)
     box.write("src/a.py", "good\ndebug\n", cwd=repo)
-    assert agent.run("git commit -m x") == FREE
+    assert agent.run("git commit -m x").ok
     assert box.done("git", "show", "HEAD:src/a.py", cwd=repo) == "good\n"
 
 
 def test_what_an_agent_writes_over_at_once_can_be_brought_back(box: Box, repo: Path) -> None:
     """No watcher has seen it yet, and both contents are of the same second."""
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     file = box.write("src/a.py", "by hand\n", cwd=repo)
-    assert agent.edit("src/a.py") == FREE
+    assert agent.write("src/a.py").ok
     first = box.synapse("recover", "--list", "src/a.py", "--json", cwd=repo).json()["versions"][-1]
     box.done(
         "synapse-git", "recover", "src/a.py", "--at", time.strftime("%T", time.localtime(first["since"])), cwd=repo
@@ -299,19 +310,19 @@ def test_what_an_agent_writes_over_at_once_can_be_brought_back(box: Box, repo: P
 
 def test_a_file_that_an_agent_removed_stays_its_work(box: Box, repo: Path) -> None:
     """Whatever happens in its directory afterwards."""
-    agent = Agent(box, repo)
-    assert agent.run("git mv src/a.py src/c.py") == agent.edit("src/new.py") == FREE
-    assert agent.run("git add -A && git commit -qm moved") == FREE
+    agent = SimulatedAgent(box, repo)
+    assert agent.run("git mv src/a.py src/c.py").ok and agent.write("src/new.py").ok
+    assert agent.run("git add -A && git commit -qm moved").ok
 
 
 def test_each_agent_takes_back_its_own_stash(box: Box, repo: Path) -> None:
     """It is told which that is, and has its files claimed again."""
-    one, two = Agent(box, repo), Agent(box, repo)
+    one, two = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     for agent, path in ((one, "src/a.py"), (two, "src/b.py")):
-        assert agent.edit(path) == agent.run(f"git stash push -- {path}") == FREE
-    assert one.run(one.asks("git stash pop").partition("Yours:")[2].splitlines()[0]) == FREE
+        assert agent.write(path).ok and agent.run(f"git stash push -- {path}").ok
+    assert one.run(one.dry_run("git stash pop").reason.partition("Yours:")[2].splitlines()[0]).ok
     assert (repo / "src/a.py").read_text() == "mine\n"
-    assert "is working on" in two.edit("src/a.py")
+    assert "is working on" in two.write("src/a.py", check=False).refusal
 
 
 @pytest.mark.parametrize(
@@ -323,112 +334,112 @@ def test_each_agent_takes_back_its_own_stash(box: Box, repo: Path) -> None:
     ],
 )
 def test_the_command_for_the_own_files_works_with_new_ones(box: Box, repo: Path, before: str, command: str) -> None:
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     box.write("docs/guide.md", "by hand\n", cwd=repo)
-    assert agent.edit("src/b.py") == agent.edit("src/new.py") == agent.run(before) == FREE
-    assert agent.run(agent.asks(command).partition("Only your own files:")[2].splitlines()[0]) == FREE
+    assert agent.write("src/b.py").ok and agent.write("src/new.py").ok and agent.run(before).ok
+    assert agent.run(agent.dry_run(command).reason.partition("Only your own files:")[2].splitlines()[0]).ok
     assert box.done("git", "status", "--porcelain", cwd=repo) == " M docs/guide.md\n"
 
 
 def test_own_commits_may_be_amended_and_others_not(box: Box, repo: Path) -> None:
     """While others work in the checkout."""
-    one, two = Agent(box, repo), Agent(box, repo)
-    assert one.edit("src/a.py") == two.edit("src/b.py") == FREE
-    assert one.run("git commit -qm login src/a.py") == FREE
-    assert one.edit("src/a.py", "again\n") == FREE
+    one, two = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
+    assert one.write("src/a.py").ok and two.write("src/b.py").ok
+    assert one.run("git commit -qm login src/a.py").ok
+    assert one.write("src/a.py", "again\n").ok
     for command in ("git commit --amend --no-edit src/b.py", "git reset --soft HEAD~1", "git reset HEAD^"):
-        assert "would change a commit of claude-" in two.asks(command)
-    assert two.run("git commit -qm cart src/b.py") == FREE
-    assert two.run("git commit -q --amend -m 'cart, tested'") == FREE
+        assert "would change a commit of claude-" in two.dry_run(command).reason
+    assert two.run("git commit -qm cart src/b.py").ok
+    assert two.run("git commit -q --amend -m 'cart, tested'").ok
     assert box.done("git", "log", "--format=%s", "-2", cwd=repo) == "cart, tested\nlogin\n"
-    assert two.run("git reset -q --soft HEAD~1") == FREE
-    assert "a commit of claude-" in two.asks("git reset --soft HEAD~1")
+    assert two.run("git reset -q --soft HEAD~1").ok
+    assert "a commit of claude-" in two.dry_run("git reset --soft HEAD~1").reason
 
 
 def test_a_used_worktree_is_not_removed(box: Box, repo: Path) -> None:
     """Neither with unfinished work in it, nor while a session is in it; an empty one is."""
     linked = repo.parent / f"{repo.name}-linked"
     box.done("git", "worktree", "add", "-q", "-b", "third", linked, cwd=repo)
-    agent, other = Agent(box, repo), Agent(box, linked)
+    agent, other = SimulatedAgent(box, repo), SimulatedAgent(box, linked)
     removals = (f"git worktree remove --force {linked}", f"rm -rf {linked}", f"mv {linked} /tmp/elsewhere")
-    assert other.edit("src/a.py") == FREE
+    assert other.write("src/a.py").ok
     for command in removals:
-        assert "src/a.py" in agent.asks(command)
-    assert other.run("git commit -qm done src/a.py") == FREE
+        assert "src/a.py" in agent.dry_run(command).reason
+    assert other.run("git commit -qm done src/a.py").ok
     for command in removals:
-        assert "is at work in" in agent.asks(command)
-    assert other.say("SessionEnd", "end") == FREE
+        assert "is at work in" in agent.dry_run(command).reason
+    assert other.end_session().text == FREE
     for command in removals:
-        assert agent.asks(command) == FREE
+        assert agent.dry_run(command).reason == FREE
 
 
 def test_only_what_the_agent_put_aside_comes_back(box: Box, repo: Path) -> None:
     """Stash, test, pop on one line is fine, unless there is nothing to put aside: then an older stash would come."""
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     both = "git stash -q && true && git stash pop -q"
-    assert agent.edit("src/b.py") == FREE
-    assert agent.run(both) == FREE
+    assert agent.write("src/b.py").ok
+    assert agent.run(both).ok
     assert (repo / "src/b.py").read_text() == "mine\n"
-    assert agent.run("git commit -qm b src/b.py") == agent.asks(both) == FREE
+    assert agent.run("git commit -qm b src/b.py").ok and agent.dry_run(both).reason == FREE
     box.write("docs/guide.md", "by hand\n", cwd=repo)
     box.done("git", "stash", cwd=repo)
-    assert "git stash has nothing to put aside" in agent.asks(both)
+    assert "git stash has nothing to put aside" in agent.dry_run(both).reason
     claim(box, "ana", "docs", cwd=repo)
-    assert "ana" in agent.asks("git stash pop") and "ana" in agent.asks("git stash drop")
+    assert "ana" in agent.dry_run("git stash pop").reason and "ana" in agent.dry_run("git stash drop").reason
 
 
 def test_what_a_person_put_aside_stays_there(box: Box, repo: Path) -> None:
     """Also where nobody has claimed it. What the agent has put aside itself it may take back, or drop."""
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     box.write("docs/guide.md", "by hand\n", cwd=repo)
     box.done("git", "stash", "-q", cwd=repo)
     for command in ("git stash pop", "git stash drop", "git stash clear"):
-        assert "git stash apply stash@{0}" in agent.asks(command)
-    assert agent.asks("git stash apply") == agent.asks("git stash list") == FREE
-    assert agent.edit("src/b.py") == agent.run("git stash -q") == FREE
-    assert "Yours:  git stash drop stash@{0}" in agent.asks("git stash clear")
-    assert agent.run("git stash pop -q") == FREE
+        assert "git stash apply stash@{0}" in agent.dry_run(command).reason
+    assert agent.dry_run("git stash apply").reason == agent.dry_run("git stash list").reason == FREE
+    assert agent.write("src/b.py").ok and agent.run("git stash -q").ok
+    assert "Yours:  git stash drop stash@{0}" in agent.dry_run("git stash clear").reason
+    assert agent.run("git stash pop -q").ok
 
 
 def test_a_name_counts_for_what_the_file_was_then(box: Box, repo: Path) -> None:
     """A person's file that an agent was to commit is the person's again once that has gone on with it."""
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     file = box.write("docs/guide.md", "by hand\n", cwd=repo)
-    assert agent.run("git add docs/guide.md") == FREE
+    assert agent.run("git add docs/guide.md").ok
     file.write_text("more\n")
-    assert "of others: docs/guide.md" in agent.run("git commit -qam 'and more'")
-    assert agent.run("git add docs/guide.md && git commit -qm 'as asked'") == FREE
+    assert "of others: docs/guide.md" in agent.run("git commit -qam 'and more'", check=False).refusal
+    assert agent.run("git add docs/guide.md && git commit -qm 'as asked'").ok
 
 
 def test_what_an_agent_throws_away_is_free(box: Box, repo: Path) -> None:
     """For others, as if it had committed it."""
-    agent, other = Agent(box, repo), Agent(box, repo)
-    assert agent.edit("src/b.py") == agent.edit("src/a.py") == FREE
-    assert agent.run("git checkout -q -- src/b.py") == FREE
-    assert other.edit("src/b.py") == FREE
-    assert "is working on" in other.edit("src/a.py")
+    agent, other = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
+    assert agent.write("src/b.py").ok and agent.write("src/a.py").ok
+    assert agent.run("git checkout -q -- src/b.py").ok
+    assert other.write("src/b.py").ok
+    assert "is working on" in other.write("src/a.py", check=False).refusal
 
 
 def test_a_displaced_guard_comes_back(box: Box, repo: Path) -> None:
     """At the next command of an agent; and the agent leaves the hooks alone."""
-    agent, hook = Agent(box, repo), repo / ".git/hooks/prepare-commit-msg"
+    agent, hook = SimulatedAgent(box, repo), repo / ".git/hooks/prepare-commit-msg"
     hook.write_text("#!/bin/sh\n")
-    assert agent.asks("make") == FREE
+    assert agent.dry_run("make").reason == FREE
     assert "# synapse-git hook" in hook.read_text()
     for command in ("rm .git/hooks/*", "rm -rf .git/hooks"):
-        assert "Leave its hooks as they are" in agent.asks(f"{command} && git commit -qam x")
+        assert "Leave its hooks as they are" in agent.dry_run(f"{command} && git commit -qam x").reason
 
 
 def test_what_a_command_has_written_is_claimed(box: Box, repo: Path) -> None:
     """As if a tool had, until it is committed. What it only names, or what Git ignores, is not."""
-    agent, other = Agent(box, repo), Agent(box, repo)
+    agent, other = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     written = "sed -i s/b/B/ src/b.py; cat >new.txt <<'EOF'\nx\nEOF\necho >build.log; false && echo >docs/guide.md"
-    assert agent.run(f"{written}; true") == FREE
+    assert agent.run(f"{written}; true").ok
     for path in ("src/b.py", "new.txt"):
-        assert "is working on" in other.edit(path)
-    assert other.edit("docs/guide.md") == other.edit("build.log") == FREE
-    assert agent.run("git add new.txt && git commit -qm written new.txt src/b.py") == FREE
-    assert other.edit("src/b.py") == other.edit("new.txt") == FREE
+        assert "is working on" in other.write(path, check=False).refusal
+    assert other.write("docs/guide.md").ok and other.write("build.log").ok
+    assert agent.run("git add new.txt && git commit -qm written new.txt src/b.py").ok
+    assert other.write("src/b.py").ok and other.write("new.txt").ok
 
 
 TEXTS = [
@@ -447,52 +458,52 @@ TEXTS = [
 @pytest.mark.parametrize("command", TEXTS)
 def test_commands_in_messages_and_documents_are_text(box: Box, repo: Path, command: str) -> None:
     """Quoted, in a here-document, or in a comment. A script for a shell is none."""
-    agent = Agent(box, repo)
-    assert agent.edit("src/b.py") == FREE
+    agent = SimulatedAgent(box, repo)
+    assert agent.write("src/b.py").ok
     claim(box, "ana", "src/a.py", cwd=repo)
     box.write("src/a.py", cwd=repo)
-    assert agent.asks(command) == FREE
-    assert "ana" in agent.asks("bash <<'EOF'\necho x > src/a.py\nEOF")
+    assert agent.dry_run(command).reason == FREE
+    assert "ana" in agent.dry_run("bash <<'EOF'\necho x > src/a.py\nEOF").reason
 
 
 def test_what_has_agents_ask_is_not_cleaned_away(box: Box, repo: Path) -> None:
     """Git passes over that file. Without it the others would go on unchecked."""
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     box.done("synapse-git", "agents", "install", "claude", cwd=repo)
     claim(box, "ana", "src/a.py", cwd=repo)
-    assert ".claude/settings.local.json, by which agents ask" in agent.asks("git clean -fdx")
-    assert agent.asks("git clean -fdx -e .claude") == FREE
+    assert ".claude/settings.local.json, by which agents ask" in agent.dry_run("git clean -fdx").reason
+    assert agent.dry_run("git clean -fdx -e .claude").reason == FREE
 
 
 def test_what_generators_make_is_the_agents(box: Box, repo: Path) -> None:
     """Files that changed while its command ran go into its commit, and may be thrown away."""
-    agent = Agent(box, repo)
-    assert agent.run("echo 1 | tee lock.json src/b.py; mkdir gen; echo 1 >gen/a.py; echo 1 >.env") == FREE
-    assert agent.asks("git clean -fdx && git reset --hard") == FREE
+    agent = SimulatedAgent(box, repo)
+    assert agent.run("echo 1 | tee lock.json src/b.py; mkdir gen; echo 1 >gen/a.py; echo 1 >.env").ok
+    assert agent.dry_run("git clean -fdx && git reset --hard").reason == FREE
     box.write("docs/guide.md", cwd=repo)
-    assert "docs/guide.md (not this agent's)" in agent.asks("git stash -u")
-    assert agent.run("git add -- lock.json gen src && git commit -qm generated -- lock.json gen src") == FREE
+    assert "docs/guide.md (not this agent's)" in agent.dry_run("git stash -u").reason
+    assert agent.run("git add -- lock.json gen src && git commit -qm generated -- lock.json gen src").ok
 
 
 def test_all_that_stands_against_a_command_is_said_at_once(box: Box, repo: Path) -> None:
     """What others have claimed, and what a person has edited; with a command for what is the agent's own."""
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     claim(box, "ana", "src/a.py", cwd=repo)
     for path in ("src/a.py", "docs/guide.md"):
         box.write(path, cwd=repo)
-    assert agent.edit("src/b.py") == FREE
-    for found in (agent.asks("git add -A && git commit -qm all"), agent.asks("git reset --hard")):
+    assert agent.write("src/b.py").ok
+    for found in (agent.dry_run("git add -A && git commit -qm all").reason, agent.dry_run("git reset --hard").reason):
         assert "ana is working on" in found and "docs/guide.md" in found and "-- src/b.py" in found
-    assert agent.run("git commit -qm own -- src/b.py") == FREE
+    assert agent.run("git commit -qm own -- src/b.py").ok
 
 
 def test_a_session_that_goes_on_finds_its_work_its_own(box: Box, repo: Path) -> None:
     """As `claude --continue` does. For others it is the person's meanwhile."""
-    agent, other = Agent(box, repo), Agent(box, repo)
-    assert other.asks("true") == agent.edit("src/b.py") == agent.run("echo 1 >generated") == FREE
-    agent.say("SessionEnd", "end")
-    assert "src/b.py (not this agent's)" in other.asks("git stash -u")
-    assert agent.run("git add -A && git commit -qm 'gone on'") == FREE
+    agent, other = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
+    assert other.dry_run("true").reason == FREE and agent.write("src/b.py").ok and agent.run("echo 1 >generated").ok
+    agent.end_session()
+    assert "src/b.py (not this agent's)" in other.dry_run("git stash -u").reason
+    assert agent.run("git add -A && git commit -qm 'gone on'").ok
 
 
 def test_an_agent_without_hooks_commits_whatever_nobody_has_claimed(box: Box, repo: Path) -> None:
@@ -511,13 +522,13 @@ def test_an_agent_ends_what_a_person_has_begun(box: Box, repo: Path) -> None:
         box.done("git", "add", "-A", cwd=repo)
         box.done("git", *PAST, "commit", "-qm", branch, cwd=repo)
     assert box.git("rebase", "side", cwd=repo).code
-    agent = Agent(box, repo)
-    assert agent.edit("src/a.py", "both\n") == FREE
+    agent = SimulatedAgent(box, repo)
+    assert agent.write("src/a.py", "both\n").ok
     box.write("docs/guide.md", cwd=repo)
-    with pytest.raises(AssertionError, match=r"of others: docs/guide\.md"):
-        agent.run("git add -A && GIT_EDITOR=true git rebase --continue")
+    refused = agent.run("git add -A && GIT_EDITOR=true git rebase --continue", check=False).result
+    assert refused.code and "of others: docs/guide.md" in refused.text
     box.done("git", "reset", "-q", "docs/guide.md", cwd=repo)
-    assert agent.run("GIT_EDITOR=true git commit -q") == FREE
+    assert agent.run("GIT_EDITOR=true git commit -q").ok
 
 
 def _diverge(box: Box, repo: Path) -> None:
@@ -530,232 +541,243 @@ def _diverge(box: Box, repo: Path) -> None:
 
 def test_a_persons_merge_is_not_ended_by_the_way(box: Box, repo: Path) -> None:
     """With the marks of a conflict in it, or by giving up what is half resolved. Asked to, an agent may end it."""
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     _diverge(box, repo)
     assert box.git("merge", "side", cwd=repo).code
-    assert agent.edit("src/b.py") == FREE
+    assert agent.write("src/b.py").ok
     for command in ("git add -A && git commit -qm b", "git commit -qam b"):
-        assert "of others: src/a.py" in agent.asks(command)
-    assert agent.asks("git merge --abort") == FREE
+        assert "of others: src/a.py" in agent.dry_run(command).reason
+    assert agent.dry_run("git merge --abort").reason == FREE
     box.write("src/a.py", "half resolved\n", cwd=repo)
     for command in ("git merge --abort", "git reset -q --merge"):
-        assert "src/a.py" in agent.asks(command)
+        assert "src/a.py" in agent.dry_run(command).reason
     box.done("git", "checkout", "--merge", "src/a.py", cwd=repo)
-    assert agent.edit("src/a.py", "both\n") == FREE
-    assert agent.run("git add -A && git commit -qm merged") == FREE
+    assert agent.write("src/a.py", "both\n").ok
+    assert agent.run("git add -A && git commit -qm merged").ok
     assert box.git("merge", "side~1", cwd=repo).code == 0
 
 
 def test_an_agent_gives_up_its_own_merge(box: Box, repo: Path) -> None:
     """Although a person has edited another file meanwhile."""
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     _diverge(box, repo)
-    assert agent.run("git merge -q side || true") == FREE
+    assert agent.run("git merge -q side || true").ok
     box.write("docs/guide.md", cwd=repo)
-    assert "of others: docs/guide.md" in agent.asks("git add docs src; git commit -qm merged")
-    assert agent.run("git merge --abort") == FREE
+    assert "of others: docs/guide.md" in agent.dry_run("git add docs src; git commit -qm merged").reason
+    assert agent.run("git merge --abort").ok
 
 
 def test_a_refused_commit_leaves_the_index_as_it_was(box: Box, repo: Path) -> None:
     """What a person has staged in part would be staged whole otherwise."""
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     box.write("src/a.py", "staged\n", cwd=repo)
     box.done("git", "add", "src/a.py", cwd=repo)
     box.write("src/a.py", "not yet\n", cwd=repo)
-    assert agent.edit("src/b.py") == FREE
-    assert "src/a.py" in agent.asks("git add -A && git commit -qm b")
+    assert agent.write("src/b.py").ok
+    assert "src/a.py" in agent.dry_run("git add -A && git commit -qm b").reason
     assert box.done("git", "status", "--porcelain", cwd=repo) == "MM src/a.py\n M src/b.py\n"
 
 
 def test_a_session_that_goes_on_may_work_where_it_did(box: Box, repo: Path) -> None:
     """In the worktree that it made, also when others have begun meanwhile; and where it was sent."""
-    agent, linked = Agent(box, repo), f"{repo}-linked"
-    assert agent.run(f"git worktree add -q {linked} -b feature-{repo.name}") == FREE
-    assert agent.edit(f"{linked}/src/a.py") == FREE
-    agent.say("SessionEnd", "end")
-    other = Agent(box, repo)
-    other.say("SessionStart", "start")
-    assert "is in another worktree" in other.edit(f"{linked}/src/b.py")
-    assert agent.edit(f"{linked}/src/b.py") == FREE
-    assert other.run(f"cd {linked}") == other.edit(f"{linked}/docs/guide.md") == FREE
+    agent, linked = SimulatedAgent(box, repo), f"{repo}-linked"
+    assert agent.run(f"git worktree add -q {linked} -b feature-{repo.name}").ok
+    assert agent.write(f"{linked}/src/a.py").ok
+    agent.end_session()
+    other = SimulatedAgent(box, repo)
+    other.start_session()
+    assert "is in another worktree" in other.write(f"{linked}/src/b.py", check=False).refusal
+    assert agent.write(f"{linked}/src/b.py").ok
+    assert other.run(f"cd {linked}").ok and other.write(f"{linked}/docs/guide.md").ok
 
 
 def test_ignored_files_of_a_person_stay(box: Box, repo: Path) -> None:
     """Git could not bring them back. Whole directories that it ignores are made by programs."""
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     for path in (".env", "build/app.js"):
         os.utime(box.write(path, cwd=repo), (1, 1))
-    assert ".env (not this agent's)" in agent.asks("rm .env")
-    assert "ls -l -- .env" in agent.asks("rm .env")
-    assert agent.asks("rm -rf build") == agent.asks("rm build/app.js") == FREE
+    assert ".env (not this agent's)" in agent.dry_run("rm .env").reason
+    assert "ls -l -- .env" in agent.dry_run("rm .env").reason
+    assert agent.dry_run("rm -rf build").reason == agent.dry_run("rm build/app.js").reason == FREE
 
 
 def test_an_agents_own_files_are_kept_when_it_puts_nothing_aside(box: Box, repo: Path) -> None:
     """A refused `git pull --autostash` does not lead it to throw them away."""
-    agent = Agent(box, repo)
-    assert agent.edit("src/b.py") == FREE
+    agent = SimulatedAgent(box, repo)
+    assert agent.write("src/b.py").ok
     box.write("docs/guide.md", cwd=repo)
-    assert "git checkout HEAD" not in agent.asks("git pull --rebase --autostash")
+    assert "git checkout HEAD" not in agent.dry_run("git pull --rebase --autostash").reason
     way = "git pull --ff-only --no-rebase --no-autostash"
-    assert way in agent.asks("git pull --rebase --autostash")
-    assert agent.asks(way) == FREE
+    assert way in agent.dry_run("git pull --rebase --autostash").reason
+    assert agent.dry_run(way).reason == FREE
 
 
 def test_what_a_person_saves_while_tests_run_stays_the_persons(box: Box, repo: Path) -> None:
     """Tests write reports, which are the agent's, and no file that Git knows. What else runs may have written it."""
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     for command in ("make test", "make"):
-        assert agent.say("PreToolUse", "shell", command=command) == FREE
+        assert agent.begin_command(command).text == FREE
         box.write("docs/guide.md", f"during {command}\n", cwd=repo)
         box.write("report.xml", cwd=repo)
-        agent.ended()
-        said = agent.asks("git stash -u")
+        agent.end()
+        said = agent.dry_run("git stash -u").reason
         assert ("docs/guide.md (not this agent's)" in said) == (command == "make test") and "report.xml (" not in said
         box.done("git", "reset", "-q", "--hard", cwd=repo)
 
 
 def test_a_commit_ends_the_claim_of_an_edit_that_nobody_reported(box: Box, repo: Path) -> None:
     """An agent that was interrupted says nothing after its edit, and commits later."""
-    agent, other = Agent(box, repo), Agent(box, repo)
-    assert agent.say("PreToolUse", "write", path=str(repo / "src/a.py")) == FREE
+    agent, other = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
+    assert agent.begin_edit(repo / "src/a.py", "write").text == FREE
     box.write("src/a.py", "mine\n", cwd=repo)
-    assert agent.run("git commit -qm done src/a.py") == other.edit("src/a.py") == FREE
+    assert agent.run("git commit -qm done src/a.py").ok and other.write("src/a.py").ok
 
 
 def test_a_worktree_is_its_makers_before_anything_is_in_it(box: Box, repo: Path) -> None:
     """Also after the session has ended and goes on."""
-    agent, linked = Agent(box, repo), f"{repo}-mine"
-    assert agent.run(f"git worktree add -q {linked} -b mine-{repo.name}") == FREE
-    agent.say("SessionEnd", "end")
-    Agent(box, repo).say("SessionStart", "start")
-    assert agent.edit(f"{linked}/new.txt") == FREE
+    agent, linked = SimulatedAgent(box, repo), f"{repo}-mine"
+    assert agent.run(f"git worktree add -q {linked} -b mine-{repo.name}").ok
+    agent.end_session()
+    SimulatedAgent(box, repo).start_session()
+    assert agent.write(f"{linked}/new.txt").ok
 
 
 def test_a_commit_that_another_has_overtaken_is_to_be_repeated(box: Box, repo: Path) -> None:
     """It seems to undo the other one. Its author is not told to add files that it has nothing to do with."""
-    agent = Agent(box, repo)
-    assert agent.edit("src/b.py") == FREE
+    agent = SimulatedAgent(box, repo)
+    assert agent.write("src/b.py").ok
     box.write("src/a.py", cwd=repo)
     box.done("git", "add", "src/a.py", cwd=repo)
     other = box.done("sh", "-c", "git commit-tree -p HEAD -m other $(git write-tree)", cwd=repo)
     box.write(".git/hooks/pre-commit", f'#!/bin/sh\nrm "$0"; git update-ref HEAD {other}', cwd=repo).chmod(0o755)
-    with pytest.raises(AssertionError, match="Run the same command again"):
-        agent.run("git commit -qm own -- src/b.py")
-    assert agent.run("git commit -qm own -- src/b.py") == FREE
+    refused = agent.run("git commit -qm own -- src/b.py", check=False).result
+    assert refused.code and "Run the same command again" in refused.text
+    assert agent.run("git commit -qm own -- src/b.py").ok
     assert box.done("git", "log", "--format=%s", "-2", cwd=repo) == "own\nother\n"
 
 
 @pytest.mark.parametrize("command", ["git merge -m both side", "git cherry-pick side", "git revert --no-edit side"])
 def test_a_conflict_is_not_left_in_the_way_of_others(box: Box, repo: Path, command: str) -> None:
     """Git lets nobody commit until it is resolved. The way that the refusal names works, and so does a clean merge."""
-    agent, other, linked = Agent(box, repo), Agent(box, repo), f"{repo}-resolved"
+    agent, other, linked = SimulatedAgent(box, repo), SimulatedAgent(box, repo), f"{repo}-resolved"
     _diverge(box, repo)
-    assert agent.asks(command) == other.edit("src/b.py") == FREE
-    assert "would stop at a conflict in src/a.py" in agent.asks(command)
-    assert agent.asks("git merge -X theirs side") == agent.asks("git revert HEAD") == FREE
-    assert agent.run(f"git worktree add -q {linked} -b resolved") == agent.run(f"cd {linked}; ! {command}") == FREE
-    assert agent.edit(f"{linked}/src/a.py", "both\n") == agent.run(f"git -C {linked} commit -qam both") == FREE
-    assert agent.run("git merge -q --ff-only resolved") == other.run("git commit -qam other") == FREE
+    assert agent.dry_run(command).reason == FREE and other.write("src/b.py").ok
+    assert "would stop at a conflict in src/a.py" in agent.dry_run(command).reason
+    assert agent.dry_run("git merge -X theirs side").reason == agent.dry_run("git revert HEAD").reason == FREE
+    assert agent.run(f"git worktree add -q {linked} -b resolved").ok and agent.run(f"cd {linked}; ! {command}").ok
+    assert agent.write(f"{linked}/src/a.py", "both\n").ok and agent.run(f"git -C {linked} commit -qam both").ok
+    assert agent.run("git merge -q --ff-only resolved").ok and other.run("git commit -qam other").ok
 
 
 def test_a_claim_ends_though_somebody_asked_in_the_middle_of_the_commit(box: Box, repo: Path) -> None:
     """Git moves HEAD first, and the index after it."""
-    agent, other = Agent(box, repo), Agent(box, repo)
-    assert agent.edit("src/a.py") == FREE
+    agent, other = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
+    assert agent.write("src/a.py").ok
     pause = '#!/bin/sh\n[ "$1" != committed ] || [ ! -f .git/index.lock ] || sleep 0.5\n'
     box.write(".git/hooks/reference-transaction", pause, cwd=repo).chmod(0o755)
-    assert agent.run("git commit -qm done src/a.py") == other.edit("src/a.py") == FREE
+    assert agent.run("git commit -qm done src/a.py").ok and other.write("src/a.py").ok
 
 
 def test_a_command_that_was_declined_has_written_nothing(box: Box, repo: Path) -> None:
     """Nobody reports its end. What a person writes until the agent's next call is the person's."""
-    agent = Agent(box, repo)
-    assert agent.say("PreToolUse", "shell", command="npm run deploy") == FREE
-    time.sleep(0.02)
+    agent = SimulatedAgent(box, repo)
+    assert agent.begin_command("npm run deploy").text == FREE
+    until_files_are_newer(box)
     box.write("docs/guide.md", cwd=repo)
-    assert "docs/guide.md (not this agent's)" in agent.asks("git reset --hard")
+    assert "docs/guide.md (not this agent's)" in agent.dry_run("git reset --hard").reason
 
 
 def test_a_command_writes_nothing_while_it_waits_for_permission(box: Box, repo: Path) -> None:
     """Claude Code says for how long it ran in the end."""
-    agent = Agent(box, repo)
-    assert agent.say("PreToolUse", "shell", command="make") == FREE
-    time.sleep(0.02)
+    agent = SimulatedAgent(box, repo)
+    assert agent.begin_command("make").text == FREE
+    until_files_are_newer(box)
     box.write("docs/guide.md", cwd=repo)
-    time.sleep(2.1)
+    time.sleep(2.1)  # a hook may come two seconds after its tool
     box.write("src/a.py", cwd=repo)
-    agent.ended("make", duration_ms=10)
-    assert "unfinished work: docs/guide.md (not this agent's)\n" in agent.asks("git reset --hard")
+    agent.end(duration_ms=10)
+    assert "unfinished work: docs/guide.md (not this agent's)\n" in agent.dry_run("git reset --hard").reason
 
 
 def test_new_files_are_not_staged_and_then_thrown_away(box: Box, repo: Path) -> None:
     """By itself neither command would take them."""
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     box.write("notes.txt", cwd=repo)
     for command in ("git reset --hard", "git stash"):
-        assert "notes.txt (not this agent's)" in agent.asks(f"git add -A && {command}")
-        assert agent.asks(f"git add -u && {command}") == agent.asks(f"git add src && {command}") == FREE
+        assert "notes.txt (not this agent's)" in agent.dry_run(f"git add -A && {command}").reason
+        assert (
+            agent.dry_run(f"git add -u && {command}").reason
+            == agent.dry_run(f"git add src && {command}").reason
+            == FREE
+        )
 
 
 def test_a_rebase_is_not_given_up_over_a_persons_edit(box: Box, repo: Path) -> None:
     """Unlike a merge that is given up, it resets every file."""
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     _diverge(box, repo)
-    assert agent.run("! git rebase side") == agent.asks("git rebase --abort") == FREE
+    assert agent.run("! git rebase side").ok and agent.dry_run("git rebase --abort").reason == FREE
     box.write("docs/guide.md", cwd=repo)
-    assert "docs/guide.md (not this agent's)" in agent.asks("git rebase --abort")
+    assert "docs/guide.md (not this agent's)" in agent.dry_run("git rebase --abort").reason
 
 
 def test_a_command_does_not_write_into_the_worktree_of_others(box: Box, repo: Path) -> None:
     """An agent in the main checkout may prepare one that nobody uses yet."""
     linked = Path(f"{repo}-other")
     box.done("git", "worktree", "add", "-q", linked, cwd=repo)
-    assert Agent(box, repo).asks(f"cp src/a.py {linked}/.env") == FREE
-    assert f"edit {linked}/src/a.py instead" in Agent(box, linked).asks(f"cd {repo} && sed -i s/a/b/ src/a.py")
-    assert "is in another worktree" in Agent(box, repo).asks(f"echo >{linked}/src/a.py")
+    assert SimulatedAgent(box, repo).dry_run(f"cp src/a.py {linked}/.env").reason == FREE
+    assert (
+        f"edit {linked}/src/a.py instead"
+        in SimulatedAgent(box, linked).dry_run(f"cd {repo} && sed -i s/a/b/ src/a.py").reason
+    )
+    assert "is in another worktree" in SimulatedAgent(box, repo).dry_run(f"echo >{linked}/src/a.py").reason
 
 
 def test_an_agent_commits_a_persons_file_and_rebases(box: Box, repo: Path) -> None:
     """By the time that HEAD moves nobody has unfinished work, unless a file was left out."""
-    agent, line = Agent(box, repo), "git add docs/guide.md && git commit -m asked && git rebase side"
+    agent, line = SimulatedAgent(box, repo), "git add docs/guide.md && git commit -m asked && git rebase side"
     box.write("docs/guide.md", cwd=repo)
-    assert agent.asks(line) == FREE
+    assert agent.dry_run(line).reason == FREE
     box.write("src/a.py", cwd=repo)
-    assert "uncommitted edits of src/a.py" in agent.asks(line.replace("rebase", "switch"))
+    assert "uncommitted edits of src/a.py" in agent.dry_run(line.replace("rebase", "switch")).reason
 
 
 def test_a_command_takes_over_what_a_session_left_behind(box: Box, repo: Path) -> None:
     """As an edit tool does."""
-    gone, agent = Agent(box, repo), Agent(box, repo)
-    assert gone.edit("src/a.py") == gone.say("SessionEnd", "end") == FREE
-    assert agent.run("sed -i s/mine/ours/ src/a.py") == agent.run("git commit -qam finished") == FREE
+    gone, agent = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
+    assert gone.write("src/a.py").ok and gone.end_session().text == FREE
+    assert agent.run("sed -i s/mine/ours/ src/a.py").ok and agent.run("git commit -qam finished").ok
 
 
 def test_an_ignored_file_is_free_with_the_commit_of_the_rest(box: Box, repo: Path) -> None:
     """No commit will ever contain it."""
-    agent, other = Agent(box, repo), Agent(box, repo)
-    assert agent.edit(".env") == agent.edit("src/a.py") == FREE
-    assert "is working on" in other.edit(".env")
-    assert agent.run("git commit -qam done") == other.asks("git switch side") == other.edit(".env") == FREE
+    agent, other = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
+    assert agent.write(".env").ok and agent.write("src/a.py").ok
+    assert "is working on" in other.write(".env", check=False).refusal
+    assert agent.run("git commit -qam done").ok
+    assert other.dry_run("git switch side").reason == FREE
+    assert other.write(".env").ok
 
 
 def test_an_agent_hears_of_a_commit_past_the_hooks(box: Box, repo: Path) -> None:
     """As an editor's own Git makes it."""
-    agent = Agent(box, repo)
-    assert agent.edit("src/a.py") == FREE
+    agent = SimulatedAgent(box, repo)
+    assert agent.write("src/a.py").ok
     box.done("git", *PAST, "commit", "-qam", "unasked", cwd=repo)
-    assert "Somebody has committed src/a.py" in agent.say("PostToolUse", "after", path="none")
+    assert "Somebody has committed src/a.py" in agent.end_edit("none").text
 
 
 @pytest.mark.parametrize("new", [1, 60])
 @pytest.mark.parametrize(("advice", "left"), [("Commit only your own", " M docs/guide.md\n"), ("If you were", "")])
 def test_the_commands_in_a_refusal_work(box: Box, repo: Path, new: int, advice: str, left: str) -> None:
     """In a subdirectory, with a renamed file, and with new ones that the refused `git add` has not staged."""
-    agent = Agent(box, repo / "src")
+    agent = SimulatedAgent(box, repo / "src")
     box.write("docs/guide.md", cwd=repo)
-    assert agent.run(f'git mv b.py c.py; for n in $(seq {new}); do echo >"new $n"; done') == FREE
-    (line,) = [line for line in agent.asks("git add -A && git commit -m all").splitlines() if line.startswith(advice)]
-    assert agent.run(f"export GIT_EDITOR='echo own >'; {line.partition(':')[2]}") == FREE
+    assert agent.run(f'git mv b.py c.py; for n in $(seq {new}); do echo >"new $n"; done').ok
+    (line,) = [
+        line for line in agent.dry_run("git add -A && git commit -m all").reason.splitlines() if line.startswith(advice)
+    ]
+    assert agent.run(f"export GIT_EDITOR='echo own >'; {line.partition(':')[2]}").ok
     assert box.done("git", "status", "--porcelain", cwd=repo) == left
 
 
@@ -764,8 +786,8 @@ def test_an_index_that_was_left_behind_is_nobodys_work(box: Box, repo: Path) -> 
     box.write("src/a.py", cwd=repo)
     box.done("git", *PAST, "commit", "-qam", "first", cwd=repo)
     box.done("git", "read-tree", "HEAD^", cwd=repo)
-    agent = Agent(box, repo)
-    assert agent.edit("src/a.py") == agent.run("git commit -qam mine") == FREE
+    agent = SimulatedAgent(box, repo)
+    assert agent.write("src/a.py").ok and agent.run("git commit -qam mine").ok
 
 
 @pytest.mark.parametrize(
@@ -779,75 +801,77 @@ def test_an_index_that_was_left_behind_is_nobodys_work(box: Box, repo: Path) -> 
 )
 def test_a_file_staged_by_mistake_outlives_a_conflict(box: Box, repo: Path, begin: str, end: str) -> None:
     """It is neither thrown away nor committed, and the agent is told how to go on without it."""
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     _diverge(box, repo)
-    assert agent.run(f"! git {begin} side") == agent.edit("src/a.py", "both\n") == FREE
+    assert agent.run(f"! git {begin} side").ok and agent.write("src/a.py", "both\n").ok
     box.write("notes.txt", cwd=repo)
     if "--abort" in end:
-        assert "notes.txt (not this agent's)" in agent.asks(f"git add -A && {end}")
-    assert agent.run("git add -A") == FREE
-    refused = agent.run(f"! {end} 2>.git/said") or (repo / ".git/said").read_text()
+        assert "notes.txt (not this agent's)" in agent.dry_run(f"git add -A && {end}").reason
+    assert agent.run("git add -A").ok
+    ended = agent.run(f"! {end} 2>.git/said", check=False)
+    assert ended.refusal or ended.ok
+    refused = ended.refusal or (repo / ".git/said").read_text()
     (way,) = [line.partition(":")[2] for line in refused.splitlines() if line.startswith("Unstage it")]
-    assert agent.run(way) == agent.run(end) == FREE
+    assert agent.run(way).ok and agent.run(end).ok
     assert box.done("git", "status", "--porcelain", cwd=repo) == "?? notes.txt\n"
 
 
 def test_an_ignored_file_that_a_person_writes_during_a_session_stays(box: Box, repo: Path) -> None:
-    agent = Agent(box, repo)
-    assert agent.edit(".env") == agent.asks("git clean -fdX") == FREE
+    agent = SimulatedAgent(box, repo)
+    assert agent.write(".env").ok and agent.dry_run("git clean -fdX").reason == FREE
     os.utime(box.write("src/.env", cwd=repo), (0, time.time() + 60))
-    assert "work: src/.env (not this agent's)" in agent.asks("git clean -fdX")
+    assert "work: src/.env (not this agent's)" in agent.dry_run("git clean -fdX").reason
 
 
 def test_an_agent_that_switches_back_is_not_told_of_the_branch_it_left(box: Box, repo: Path) -> None:
-    one, two = Agent(box, repo), Agent(box, repo)
-    assert two.run("ls") == one.run("git switch -q side") == FREE
-    assert two.say("PreToolUse", "shell", command="git switch main") == FREE
+    one, two = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
+    assert two.run("ls").ok and one.run("git switch -q side").ok
+    assert two.begin_command("git switch main").text == FREE
     box.done("git", "switch", "-q", "main", cwd=repo)
-    assert two.ended() == FREE
-    assert "is on main now" in one.say("PostToolUse", "after", path="none")
+    assert two.end().told == FREE
+    assert "is on main now" in one.end_edit("none").text
 
 
 def test_taking_one_side_of_a_conflict_is_no_loss_of_work(box: Box, repo: Path) -> None:
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     _diverge(box, repo)
-    assert agent.edit("src/a.py") == agent.run("git commit -qam mine") == FREE
-    assert agent.run("! git merge side") == agent.run("git checkout --ours src/a.py") == FREE
+    assert agent.write("src/a.py").ok and agent.run("git commit -qam mine").ok
+    assert agent.run("! git merge side").ok and agent.run("git checkout --ours src/a.py").ok
     command = "git add src/a.py && git commit -q --no-edit"
-    assert agent.say("PreToolUse", "shell", command=command) == FREE
-    box.done("bash", "-c", command, cwd=repo, env=agent.env)
-    assert agent.ended() == FREE
+    assert agent.begin_command(command).text == FREE
+    box.done("bash", "-c", command, cwd=repo, env=agent.shell_env)
+    assert agent.end().told == FREE
 
 
 def test_what_a_merge_has_staged_itself_does_not_keep_it_from_being_given_up(box: Box, repo: Path) -> None:
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     _diverge(box, repo)
     box.done("git", "merge", "--no-commit", "-Xtheirs", "side", cwd=repo)
-    time.sleep(0.2)
-    assert agent.run("git merge --abort") == FREE
+    until_files_are_newer(box)
+    assert agent.run("git merge --abort").ok
     assert box.done("git", "status", "--porcelain", cwd=repo) == ""
 
 
-def _edit_what_is_brought(box: Box, repo: Path, verb: str, name: str = "src/b.py") -> Agent:
+def _edit_what_is_brought(box: Box, repo: Path, verb: str, name: str = "src/b.py") -> SimulatedAgent:
     """An agent resolves the conflict of its operation, and a person adds to a file that came without one."""
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     box.write("src/b.py", "brought\n", cwd=repo)
     _diverge(box, repo)
     (repo / "src/b.py").rename(repo / name)
     box.done("git", "add", "src", cwd=repo)
     box.done("git", *PAST, "commit", "-q", "--amend", "--no-edit", cwd=repo)
-    assert agent.run(f"! git {verb} side") == agent.edit("src/a.py", "both\n") == agent.run("git status") == FREE
-    time.sleep(0.2)
+    assert agent.run(f"! git {verb} side").ok and agent.write("src/a.py", "both\n").ok and agent.run("git status").ok
+    until_files_are_newer(box)
     box.write(name, "brought\nunfinished\n", cwd=repo)
-    time.sleep(0.2)
+    until_files_are_newer(box)
     return agent
 
 
 @pytest.mark.parametrize("verb", ["merge", "cherry-pick"])
 def test_a_persons_edit_of_what_a_merge_brings_stays_out_of_its_commit(box: Box, repo: Path, verb: str) -> None:
     agent = _edit_what_is_brought(box, repo, verb)
-    assert "of others: src/b.py" in agent.asks("git add -A && git commit -qm merged")
-    assert agent.run("git add src/a.py && git commit -qm merged") == FREE
+    assert "of others: src/b.py" in agent.dry_run("git add -A && git commit -qm merged").reason
+    assert agent.run("git add src/a.py && git commit -qm merged").ok
     assert box.done("git", "show", "HEAD:src/a.py", "HEAD:src/b.py", cwd=repo) == "both\nbrought\n"
     assert (repo / "src/b.py").read_text() == "brought\nunfinished\n"
 
@@ -856,55 +880,55 @@ def test_a_persons_edit_of_what_a_merge_brings_stays_out_of_its_commit(box: Box,
 def test_nobody_is_told_to_unstage_what_a_merge_brings(box: Box, repo: Path, name: str) -> None:
     """The commit would lack it, and Git would count it as merged."""
     agent = _edit_what_is_brought(box, repo, "merge", name)
-    refused = agent.asks("git add -A && git commit -qm merged")
+    refused = agent.dry_run("git add -A && git commit -qm merged").reason
     assert f"of others: {name}" in refused and "reset" not in refused
-    assert agent.run(refused.rpartition(":  ")[2]) == agent.run("git commit -qam merged") == FREE
+    assert agent.run(refused.rpartition(":  ")[2]).ok and agent.run("git commit -qam merged").ok
     assert box.done("git", "show", f"HEAD:{name}", cwd=repo) == "brought\nunfinished\n"
 
 
 def test_an_agent_formats_what_a_persons_merge_brings(box: Box, repo: Path) -> None:
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     _diverge(box, repo)
     box.done("git", "merge", "--no-commit", "-Xtheirs", "side", cwd=repo)
     box.write(".git/format", "echo formatted >src/a.py\n", cwd=repo)
-    time.sleep(0.2)
-    assert agent.run(". .git/format") == agent.run("git add -A && git commit -qm merged") == FREE
+    until_files_are_newer(box)
+    assert agent.run(". .git/format").ok and agent.run("git add -A && git commit -qm merged").ok
 
 
 def test_a_persons_edit_of_what_a_merge_brings_outlives_its_abort(box: Box, repo: Path) -> None:
     agent = _edit_what_is_brought(box, repo, "merge")
-    assert agent.run("git add -A") == FREE
-    why, way = agent.asks("git merge --abort").splitlines()
+    assert agent.run("git add -A").ok
+    why, way = agent.dry_run("git merge --abort").reason.splitlines()
     assert why.endswith("git merge --abort would take away unfinished work: src/b.py (not this agent's)")
-    assert agent.run(way.rpartition(":  ")[2]) == agent.run("git merge --abort") == FREE
+    assert agent.run(way.rpartition(":  ")[2]).ok and agent.run("git merge --abort").ok
     assert (repo / "src/b.py").read_text() == "brought\nunfinished\n"
 
 
 @pytest.mark.parametrize("end", ["git rebase --abort", "git add -A && git -c core.editor=true rebase --continue"])
 def test_an_agent_is_not_warned_of_its_own_rebase(box: Box, repo: Path, end: str) -> None:
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     _diverge(box, repo)
-    assert agent.run("! git rebase side") == agent.edit("src/a.py", "both\n") == agent.run(end) == FREE
-    assert "changed under you" not in box.done("synapse-git", "inbox", cwd=repo, env=agent.env)
+    assert agent.run("! git rebase side").ok and agent.write("src/a.py", "both\n").ok and agent.run(end).ok
+    assert "changed under you" not in box.done("synapse-git", "inbox", cwd=repo, env=agent.shell_env)
 
 
 def test_a_pathspec_that_only_the_shell_knows_is_recorded_and_its_loss_reported(box: Box, repo: Path) -> None:
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     file = box.write("docs/guide.md", "by hand\n", cwd=repo)
-    assert agent.asks('git clean -fd "$X"; git stash push -- "$X"; git stash pop') == FREE
-    assert "docs/guide.md" in agent.asks('git restore "$X" docs')
-    assert agent.check('git checkout -- "$X"') == ("allow", "")
-    box.done("git", "checkout", "--", "docs", cwd=repo, env=agent.env)
-    assert "synapse-git recover" in agent.ended()
+    assert agent.dry_run('git clean -fd "$X"; git stash push -- "$X"; git stash pop').reason == FREE
+    assert "docs/guide.md" in agent.dry_run('git restore "$X" docs').reason
+    assert agent.begin_command('git checkout -- "$X"').ok
+    box.done("git", "checkout", "--", "docs", cwd=repo, env=agent.shell_env)
+    assert "synapse-git recover" in agent.end().told
     box.done("synapse-git", "recover", "docs/guide.md", cwd=repo)
     assert file.read_text() == "by hand\n"
 
 
 def test_files_from_a_wildcard_or_a_listing_are_not_named(box: Box, repo: Path) -> None:
-    earlier, agent = Agent(box, repo), Agent(box, repo)
-    assert earlier.edit("src/a.py") == earlier.say("SessionEnd", "end") == FREE
+    earlier, agent = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
+    assert earlier.write("src/a.py").ok and earlier.end_session().text == FREE
     for command in ("git checkout -- src/*.py", "git restore $(git diff --name-only)"):
-        assert "left by an earlier session" in agent.asks(command)
-    assert agent.run("git restore src/a.py") == FREE
+        assert "left by an earlier session" in agent.dry_run(command).reason
+    assert agent.run("git restore src/a.py").ok
     box.write("docs/guide.md", cwd=repo)
-    assert "of others: docs/guide.md" in agent.asks("git add $(git diff --name-only) && git commit -m x")
+    assert "of others: docs/guide.md" in agent.dry_run("git add $(git diff --name-only) && git commit -m x").reason

@@ -8,7 +8,8 @@ import pytest
 
 from synapse_git.base import constants
 from synapse_hub.guard.calls import unchecked
-from tests.agents.harness import Session
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import InstalledHooks
 
 RESET = "git reset -q --hard"
 
@@ -29,13 +30,12 @@ def agent(box, broken_git, repo):
     """A session in a checkout where the person has an unfinished edit."""
     box.done("synapse-git", "agents", "install", "claude", "--user")
     box.write("src/b.py", "by hand\n")
-    return Session(box, "claude", "one", box.home, cwd=repo)
+    return SimulatedAgent(box, repo, "one", route=InstalledHooks)
 
 
 def decision(agent, command):
-    (ended,) = agent.fire("PreToolUse", agent.payload("shell", command=command), "Bash")
-    said = json.loads(ended.out).get("hookSpecificOutput", {})
-    return said.get("permissionDecision", "pass"), said.get("permissionDecisionReason", said.get("additionalContext"))
+    call = agent.begin_command(command)
+    return call.decision, call.text
 
 
 @pytest.mark.parametrize("where", ["git", "file"])
@@ -48,26 +48,26 @@ def test_a_wrong_setting_leaves_the_defaults_and_is_told_once(box, agent, where)
     verdict, reason = decision(agent, RESET)
     assert verdict == "ask"
     assert "src/b.py (not this agent's)" in reason
-    assert named in agent.say("PostToolUse", "after", path="none")
-    assert named not in agent.say("PostToolUse", "after", path="none")
+    assert named in agent.end_edit("none").text
+    assert named not in agent.end_edit("none").text
     assert named in box.synapse("status").text
 
 
 def test_when_git_fails_a_discard_is_denied_and_the_rest_is_marked(box, agent, broken_git):
-    assert decision(agent, "true")[0] == "pass"
+    assert decision(agent, "true")[0] == "allow"
     broken_git.write_text("echo 'fatal: input/output error' >&2; exit 128")
     verdict, reason = decision(agent, RESET)
     assert verdict == "deny"
     assert "input/output error" in reason
     verdict, note = decision(agent, "git switch -q elsewhere")
-    assert verdict == "pass"
+    assert verdict == "allow"
     assert "not checked" in note
     broken_git.write_text("")
     assert "1 call of an agent was not checked" in box.synapse("status").text
 
 
 def test_a_slow_git_is_given_up_before_the_agent_gives_up(agent, broken_git):
-    assert decision(agent, "true")[0] == "pass"
+    assert decision(agent, "true")[0] == "allow"
     broken_git.write_text("exec sleep 20")
     began = time.monotonic()
     assert decision(agent, RESET)[0] == "deny"
@@ -76,7 +76,7 @@ def test_a_slow_git_is_given_up_before_the_agent_gives_up(agent, broken_git):
 
 
 def test_a_disk_that_cannot_be_read_denies(agent, repo):
-    assert decision(agent, "true")[0] == "pass"
+    assert decision(agent, "true")[0] == "allow"
     (repo / ".git/index").write_bytes(b"damaged")
     verdict, reason = decision(agent, RESET)
     assert verdict == "deny"

@@ -9,18 +9,19 @@ import pytest
 
 from synapse_git.cli.common.agent_setup import asking
 from synapse_hooks.agents.coding_agents import CODING_AGENTS
-from tests.agents.agents import HARNESSES, KINDS, OpenCode, agent
-from tests.agents.harness import installed_as, named
 from tests.box import PROGRAMS, Box
 from tests.faults.scale import variants
 from tests.hooking import claim, refused
 from tests.hub.guard.calls.test_claude import held
-from tests.hub.team.hosts import until
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.programs import AGENT_PROGRAMS, EDIT_TOOLS, installed_as, named
+from tests.simulated_agent.routes import InstalledHooks
+from tests.waiting import until
 
 FREE = ""
 
 
-@pytest.fixture(params=HARNESSES)
+@pytest.fixture(params=AGENT_PROGRAMS)
 def harness(request: pytest.FixtureRequest) -> str:
     """Each of them; OpenCode only where there is a node to run its plugin."""
     return str(request.param)
@@ -36,50 +37,52 @@ def project(box: Box, repo: Path, harness: str) -> Path:
 def test_two_agents_in_a_checkout(box: Box, harness: str, project: Path) -> None:
     """A free file is claimed in silence, a claimed one refused with the name of whoever has it, until the end."""
     claim(box, "ana", "docs", task="guide")
-    one, two = (agent(box, harness, name, project) for name in ("s1", "s2"))
-    for kind in KINDS[harness]:
-        reason = one.edit(project / "docs/guide.md", kind)
+    one, two = (SimulatedAgent(box, project, name, program=harness, route=InstalledHooks) for name in ("s1", "s2"))
+    for kind in EDIT_TOOLS[harness]:
+        reason = one.begin_edit(project / "docs/guide.md", kind).text
         assert "SCOPE_CONFLICT" in reason
         assert "docs/guide.md is held by ana (task guide) until" in reason
     assert held(box) == {}
-    assert one.edit(project / "src/a.py") == FREE
+    assert one.begin_edit(project / "src/a.py").text == FREE
     me = named(box, harness, "s1")
     assert held(box) == {me: ["src/a.py"]} and me == f"{installed_as(harness)}-1"
-    assert me in two.edit(project / "src/a.py")
-    assert "ana" in two.command("echo x >> docs/guide.md")
-    assert two.command("cat docs/guide.md") == FREE
-    heard = one.edited(project / "src/a.py")
+    assert me in two.begin_edit(project / "src/a.py").text
+    assert "ana" in two.begin_command("echo x >> docs/guide.md").text
+    assert two.begin_command("cat docs/guide.md").text == FREE
+    heard = one.end_edit(project / "src/a.py").text
     assert heard == FREE or "was refused an edit of src/a.py, which you hold" in heard
-    assert one.end() == FREE
-    assert two.edit(project / "src/a.py") == FREE
+    assert one.end_session().text == FREE
+    assert two.begin_edit(project / "src/a.py").text == FREE
 
 
-@pytest.mark.parametrize("harness", variants(HARNESSES, short=["claude", "cursor", "gemini"]))
+@pytest.mark.parametrize("harness", variants(AGENT_PROGRAMS, short=["claude", "cursor", "gemini"]))
 def test_a_session_hears_what_others_hold(box: Box, harness: str, project: Path) -> None:
     """And by what name others know it. Nothing, where it is alone."""
-    assert agent(box, harness, "s1", project).start() == FREE
+    assert SimulatedAgent(box, project, "s1", program=harness, route=InstalledHooks).start_session().text == FREE
     claim(box, "ana", "docs", task="guide")
-    first, second = agent(box, harness, "s2", project).start().splitlines()
+    first, second = (
+        SimulatedAgent(box, project, "s2", program=harness, route=InstalledHooks).start_session().text.splitlines()
+    )
     assert first.startswith(f"You are {named(box, harness, 's2')} here. Others work in this checkout")
     assert second == "  ana: docs (for 59 min more at most)"
 
 
-@pytest.mark.parametrize("harness", variants(HARNESSES, short=["claude", "codex", "copilot"]))
+@pytest.mark.parametrize("harness", variants(AGENT_PROGRAMS, short=["claude", "codex", "copilot"]))
 def test_a_message_is_shown_once(box: Box, harness: str, project: Path) -> None:
     """At the start, and after an edit if one has come since; quiet otherwise."""
-    session = agent(box, harness, "s1", project)
-    assert session.start() == FREE
-    assert session.edit(project / "src/a.py") == session.edited(project / "src/a.py") == FREE
+    session = SimulatedAgent(box, project, "s1", program=harness, route=InstalledHooks)
+    assert session.start_session().text == FREE
+    assert session.begin_edit(project / "src/a.py").text == session.end_edit(project / "src/a.py").text == FREE
     me = named(box, harness, "s1")
     box.done("synapse-git", "send", "--to", me, "one", agent="ana")
-    assert "\n> one\n" in session.edited(project / "src/a.py")
-    assert session.edited(project / "src/a.py") == FREE
+    assert "\n> one\n" in session.end_edit(project / "src/a.py").text
+    assert session.end_edit(project / "src/a.py").text == FREE
     box.done("synapse-git", "send", "--to", me, "two", agent="ana")
     # OpenCode asks once in a session.
-    told = session.start() or session.edited("none")
+    told = session.start_session().text or session.end_edit("none").text
     assert "\n> two\n" in told
     assert "> one" not in told
-    assert session.edited(project / "src/a.py") == FREE
+    assert session.end_edit(project / "src/a.py").text == FREE
 
 
 def test_install_and_uninstall_leave_no_trace(box: Box, harness: str, project: Path) -> None:
@@ -94,51 +97,52 @@ def test_install_and_uninstall_leave_no_trace(box: Box, harness: str, project: P
     assert not Path(CODING_AGENTS[harness].users(box.env)).parent.exists()
 
 
-@pytest.mark.parametrize("harness", [name for name in ("codex", "opencode", "opencode2") if name in HARNESSES])
+@pytest.mark.parametrize("harness", [name for name in ("codex", "opencode", "opencode2") if name in AGENT_PROGRAMS])
 def test_a_patch_is_all_or_nothing(box: Box, harness: str, project: Path) -> None:
     """Added, updated, moved and deleted files count, content that looks like a name does not."""
-    patcher = agent(box, harness, "s1", project)
+    patcher = SimulatedAgent(box, project, "s1", program=harness, route=InstalledHooks)
     claim(box, "ana", "gone.txt")
-    assert "gone.txt is held by ana" in patcher.edit("docs/new.md", "patch")
+    assert "gone.txt is held by ana" in patcher.begin_edit("docs/new.md", "patch").text
     assert held(box) == {}
     box.done("synapse-git", "release", "-t", "t1", "--agent", "ana", cwd=project)
-    assert patcher.edit("docs/new.md", "patch") == FREE
+    assert patcher.begin_edit("docs/new.md", "patch").text == FREE
     paths = ["docs/new.md", "gone.txt", "new/one.py", "src/b.py"]
     assert held(box) == {named(box, harness, "s1"): paths}
 
 
-@pytest.mark.parametrize("harness", [name for name in ("opencode", "opencode2") if name in HARNESSES])
+@pytest.mark.parametrize("harness", [name for name in ("opencode", "opencode2") if name in AGENT_PROGRAMS])
 def test_a_plugin_names_the_session_to_its_shell_and_its_subagents(box: Box, harness: str, project: Path) -> None:
     """The variable that `identity` knows; a session with a parent is a subagent of it."""
-    session, child = (agent(box, harness, name, project) for name in ("s1", "c1"))
-    assert isinstance(session, OpenCode) and isinstance(child, OpenCode)
-    assert session.call("shell", "shell", {"command": "true"}) == "s1"
-    assert child.call("before", "edit", {"filePath": str(project / "src/a.py")}, parent="s1") == FREE
+    session, child = (
+        SimulatedAgent(box, project, name, program=harness, route=InstalledHooks) for name in ("s1", "c1")
+    )
+    assert session.event("shell", tool_name="shell", tool_input={"command": "true"}).text == "s1"
+    assert child.begin("edit", {"filePath": str(project / "src/a.py")}, parent="s1").text == FREE
     (owner,) = held(box)
     assert owner.startswith(f"{named(box, harness, 's1')}/")
-    assert session.edit(project / "src/a.py") == FREE
+    assert session.begin_edit(project / "src/a.py").text == FREE
 
 
-@pytest.mark.parametrize("harness", [name for name in ("opencode", "opencode2") if name in HARNESSES])
+@pytest.mark.parametrize("harness", [name for name in ("opencode", "opencode2") if name in AGENT_PROGRAMS])
 def test_a_plugin_reports_the_tools_of_mcp_servers(box: Box, harness: str, project: Path) -> None:
-    session = agent(box, harness, "s1", project)
+    session = SimulatedAgent(box, project, "s1", program=harness, route=InstalledHooks)
     claim(box, "ana", "docs")
     held_file = {"path": str(project / "docs/guide.md")}
-    assert "held by ana" in session.call("before", "files_write_file", held_file)
-    assert session.call("before", "files_read_file", held_file) == FREE
-    assert session.call("before", "generator_run", {}) == FREE
+    assert "held by ana" in session.begin("files_write_file", held_file).text
+    assert session.begin("files_read_file", held_file).text == FREE
+    assert session.begin("generator_run", {}).text == FREE
     box.write("made.txt")
-    assert session.call("after", "generator_run", {}) == FREE
-    assert session.command("rm made.txt") == FREE
+    assert session.end().text == FREE
+    assert session.begin_command("rm made.txt").text == FREE
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="ancestors are read from /proc")
 @pytest.mark.parametrize("harness", ["cursor", "copilot"])
 def test_a_shell_that_names_no_session_is_known_by_its_ancestors(box: Box, harness: str, project: Path) -> None:
     """The tests' own process stands for the harness: it starts the hook and the shell."""
-    session = agent(box, harness, "s1", project)
+    session = SimulatedAgent(box, project, "s1", program=harness, route=InstalledHooks)
     me = named(box, harness, "s1")
-    assert session.edit(project / "src/a.py") == FREE
+    assert session.begin_edit(project / "src/a.py").text == FREE
     box.write("src/a.py", "a = 2\n", cwd=project)
     refused(box.git("commit", "-qam", "another's", cwd=project, agent="ben"), "src/a.py")
     assert box.run(PROGRAMS / "synapse-git", "check", "src/a.py", cwd=project).code == 0
@@ -176,14 +180,14 @@ def test_instructions_are_ten_lines(box: Box) -> None:
 @pytest.mark.parametrize("harness", ["codex"])
 def test_the_end_of_a_turn_keeps_what_is_not_committed(box: Box, harness: str, project: Path) -> None:
     """A session that goes on has its changes protected, and nothing besides."""
-    session = agent(box, harness, "s1", project)
-    assert session.edit(project / "src/a.py") == FREE
-    session.edited(box.write("src/a.py", "a = 2\n", cwd=project))
-    assert session.edit(project / "src/b.py") == FREE
-    session.say("Stop", "stop")
+    session = SimulatedAgent(box, project, "s1", program=harness, route=InstalledHooks)
+    assert session.begin_edit(project / "src/a.py").text == FREE
+    session.end_edit(box.write("src/a.py", "a = 2\n", cwd=project))
+    assert session.begin_edit(project / "src/b.py").text == FREE
+    session.event("Stop", **session.recorded("stop"))
     assert held(box) == {named(box, harness, "s1"): ["src/a.py"]}
     box.done("git", "commit", "-qam", "mine", cwd=project, env={"CODEX_SESSION_ID": "s1"})
-    session.say("Stop", "stop")
+    session.event("Stop", **session.recorded("stop"))
     assert held(box) == {}
 
 
@@ -193,10 +197,10 @@ def test_a_file_of_a_submodule_belongs_to_its_superproject(box: Box, harness: st
     library = box.init("library")
     allow = ("-c", "protocol.file.allow=always")
     box.done("git", *allow, "submodule", "add", "-q", str(library), "lib", cwd=project)
-    session = agent(box, harness, "s1", project, cwd=project / "lib")
+    session = SimulatedAgent(box, project / "lib", "s1", program=harness, route=InstalledHooks)
     claim(box, "ana", "lib/docs", cwd=project)
-    assert "lib/docs/guide.md is held by ana" in session.edit(project / "lib/docs/guide.md")
-    assert session.edit("src/a.py") == FREE
+    assert "lib/docs/guide.md is held by ana" in session.begin_edit(project / "lib/docs/guide.md").text
+    assert session.begin_edit("src/a.py").text == FREE
     assert held(box) == {named(box, harness, "s1"): ["lib/src/a.py"]}
 
 

@@ -11,8 +11,10 @@ import subprocess
 import pytest
 
 from synapse_git.base import trusted_programs
+from synapse_git.client.hook_protocol import ATTENDED
 from synapse_git.repo import git
-from tests.agents.commanding import Agent, sh
+from tests.hub.guard.commanding import sh
+from tests.simulated_agent.agent import SimulatedAgent
 
 LOOK_ALIKES = "git find grep egrep sed gsed awk cut tr sort uniq head tail sh false ssh gpg findmnt notify-send"
 # `arm` configures the programs of the repository in the current directory, and leaves files that Git has to read.
@@ -89,18 +91,18 @@ def test_no_program_of_a_repository_or_a_line_runs(box, tmp_path):
         marker.unlink()
     planted = f":.:node_modules/.bin:{root}/.venv/bin:{box.home}/linked:{box.home}/bin"
     box.done("synapse-git", "hub", "start", cwd=box.home, env={"PATH": f"{planted}:{box.env['PATH']}"})
-    agent, other = Agent(box, root), Agent(box, root)
-    assert not other.edit("CHANGELOG.md", "1\nother\n")
+    agent, other = (SimulatedAgent(box, root, env={ATTENDED: "1"}) for _ in range(2))
+    assert other.write("CHANGELOG.md", "1\nother\n").ok
 
-    assert "src/a.py" in agent.asks("git diff --name-only | grep src | xargs git checkout --")
-    assert "src/a.py" in agent.asks("find src -name '*.py' -delete")
-    assert "would" in agent.asks("cd lib; git ls-files -m | xargs git checkout --")
+    assert "src/a.py" in agent.dry_run("git diff --name-only | grep src | xargs git checkout --").reason
+    assert "src/a.py" in agent.dry_run("find src -name '*.py' -delete").reason
+    assert "would" in agent.dry_run("cd lib; git ls-files -m | xargs git checkout --").reason
     places = (".", "lib", "nested", "forged", "embedded", "bare", box.home / "outside")
     for line in [*LINES, *(f"cd {place}; {line}" for place in places for line in IN_EACH_REPOSITORY)]:
-        assert "could not be checked" not in agent.asks(line), line
+        assert "could not be checked" not in agent.dry_run(line).reason, line
         assert not os.listdir(markers), line
     # What only a fetch could tell stays unchecked.
-    agent.fire("PreToolUse", agent.payload("shell", command="cd partial; git checkout HEAD:f; git stash"), "Bash")
+    agent.begin_command("cd partial; git checkout HEAD:f; git stash")
     assert not os.listdir(markers)
 
     box.done("git", "status", cwd=root)
@@ -141,7 +143,7 @@ def test_a_filtered_file_of_a_submodule_is_not_undone_and_is_committed_through_i
     box.done("synapse-git", "install")
     box.done("synapse-git", "agents", "install", "claude", "--user")
     sh(box, root, FILTERED_SUBMODULE)
-    assert not Agent(box, root).edit("lib/f", "NEW\n")
+    assert SimulatedAgent(box, root, env={ATTENDED: "1"}).write("lib/f", "NEW\n").ok
     undone = box.synapse("undo", "claude-1", cwd=root / "lib")
     assert undone.code and "runs none in a submodule" in undone.text
     assert (root / "lib/f").read_text() == "NEW\n"

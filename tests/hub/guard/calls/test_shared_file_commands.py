@@ -6,7 +6,7 @@ import pytest
 
 from synapse_hub.guard.calls import sed_preview
 from synapse_hub.guard.shell.parser import read
-from tests.history.scripted_agent import ScriptedAgent
+from tests.simulated_agent.agent import SimulatedAgent
 
 needs_gnu_sed = pytest.mark.skipif(
     subprocess.run(["sed", "--sandbox", "p"], input=b"", capture_output=True).returncode != 0, reason="needs GNU sed"
@@ -43,7 +43,7 @@ def pair(box, repo):
     """The first agent has added a line to the changelog."""
     box.write("CHANGELOG.md", "- old\n")
     box.done("sh", "-c", "git add . && git commit -qm log && synapse-git agents install claude")
-    one, two = ScriptedAgent(box, "s1", repo), ScriptedAgent(box, "s2", repo)
+    one, two = SimulatedAgent(box, repo, "s1"), SimulatedAgent(box, repo, "s2")
     one.edit("CHANGELOG.md", "- old\n", "- old\n- Add a login page\n")
     return one, two
 
@@ -51,20 +51,20 @@ def pair(box, repo):
 @needs_gnu_sed
 def test_sed_may_add_a_line_but_not_change_another_agents(pair):
     _, two = pair
-    assert not two.bash("sed -i '/login/a - Add a cart' CHANGELOG.md").denied
+    assert two.run("sed -i '/login/a - Add a cart' CHANGELOG.md").ok
     for script in ("s/login/sign-in/", "/login/d"):
-        denied = two.bash(f"sed -i {script} CHANGELOG.md").denied
+        denied = two.run(f"sed -i {script} CHANGELOG.md", check=False).refusal
         assert "lines of claude-1 in CHANGELOG.md" in denied and "added:" not in denied
 
 
 def test_a_command_that_rewords_another_agents_line_is_told_to_both(box, pair):
     one, two = pair
-    assert "uncommitted lines" not in two.bash("echo '- Add a cart' >>CHANGELOG.md").told
-    assert "uncommitted lines" not in two.bash("perl -pi -e 's/a cart/carts/; s/^/  /' CHANGELOG.md").told
-    assert "uncommitted lines" not in one.bash("true").told
+    assert "uncommitted lines" not in two.run("echo '- Add a cart' >>CHANGELOG.md").told
+    assert "uncommitted lines" not in two.run("perl -pi -e 's/a cart/carts/; s/^/  /' CHANGELOG.md").told
+    assert "uncommitted lines" not in one.run("true").told
 
     box.write("reword", "perl -pi -e 's/login/sign-in/' CHANGELOG.md", cwd=box.home)
     for command in ("sh ~/reword", "perl -pi -e 's/ page/ form/' CHANGELOG.md"):
-        assert "changed uncommitted lines of claude-1 in CHANGELOG.md" in two.bash(command).told
-        assert "claude-2 has changed your uncommitted lines in CHANGELOG.md" in one.bash("true").told
-        assert "uncommitted lines" not in two.bash("true").told
+        assert "changed uncommitted lines of claude-1 in CHANGELOG.md" in two.run(command).told
+        assert "claude-2 has changed your uncommitted lines in CHANGELOG.md" in one.run("true").told
+        assert "uncommitted lines" not in two.run("true").told

@@ -11,7 +11,7 @@ from synapse_git.history import line_matching, line_owners, sharing
 from synapse_git.history.writers import Writer
 from synapse_git.repo import checkout, guard_settings
 from synapse_hub.guard.calls import edit_preview
-from tests.history.scripted_agent import ScriptedAgent
+from tests.simulated_agent.agent import SimulatedAgent
 
 ANA, BEN = Writer(("ana",)), Writer(("ben",))
 PATHS = ("CHANGELOG.md", "docs/Changes.rst", "web/package.json", "uv.lock", ".gitignore", "a b.txt", "src/a.py")
@@ -104,57 +104,58 @@ def pair(box, repo):
     box.done("git", "add", ".")
     box.done("git", "commit", "-qm", "log")
     box.done("synapse-git", "agents", "install", "claude")
-    return ScriptedAgent(box, "s1", repo), ScriptedAgent(box, "s2", repo)
+    return SimulatedAgent(box, repo, "s1"), SimulatedAgent(box, repo, "s2")
 
 
 def test_two_agents_add_to_a_changelog_and_keep_their_lines(box, pair):
     one, two = pair
-    assert one.edit("CHANGELOG.md", "- old\n", "- old\n- one\n") == ("", "", None)
-    assert not two.bash("echo '- two' >>CHANGELOG.md").denied
+    assert one.edit("CHANGELOG.md", "- old\n", "- old\n- one\n").text == ""
+    assert two.run("echo '- two' >>CHANGELOG.md").ok
     assert box.synapse("status", "--json").json()["claims"] == []
 
-    denied = two.edit("CHANGELOG.md", "- one", "- mine").denied
+    denied = two.edit("CHANGELOG.md", "- one", "- mine", check=False).refusal
     assert "lines of claude-1 in CHANGELOG.md:\n  added: - one\n" in denied
-    assert "claude-1" in two.write("CHANGELOG.md", "- old\n- two\n").denied
-    assert "claude-1" in two.bash("echo '- only mine' >CHANGELOG.md").denied
+    assert "claude-1" in two.write("CHANGELOG.md", "- old\n- two\n", check=False).refusal
+    assert "claude-1" in two.run("echo '- only mine' >CHANGELOG.md", check=False).refusal
     for command in ("git commit -qam two", "git commit -qm two CHANGELOG.md", "git add -A && git commit -qm two"):
-        outcome = two.bash(command)
-        assert "CHANGELOG.md" in (outcome.denied or outcome.result.err), command
+        outcome = two.run(command, check=False)
+        assert "CHANGELOG.md" in (outcome.refusal or outcome.result.err), command
         assert box.done("git", "show", "HEAD:CHANGELOG.md") == "- old\n", command
 
     assert "CHANGELOG.md was changed by claude-2 since" in one.edit("CHANGELOG.md", "- one", "- first").told
     assert one.edit("CHANGELOG.md", "- first", "- one").told == ""
 
     box.done("synapse-git", "claim", "CHANGELOG.md", "-t", "release", agent="ana")
-    assert "held by ana" in one.edit("CHANGELOG.md", "- one", "- first").denied
+    assert "held by ana" in one.edit("CHANGELOG.md", "- one", "- first", check=False).refusal
     box.done("synapse-git", "release", "-t", "release", agent="ana")
 
-    one.hook("SessionEnd")
-    assert not two.edit("CHANGELOG.md", "- one", "- mine").denied
+    one.end_session()
+    assert two.edit("CHANGELOG.md", "- one", "- mine").ok
 
 
 def test_a_write_waits_for_the_one_under_way_and_is_checked_against_its_result(box, pair):
     one, two = pair
-    assert not one.begin("Write", {"file_path": str(box.cwd / "CHANGELOG.md"), "content": "- old\n- one\n"})
+    assert not one.begin("Write", {"file_path": str(box.cwd / "CHANGELOG.md"), "content": "- old\n- one\n"}).refusal
     outcomes = []
-    second = threading.Thread(target=lambda: outcomes.append(two.write("CHANGELOG.md", "- old\n- two\n")))
+    second = threading.Thread(target=lambda: outcomes.append(two.write("CHANGELOG.md", "- old\n- two\n", check=False)))
     second.start()
     second.join(0.5)
     assert not outcomes
     box.write("CHANGELOG.md", "- old\n- one\n")
-    one.finish()
+    one.end()
+    one.event("PostToolBatch")
     second.join()
-    assert "added: - one" in outcomes[0].denied
+    assert "added: - one" in outcomes[0].refusal
 
 
 def test_simultaneous_edits_of_any_file_lose_nothing_if_all_are_shared(box, pair):
     box.done("git", "config", guard_settings.SHARE, "*")
-    agents = [*pair, ScriptedAgent(box, "s3", box.cwd)]
+    agents = [*pair, SimulatedAgent(box, box.cwd, "s3")]
 
     def add(agent):
         for number in range(4):
             while "right now" in (
-                denied := agent.edit("src/a.py", "a = 1\n", f"a = 1\n{agent.name}_{number}\n").denied
+                denied := agent.edit("src/a.py", "a = 1\n", f"a = 1\n{agent.session}_{number}\n", check=False).refusal
             ):
                 pass
             assert not denied
@@ -167,6 +168,7 @@ def test_simultaneous_edits_of_any_file_lose_nothing_if_all_are_shared(box, pair
     assert len((box.cwd / "src/a.py").read_text().splitlines()) == 13
     for agent in agents:
         for other in agents:
-            given = {"file_path": str(box.cwd / "src/a.py"), "old_string": f"{other.name}_2", "new_string": "x"}
-            assert bool(agent.begin("Edit", given)) == (other is not agent)
-            agent.finish()
+            given = {"file_path": str(box.cwd / "src/a.py"), "old_string": f"{other.session}_2", "new_string": "x"}
+            assert bool(agent.begin("Edit", given).refusal) == (other is not agent)
+            agent.end()
+            agent.event("PostToolBatch")

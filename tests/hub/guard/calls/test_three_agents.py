@@ -8,9 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.agents.agents import Agent, agent
 from tests.box import Box
 from tests.faults import scale
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import InstalledHooks
 
 FILES = [f"src/{name}.txt" for name in "abcd"]
 # Of each agent: a thousand of all three in the long form, by several seeds.
@@ -21,7 +22,7 @@ SEEDS = range(0, scale.times(3, 15), 3)
 class Worker(threading.Thread):
     """Edits what it may, commits now and then, and checks that what it wrote is there until it was committed."""
 
-    def __init__(self, box: Box, session: Agent, seed: int, last: dict[str, str]) -> None:
+    def __init__(self, box: Box, session: SimulatedAgent, seed: int, last: dict[str, str]) -> None:
         super().__init__()
         self._box = box
         self._session = session
@@ -36,24 +37,23 @@ class Worker(threading.Thread):
             if self._mine and self._choose.random() < 0.3:
                 self._commit()
             else:
-                self._edit(self._choose.choice(FILES), f"{self._session.name} {step}\n")
+                self._edit(self._choose.choice(FILES), f"{self._session.session} {step}\n")
             self._look()
         self._commit()
 
     def _edit(self, path: str, text: str) -> None:
         file = self._session.cwd / path
         if self._choose.random() < 0.3:
-            call = self._session.payload("shell", command=f"echo {text.strip()} > {path}")
+            call = self._session.begin_command(f"echo {text.strip()} > {path}")
             may_write = path in self._mine  # what a command names is checked, and claimed only afterwards
         else:
-            call, may_write = self._session.payload("edit", path=str(file)), True
-        (answer,) = self._session.fire("PreToolUse", call)
-        refused = "permissionDecision" in answer.out
+            call, may_write = self._session.begin_edit(file), True
+        refused = bool(call.refusal)
         self.refused += refused
         if refused or not may_write:
             return
         file.write_text(text)
-        self._session.fire("PostToolUse", call)
+        self._session.end(call)
         self._mine[path] = text
         self.edits += 1
 
@@ -61,7 +61,13 @@ class Worker(threading.Thread):
         if not self._mine:
             return
         ended = self._box.git(
-            "commit", "-qm", self._session.name, "--", *self._mine, cwd=self._session.cwd, env=self._session.env
+            "commit",
+            "-qm",
+            self._session.session,
+            "--",
+            *self._mine,
+            cwd=self._session.cwd,
+            env=self._session.shell_env,
         )
         if ended.code == 0:
             self.last.update(self._mine)
@@ -87,8 +93,7 @@ def test_no_edit_of_anybody_is_lost(box: Box, repo: Path, seed: int) -> None:
     box.done("synapse-git", "agents", "install", "claude", cwd=repo)
     workers = []
     for number in range(3):
-        session = agent(box, "claude", f"s{number}", repo)
-        session.env = {"CLAUDE_CODE_SESSION_ID": session.name}
+        session = SimulatedAgent(box, repo, f"s{number}", route=InstalledHooks)
         workers.append(Worker(box, session, seed + number, {}))
     for worker in workers:
         worker.start()

@@ -1,39 +1,22 @@
 """A tool call from its begin to its end: calls that overlap, that patch and run commands, or that meet a commit."""
 
-import json
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 
 import pytest
 
-from tests.agents.agents import agent
-from tests.hub.team.hosts import until
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import InstalledHooks
+from tests.waiting import until
 
 PATCH = "*** Begin Patch\n*** Update File: {}\n@@\n-a = 1\n+a = 2\n*** End Patch\n"
-
-
-class Call:
-    """One call of a Codex session, whose two hooks a test runs when it likes."""
-
-    def __init__(self, session, given, tool="Bash", call_id=None):
-        self._session, self._tool = session, tool
-        given = {"command": given} if isinstance(given, str) else given
-        about = {"session_id": session.name, "cwd": str(session.cwd), "tool_name": tool, "tool_input": given}
-        self._payload = about | {"tool_use_id": f"call-{id(self)}" if call_id is None else call_id}
-
-    def begin(self):
-        """Why it is denied, '' if it may run."""
-        (ended,) = self._session.fire("PreToolUse", self._payload, self._tool)
-        return json.loads(ended.out).get("hookSpecificOutput", {}).get("permissionDecisionReason", "")
-
-    def end(self):
-        self._session.fire("PostToolUse", self._payload, self._tool)
 
 
 @pytest.fixture
 def codex(box, repo):
     box.done("synapse-git", "agents", "install", "codex")
-    return lambda name: agent(box, "codex", name, repo)
+    return lambda name: SimulatedAgent(box, repo, name, program="codex", route=InstalledHooks)
 
 
 def claimed(box):
@@ -44,55 +27,63 @@ def changed_by(box, writer):
     return box.done("synapse-git", "diff", writer)
 
 
+def begin_patch(session, path):
+    return session.begin("apply_patch", {"command": PATCH.format(path)})
+
+
+def begin_bash(session, command, **payload):
+    """Unlike a recorded payload, each has an id of its own."""
+    return session.begin("Bash", {"command": command}, **payload)
+
+
 def patches(box, session, path):
-    call = Call(session, PATCH.format(path), "apply_patch")
-    assert call.begin() == ""
-    box.write(path, f"by {session.name}\n")
-    call.end()
+    assert begin_patch(session, path).refusal == ""
+    box.write(path, f"by {session.session}\n")
+    session.end()
 
 
 @pytest.mark.parametrize("first_to_end", ["discard", "other"])
 def test_a_claim_ends_with_its_discarded_work_while_another_call_overlaps(box, codex, first_to_end):
     session = codex("one")
     patches(box, session, "src/a.py")
-    discard, other = Call(session, "git checkout -- src/a.py"), Call(session, "ls")
-    assert discard.begin() == other.begin() == ""
+    discard, other = begin_bash(session, "git checkout -- src/a.py"), begin_bash(session, "ls")
+    assert discard.refusal == other.refusal == ""
     if first_to_end == "other":
-        other.end()
+        session.end(other)
     assert claimed(box) == ["src/a.py"]
     box.done("git", "checkout", "--", "src/a.py")
-    discard.end()
+    session.end(discard)
     assert claimed(box) == []
 
 
 def test_a_discard_leaves_the_claim_of_an_edit_that_is_under_way(box, codex):
     session = codex("one")
     patches(box, session, "src/a.py")
-    discard, edit = Call(session, "git checkout -- src/a.py"), Call(session, PATCH.format("src/b.py"), "apply_patch")
-    assert discard.begin() == edit.begin() == ""
+    discard, edit = begin_bash(session, "git checkout -- src/a.py"), begin_patch(session, "src/b.py")
+    assert discard.refusal == edit.refusal == ""
     box.done("git", "checkout", "--", "src/a.py")
-    discard.end()
+    session.end(discard)
     assert claimed(box) == ["src/b.py"]
 
 
 def test_calls_without_ids_are_told_apart_by_their_input(box, codex):
     session = codex("one")
-    quick, slow = Call(session, "make quick", call_id=""), Call(session, "make slow", call_id="")
-    assert quick.begin() == slow.begin() == ""
-    quick.end()
+    quick, slow = (begin_bash(session, command, tool_use_id="") for command in ("make quick", "make slow"))
+    assert quick.refusal == slow.refusal == ""
+    session.end(quick)
     box.write("src/a.py", "by the slow one\n")
-    Call(session, "wrapped by another hook; make slow", call_id="").end()
+    session.end(slow, tool_input={"command": "wrapped by another hook; make slow"})
     box.write("src/b.py", "by hand\n")
     assert "by the slow one" in changed_by(box, "codex-1")
     assert "by hand" not in changed_by(box, "codex-1")
 
 
 def test_a_call_of_an_earlier_hub_ends_in_the_next(box, codex):
-    call = Call(codex("one"), "echo by one >>src/a.py")
-    assert call.begin() == ""
+    session = codex("one")
+    assert begin_bash(session, "echo by one >>src/a.py").refusal == ""
     box.stop_hub()
     box.write("src/a.py", "by one\n")
-    call.end()
+    session.end()
     assert claimed(box) == ["src/a.py"]
     assert "by one" in changed_by(box, "codex-1")
 
@@ -104,25 +95,25 @@ def test_a_command_with_a_patch_is_checked_as_both(box, codex):
     def patching(path):
         return f"apply_patch <<'EOF'\n{PATCH.format(path)}EOF\n"
 
-    assert "src/b.py" in Call(session, f"git checkout -- .\n{patching('src/a.py')}").begin()
-    assert "src/b.py" in Call(session, f"{patching('src/a.py')}rm src/b.py").begin()
-    assert "src/b.py" in Call(session, f"{patching('src/b.py')}make").begin()
-    assert "src/b.py" in Call(session, f"cd src && {patching('b.py')}").begin()
-    assert Call(session, f"cat <<'EOF'\napply_patch\n{PATCH.format('src/b.py')}EOF\n").begin() == ""
+    assert "src/b.py" in begin_bash(session, f"git checkout -- .\n{patching('src/a.py')}").refusal
+    assert "src/b.py" in begin_bash(session, f"{patching('src/a.py')}rm src/b.py").refusal
+    assert "src/b.py" in begin_bash(session, f"{patching('src/b.py')}make").refusal
+    assert "src/b.py" in begin_bash(session, f"cd src && {patching('b.py')}").refusal
+    assert begin_bash(session, f"cat <<'EOF'\napply_patch\n{PATCH.format('src/b.py')}EOF\n").refusal == ""
     assert claimed(box) == ["src/b.py"]
 
-    assert Call(session, f"cd src && {patching('a.py')}").begin() == ""
-    both = Call(session, f"{patching('src/c.py')}make")
-    assert both.begin() == ""
+    assert begin_bash(session, f"cd src && {patching('a.py')}").refusal == ""
+    both = begin_bash(session, f"{patching('src/c.py')}make")
+    assert both.refusal == ""
     box.write("src/c.py", "by one\n")
-    both.end()
+    session.end(both)
     assert claimed(box) == ["src/a.py", "src/b.py", "src/c.py"]
 
 
 def test_an_mcp_tool_of_codex_cannot_overwrite_a_claimed_file(box, repo, codex):
     patches(box, codex("two"), "src/b.py")
     given = {"path": str(repo / "src/b.py"), "content": ""}
-    assert "src/b.py" in Call(codex("one"), given, "mcp__files__write_file").begin()
+    assert "src/b.py" in codex("one").begin("mcp__files__write_file", given).refusal
 
 
 def test_writes_wait_while_a_commits_hooks_have_put_work_aside(box, repo, codex):
@@ -132,17 +123,17 @@ def test_writes_wait_while_a_commits_hooks_have_put_work_aside(box, repo, codex)
     box.write(".git/hooks/pre-commit", f"{hook}git checkout -q -- .; git apply .git/patch\n").chmod(0o755)
     session = codex("one")
     patches(box, session, "src/b.py")
-    writes = [Call(session, "echo more >>src/b.py"), Call(session, "./generate")]
-    writes.append(Call(session, PATCH.format("src/a.py"), "apply_patch"))
+    writes = [partial(begin_bash, session, command) for command in ("echo more >>src/b.py", "./generate")]
+    writes.append(partial(begin_patch, session, "src/a.py"))
     with subprocess.Popen(["git", "commit", "-q", "--allow-empty", "-m", "other"], cwd=repo, env=box.env):
         try:
             until((repo / ".git/aside").exists)
             with ThreadPoolExecutor() as threads:
-                denials = [*threads.map(Call.begin, writes)]
-            reading = Call(session, "cat src/a.py").begin()
+                denials = [*threads.map(lambda begin: begin().refusal, writes)]
+            reading = begin_bash(session, "cat src/a.py").refusal
         finally:
             gate.write_text("\n")
     assert ["put the uncommitted work" in denial for denial in denials] == [True] * 3
     assert reading == ""
-    assert [call.begin() for call in writes] == [""] * 3
+    assert [begin().refusal for begin in writes] == [""] * 3
     assert (repo / "src/b.py").read_text() == "by one\n"

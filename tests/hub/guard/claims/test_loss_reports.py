@@ -4,9 +4,10 @@ import shutil
 
 import pytest
 
-from tests.agents.claude import Claude
 from tests.box import PROGRAMS
-from tests.hub.watch.watching import lost, until
+from tests.hub.watch.watching import lost
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.waiting import until
 
 WORK = "a = 1\nprecious = 'work'\n"
 
@@ -14,25 +15,25 @@ WORK = "a = 1\nprecious = 'work'\n"
 @pytest.fixture
 def pair(box, repo):
     """Two sessions, of which the first has unfinished work in src/a.py."""
-    owner, other = Claude(box), Claude(box)
+    owner, other = SimulatedAgent.started(box), SimulatedAgent.started(box)
     owner.write("src/a.py", WORK)
     return owner, other
 
 
 def test_the_causer_the_writer_and_the_person_each_hear_of_a_loss_once(box, repo, pair):
     owner, other = pair
-    other.script("git checkout -q src")
+    other.run_script("git checkout -q src")
     told = other.heard()
     assert f"This call took away uncommitted work of {owner.name}: src/a.py" in told
-    assert f"{other.name} has taken away your uncommitted work in src/a.py" in owner.next_call()
-    assert owner.next_call() == other.next_call() == ""
+    assert f"{other.name} has taken away your uncommitted work in src/a.py" in owner.heard_by_next_call()
+    assert owner.heard_by_next_call() == other.heard_by_next_call() == ""
     assert f"{other.name} took away work of {owner.name} in src/a.py" in box.synapse("status").text
     assert box.synapse("log").out.count("synapse-git recover") == 1
     until(lambda: "lost" in box.synapse("statusline", stdin=b"{}").out)
     box.done("sh", "-c", told.partition("Bring it back: ")[2].splitlines()[0], cwd=box.home)
     assert (repo / "src/a.py").read_text() == WORK
     assert "took away" not in box.synapse("status").text and lost(box) == {}
-    assert other.hook("PreToolUse", tool_name="Bash", tool_input={"command": "git checkout src"}) == "deny"
+    assert other.begin_command("git checkout src").decision == "deny"
 
 
 def test_the_persons_ignored_and_hidden_files_are_covered(box, repo):
@@ -40,12 +41,12 @@ def test_the_persons_ignored_and_hidden_files_are_covered(box, repo):
     box.done("git", "update-index", "--assume-unchanged", "src/a.py")
     for path in (".env", "src/a.py", "run.log"):
         box.write(path, f"mine in {path}\n")
-    claude = Claude(box)
-    claude.script("echo X=1 >.env; git show HEAD:src/a.py >src/a.py; rm run.log")
+    claude = SimulatedAgent.started(box)
+    claude.run_script("echo X=1 >.env; git show HEAD:src/a.py >src/a.py; rm run.log")
     assert "the person you work for: .env, src/a.py." in claude.heard().replace(" and ", ", ")
     box.done("synapse-git", "recover", ".")
     assert [(repo / path).read_text() for path in (".env", "src/a.py")] == ["mine in .env\n", "mine in src/a.py\n"]
-    assert claude.next_call() == "" and lost(box) == {}
+    assert claude.heard_by_next_call() == "" and lost(box) == {}
 
 
 def test_the_hub_restores_what_an_agent_took_from_another_if_told_to(box, repo, pair):
@@ -54,27 +55,27 @@ def test_the_hub_restores_what_an_agent_took_from_another_if_told_to(box, repo, 
     owner, other = pair
     owner.write("src/new.py", "new = 'file'\n")
     box.write("notes", "by hand\n")
-    other.script("git checkout -q src; rm src/new.py notes")
+    other.run_script("git checkout -q src; rm src/new.py notes")
     assert (repo / "src/a.py").read_text() == WORK and (repo / "src/new.py").exists()
-    assert "It was put back at once" in other.heard() and "It was put back at once" in owner.next_call()
+    assert "It was put back at once" in other.heard() and "It was put back at once" in owner.heard_by_next_call()
     assert lost(box).keys() == {"notes"}
     box.done("git", "checkout", "-q", "src")
-    assert "Somebody has taken away your uncommitted work in src/a.py" in owner.next_call()
+    assert "Somebody has taken away your uncommitted work in src/a.py" in owner.heard_by_next_call()
     assert (repo / "src/a.py").read_text() == "a = 1\n"
 
 
 def test_stashed_work_is_lost_only_when_its_entry_is_dropped(box, repo, pair):
     owner, other = pair
     owner.write("src/new.py", "new\n")
-    other.script("git stash -qu")
-    assert "src/a.py, src/new.py into the stash" in owner.next_call().replace(" and ", ", ")
+    other.run_script("git stash -qu")
+    assert "src/a.py, src/new.py into the stash" in owner.heard_by_next_call().replace(" and ", ", ")
     box.done("git", "stash", "pop", "-q")
-    assert owner.next_call() == "" and lost(box) == {}
-    other.script("git stash -q")
+    assert owner.heard_by_next_call() == "" and lost(box) == {}
+    other.run_script("git stash -q")
     other.heard()
-    other.script("git stash drop -q")
+    other.run_script("git stash drop -q")
     assert f"took away uncommitted work of {owner.name}" in other.heard()
-    assert "(git stash drop)" in owner.next_call()
+    assert "(git stash drop)" in owner.heard_by_next_call()
     box.done("synapse-git", "recover", "src/a.py")
     assert (repo / "src/a.py").read_text() == WORK
 
@@ -94,20 +95,20 @@ def test_what_pre_commit_puts_aside_is_neither_reported_nor_restored(box):
     box.done("sh", "-c", "git add . && git commit -qm hooks && pre-commit install")
     box.done("synapse-git", "install")
     box.done("git", "config", "synapse.watch.onConflict", "restore")
-    owner, other = Claude(box), Claude(box)
+    owner, other = SimulatedAgent.started(box), SimulatedAgent.started(box)
     owner.write("src/a.py", WORK)
     other.write("src/b.py", "b = 2\n")
     other.heard()
-    assert "Stashing unstaged files" in other.run("git add src/b.py && git commit -m b 2>&1")
+    assert "Stashing unstaged files" in other.run("git add src/b.py && git commit -m b 2>&1").result.out
     assert (repo / "src/a.py").read_text() == WORK
-    assert owner.next_call() == other.heard() == "" and lost(box) == {}
+    assert owner.heard_by_next_call() == other.heard() == "" and lost(box) == {}
     owner.run("git commit -qn -m a src/a.py")
 
 
 def test_the_reported_work_comes_back_although_its_destroyer_went_on(box, repo, pair):
     _, other = pair
-    other.script("echo junk >src/a.py")
-    other.script("git checkout -q src")
+    other.run_script("echo junk >src/a.py")
+    other.run_script("git checkout -q src")
     assert lost(box)["src/a.py"]["loss"]
     box.done("synapse-git", "recover", "src")
     assert (repo / "src/a.py").read_text() == WORK and lost(box) == {}
@@ -116,10 +117,10 @@ def test_the_reported_work_comes_back_although_its_destroyer_went_on(box, repo, 
 def test_an_ignored_database_is_lost_when_a_script_resets_it_and_not_when_it_updates_it(box, repo):
     box.write(".git/info/exclude", "*.db\n")
     box.write("dev.db", "\0rows" * 100)
-    claude = Claude(box)
-    claude.script("echo row >>dev.db")
+    claude = SimulatedAgent.started(box)
+    claude.run_script("echo row >>dev.db")
     assert claude.heard() == ""
-    claude.script("head -c 10 /dev/zero >dev.db")
+    claude.run_script("head -c 10 /dev/zero >dev.db")
     assert "the person you work for: dev.db" in claude.heard()
 
 
@@ -127,7 +128,7 @@ def test_an_agent_hears_of_its_new_files_too_when_the_person_stashes_them(box, p
     owner, _ = pair
     owner.write("src/new.py", "new\n")
     box.done("git", "stash", "-qu")
-    notices = [line for line in owner.next_call().splitlines() if "into the stash" in line]
+    notices = [line for line in owner.heard_by_next_call().splitlines() if "into the stash" in line]
     assert all(path in " ".join(notices) for path in ("src/a.py", "src/new.py"))
 
 
@@ -135,24 +136,24 @@ def test_settings_that_a_script_replaces_with_similar_lines_are_lost(box, repo):
     box.write(".git/info/exclude", ".env\n")
     mine = "DATABASE_PASSWORD=hunter2\nSERVICE_TOKEN=sk-8f7a\nPORT=3000\n"
     file = box.write(".env", mine)
-    claude = Claude(box)
-    claude.script("printf 'DATABASE_PASSWORD=example\\nSERVICE_TOKEN=sk-xxxx\\nPORT=3000\\n' >.env")
+    claude = SimulatedAgent.started(box)
+    claude.run_script("printf 'DATABASE_PASSWORD=example\\nSERVICE_TOKEN=sk-xxxx\\nPORT=3000\\n' >.env")
     assert "the person you work for: .env" in claude.heard()
     claude.run("synapse-git recover .env")
     assert file.read_text() == mine
-    claude.script(f"cat >.env <<END\n{mine.replace('3000', '3001')}END")
+    claude.run_script(f"cat >.env <<END\n{mine.replace('3000', '3001')}END")
     assert claude.heard() == "" and lost(box) == {}
 
 
 def test_work_that_a_stash_carries_to_a_new_worktree_is_not_lost(box, pair):
     owner, other = pair
-    other.script("git stash -q && git worktree add -q ../linked && git -C ../linked stash pop -q")
-    assert "took away" not in other.heard() and "taken away" not in owner.next_call()
+    other.run_script("git stash -q && git worktree add -q ../linked && git -C ../linked stash pop -q")
+    assert "took away" not in other.heard() and "taken away" not in owner.heard_by_next_call()
 
 
 @pytest.mark.parametrize("given", ["src", "src/a.py"])
 def test_work_comes_back_after_the_person_has_restored_what_an_agent_deleted(box, repo, pair, given):
-    pair[1].script("rm -r src")
+    pair[1].run_script("rm -r src")
     box.done("git", "checkout", "-q", "src")
     box.done("synapse-git", "recover", given)
     assert (repo / "src/a.py").read_text() == WORK and (repo / "src/b.py").exists()

@@ -10,9 +10,8 @@ import pytest
 
 from synapse_hub.guard.calls import unchecked
 from synapse_hub.guard.dialects import dialect_of
-from tests.agents.harness import PAYLOADS
 
-RECORDED = [*map(json.loads, (PAYLOADS / "recorded.jsonl").read_text().splitlines())]
+RECORDED = [*map(json.loads, Path(__file__).with_name("recorded.jsonl").read_text().splitlines())]
 
 
 @pytest.mark.parametrize("one", RECORDED, ids=lambda one: f"{one['hook']} {one['says'].get('tool_name', '')}")

@@ -13,6 +13,7 @@ from synapse_git.client import hub_client
 from synapse_git.repo import checkout_ids
 from tests.box import Box
 from tests.hooking import PAST, allowed, claim, log, script
+from tests.waiting import until
 
 SETTLED_S = 15.0
 
@@ -25,23 +26,19 @@ def _held(box: Box, agent: str = "ana") -> dict[str, list[str]]:
 
 def _await(box: Box, expected: dict[str, list[str]], agent: str = "ana") -> None:
     """Nobody waits for what the hub does after a commit, but a test does."""
-    patience = time.monotonic() + SETTLED_S
-    while (found := _held(box, agent)) != expected:
-        assert time.monotonic() < patience, found
-        time.sleep(0.05)
+    until(lambda: _held(box, agent) == expected, SETTLED_S)
 
 
 def _denials(box: Box, number: int) -> list[dict[str, Any]]:
     """The evidence in this repository, as soon as there are ``number`` pieces of it."""
     project = "local:" + checkout_ids.lookup(str(box.cwd / ".git"), "repository")
-    patience = time.monotonic() + SETTLED_S
-    while True:
+
+    def denials() -> list[dict[str, Any]]:
         events = box.synapse("log", "--json").json()["events"]
-        found = [event for event in events if event["kind"] == "guard_denial" and event["namespace"] == project]
-        if len(found) >= number:
-            return found
-        assert time.monotonic() < patience, found
-        time.sleep(0.05)
+        return [event for event in events if event["kind"] == "guard_denial" and event["namespace"] == project]
+
+    until(lambda: len(denials()) >= number, SETTLED_S)
+    return denials()
 
 
 @pytest.fixture

@@ -13,7 +13,7 @@ import pytest
 from synapse_git.repo import checkout_ids
 from tests.box import Box
 from tests.hooking import act, allowed, claim, refused, script
-from tests.hub.watch.watching import until
+from tests.waiting import until
 
 WHY = {"SYNAPSE_OVERRIDE": "the build is red"}
 AWAY = {"SYNAPSE_HUB": "/nowhere/hub.sock"}

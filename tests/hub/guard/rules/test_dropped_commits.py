@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import pytest
-
-from tests.agents.commanding import FREE, Agent, box, repo, sh, verdicts, way
+from tests.hub.guard.commanding import FREE, box, repo, sh, verdicts, way
+from tests.simulated_agent.agent import SimulatedAgent
 
 __all__ = ["box", "repo"]
 
@@ -12,8 +11,8 @@ ON_TASK = "git switch -qc fix/task; echo x >>src/a.py; git commit -qam task; git
 
 
 def test_branches_that_a_listing_names_are_judged(box, repo):
-    one, two = Agent(box, repo), Agent(box, repo)
-    assert one.run(ON_TASK) == FREE
+    one, two = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
+    assert one.run(ON_TASK).ok
     dropping = ["git branch | grep -v main | xargs git branch -D", "git branch -D $(git branch --list 'fix/*')"]
     assert verdicts(two, *dropping) == ["deny"] * len(dropping)
     keeping = [
@@ -26,8 +25,8 @@ def test_branches_that_a_listing_names_are_judged(box, repo):
 
 
 def test_a_branch_is_not_rewound_by_switching_to_it_or_from_another_worktree(box, repo):
-    one, two = Agent(box, repo), Agent(box, repo)
-    assert one.run(ON_TASK) == FREE
+    one, two = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
+    assert one.run(ON_TASK).ok
     sh(box, repo, f"git worktree add -q {repo}-w side")
     moving = ["git switch fix/task && git reset --hard main", "git checkout fix/task; git commit --amend -m x"]
     assert verdicts(two, *moving, "git checkout -B side HEAD~1") == ["deny"] * 3
@@ -35,57 +34,57 @@ def test_a_branch_is_not_rewound_by_switching_to_it_or_from_another_worktree(box
 
 
 def test_a_branch_that_a_script_deletes_is_reported_with_the_way_back(box, repo):
-    one, two = Agent(box, repo), Agent(box, repo)
-    assert one.run(ON_TASK) == FREE
-    assert two.check("./tidy.sh") == ("allow", "")
-    box.done("git", "branch", "-D", "fix/task", "side", cwd=repo, env=two.env)
-    told = two.ended("./tidy.sh")
+    one, two = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
+    assert one.run(ON_TASK).ok
+    assert two.begin_command("./tidy.sh").ok
+    box.done("git", "branch", "-D", "fix/task", "side", cwd=repo, env=two.shell_env)
+    told = two.end().told
     assert "fix/task was deleted" in told and "side" not in told
-    assert "fix/task was deleted" in one.say("PostToolUse", "after", path="none")
+    assert "fix/task was deleted" in one.end_edit("none").text
     assert "git branch fix/task" in box.synapse("log", cwd=repo).out
-    assert two.run(told.rpartition(":  ")[2]) == FREE
+    assert two.run(told.rpartition(":  ")[2]).ok
     assert sh(box, repo, "git log -1 --format=%s fix/task") == "task\n"
 
 
 def test_the_strict_hook_refuses_a_deletion_that_the_words_do_not_tell(box, repo):
     box.done("synapse-git", "install", "--strict", cwd=repo)
-    one, two = Agent(box, repo), Agent(box, repo)
-    assert one.run(f"{ON_TASK}; git config my.branch fix/task") == FREE
-    with pytest.raises(AssertionError, match="would drop commits of claude-"):
-        two.run("git branch -D $(git config my.branch)")
-    assert two.run("git pack-refs --all && git branch -M fix/task other && git branch -D side") == FREE
-    assert one.run("git branch -D other") == FREE
+    one, two = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
+    assert one.run(f"{ON_TASK}; git config my.branch fix/task").ok
+    refused = two.run("git branch -D $(git config my.branch)", check=False).result
+    assert refused.code and "would drop commits of claude-" in refused.text
+    assert two.run("git pack-refs --all && git branch -M fix/task other && git branch -D side").ok
+    assert one.run("git branch -D other").ok
 
 
 def test_a_rebase_is_not_aborted_over_inherited_work_that_it_has_committed(box, repo):
-    earlier = Agent(box, repo)
-    assert earlier.edit("new.py") == earlier.say("SessionEnd", "end") == FREE
-    agent = Agent(box, repo)
-    assert agent.run("for b in side main; do git switch -q $b; echo $b >src/a.py; git commit -qam $b; done") == FREE
-    assert agent.run("! git rebase side") == agent.run("echo both >src/a.py; git commit -qam both") == FREE
+    earlier = SimulatedAgent(box, repo)
+    assert earlier.write("new.py").ok and earlier.end_session().text == FREE
+    agent = SimulatedAgent(box, repo)
+    assert agent.run("for b in side main; do git switch -q $b; echo $b >src/a.py; git commit -qam $b; done").ok
+    assert agent.run("! git rebase side").ok and agent.run("echo both >src/a.py; git commit -qam both").ok
     assert verdicts(agent, "git rebase --abort") == ["allow"]
-    assert agent.run("git add -A && git commit -qm more") == FREE
+    assert agent.run("git add -A && git commit -qm more").ok
     assert verdicts(agent, "git rebase --abort") == ["ask"]
-    assert agent.run(way(agent.asks("git rebase --abort"), "Keep them") + " && git rebase --abort") == FREE
+    assert agent.run(way(agent.dry_run("git rebase --abort").reason, "Keep them") + " && git rebase --abort").ok
 
 
 def test_commits_on_a_detached_head_go_with_no_worktree_and_no_switch(box, repo):
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     sh(box, repo, f"git worktree add -q --detach {repo}-w")
     leaving = [f"git worktree remove {repo}-w", f"rm -rf {repo}-w", f"git -C {repo}-w switch side"]
     assert verdicts(agent, leaving[0]) == ["allow"]
     sh(box, repo, f"cd {repo}-w; echo x >>src/a.py; git commit -qam mine")
     assert verdicts(agent, *leaving) == ["ask"] * len(leaving)
-    assert agent.run(way(agent.asks(leaving[0]), "Keep them")) == agent.run(leaving[0]) == FREE
+    assert agent.run(way(agent.dry_run(leaving[0]).reason, "Keep them")).ok and agent.run(leaving[0]).ok
 
 
 def test_an_earlier_sessions_commit_may_be_amended_and_pushed_but_not_dropped(box, repo):
     sh(box, repo, f"git clone -q --bare . {repo}.git; git remote add origin {repo}.git")
-    earlier = Agent(box, repo)
-    assert earlier.run("git switch -qc fix; echo x >>src/a.py; git commit -qam one; git push -qu origin fix") == FREE
-    earlier.say("SessionEnd", "end")
-    agent = Agent(box, repo)
+    earlier = SimulatedAgent(box, repo)
+    assert earlier.run("git switch -qc fix; echo x >>src/a.py; git commit -qam one; git push -qu origin fix").ok
+    earlier.end_session()
+    agent = SimulatedAgent(box, repo)
     assert verdicts(agent, "git push -f origin HEAD~1:fix") == ["ask"]
     sh(box, repo, "echo mine >>docs/guide.md")
-    assert agent.run("echo y >>src/a.py; git commit -q --amend -m better src/a.py && git push -qf") == FREE
+    assert agent.run("echo y >>src/a.py; git commit -q --amend -m better src/a.py && git push -qf").ok
     assert sh(box, repo, "git log -1 --format=%s origin/fix") == "better\n"

@@ -2,30 +2,31 @@
 
 from __future__ import annotations
 
-from tests.agents.commanding import FREE, Agent, box, repo, sh, verdicts
+from tests.hub.guard.commanding import box, repo, sh, verdicts
+from tests.simulated_agent.agent import SimulatedAgent
 
 __all__ = ["box", "repo"]
 
 
 def test_a_rebase_over_the_persons_edit_is_left_to_git_unless_the_edit_may_get_out_of_the_way(box, repo):
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     sh(box, repo, "echo mine >>src/a.py")
-    assert agent.edit("src/b.py") == FREE
+    assert agent.write("src/b.py").ok
     refused = ["git fetch && git rebase side", "git commit -m x src/b.py; git rebase side || git rebase --abort"]
     assert verdicts(agent, *refused) == ["allow"] * len(refused)
     cleared = ["git -c rebase.autoStash=true rebase side", "git config rebase.autostash 1; git rebase side"]
     cleared += ["./prepare.sh && git rebase side", "git update-index --assume-unchanged src/a.py; git rebase side"]
     assert verdicts(agent, *cleared) == ["ask"] * len(cleared)
-    assert agent.run("! git rebase side") == FREE
+    assert agent.run("! git rebase side").ok
     sh(box, repo, "git config rebase.autoStash true")
     assert verdicts(agent, "git rebase side", "git -c rebase.autoStash=no rebase side") == ["ask", "allow"]
-    assert verdicts(Agent(box, repo), "git rebase --no-autostash side") == ["deny"]
+    assert verdicts(SimulatedAgent(box, repo), "git rebase --no-autostash side") == ["deny"]
 
 
 def test_a_removal_without_force_is_left_to_git(box, repo):
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     sh(box, repo, f"echo mine >>src/a.py; git worktree add -q {repo}-w; echo mine | tee {repo}-w/notes >{repo}-w/.env")
-    assert agent.run("! git rm -r src/a.py docs") == agent.run(f"! git worktree remove {repo}-w") == FREE
+    assert agent.run("! git rm -r src/a.py docs").ok and agent.run(f"! git worktree remove {repo}-w").ok
     assert sh(box, repo, f"tail -qn1 src/a.py {repo}-w/notes {repo}-w/.env") == "mine\n" * 3
     assert verdicts(agent, "git rm -f src/a.py", "git commit -am x") == ["ask"] * 2
     sh(box, repo, f"rm {repo}-w/notes")

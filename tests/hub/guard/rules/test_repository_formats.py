@@ -13,10 +13,10 @@ from synapse_git.repo import checkout, refs
 from synapse_hub.checkouts import merge_conflicts
 from synapse_hub.checkouts.head_moves import HeadMoves
 from synapse_hub.guard.work import git_operation
-from tests.agents.agents import agent
 from tests.box import Box
 from tests.hooking import GIT, picture, since
-from tests.hub.team.hosts import until
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.waiting import until
 
 FORMATS = {
     "traditional": (2, 39),
@@ -86,14 +86,14 @@ def test_agents_with_all_of_them(box: Box) -> None:
     make(box, TOGETHER)
     box.done("synapse-git", "install")
     box.done("synapse-git", "agents", "install", "claude")
-    ana, ben = (agent(box, "claude", name, box.cwd) for name in ("ana", "ben"))
+    ana, ben = (SimulatedAgent(box, box.cwd, name) for name in ("ana", "ben"))
     file = box.cwd / "src/b.py"
-    assert ana.edit(file) == ""
-    ana.edited(box.write("src/b.py"))
-    assert "is working on this file" in ben.edit(file)
+    assert ana.begin_edit(file).text == ""
+    ana.end_edit(box.write("src/b.py"))
+    assert "is working on this file" in ben.begin_edit(file).text
     box.done("git", "commit", "-qam", "fix(reset): b", agent="claude-1")
-    until(lambda: "is working on" not in ben.edit(file))
-    assert "would stop at a conflict in src/b.py" in ana.command("git merge side")
+    until(lambda: "is working on" not in ben.begin_edit(file).text)
+    assert "would stop at a conflict in src/b.py" in ana.begin_command("git merge side").text
     assert "main" in [one["branch"] for one in box.synapse("status", "--json").json()["worktrees"]]
 
 

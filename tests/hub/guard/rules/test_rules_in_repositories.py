@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
-import json
-import os
 import subprocess
 from pathlib import Path
 
 import pytest
 
-from tests.agents.commanding import FREE, Agent, box, repo, sh, verdicts, way
-from tests.agents.harness import Session
 from tests.hooking import PAST
+from tests.hub.guard.commanding import FREE, box, repo, sh, verdicts, way
+from tests.simulated_agent.agent import SimulatedAgent
 
 __all__ = ["box", "repo"]
 
@@ -19,7 +17,7 @@ __all__ = ["box", "repo"]
 def test_every_spelling_of_a_discard_asks_the_person(box, repo):
     sh(box, repo, "echo mine >>src/a.py; git config alias.wipe 'reset --hard'; git config alias.w wipe")
     sh(box, repo, "git config alias.nuke '!f() { git checkout -- \"$@\"; }; f'")
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     losing = ["git w", "cd docs && git nuke src", "git -c alias.x=stash x", "git reset --har", "echo >src/a.py"]
     losing += ["git checkout-index -af", "git read-tree --reset -u HEAD", "mkdir x && cd x && git reset --hard"]
     assert verdicts(agent, *losing) == ["ask"] * len(losing)
@@ -35,7 +33,7 @@ def test_every_spelling_of_a_discard_asks_the_person(box, repo):
 
 
 def test_what_survives_elsewhere_may_go(box, repo):
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     sh(box, repo, "echo secret >.env; git worktree add -q .claude/worktrees/x; cp .env .claude/worktrees/x")
     assert verdicts(agent, "git worktree remove x", "rm -rf .claude/worktrees/x") == ["allow"] * 2
     sh(box, repo, "echo more >>.claude/worktrees/x/.env; echo staged >>src/a.py; git add src/a.py")
@@ -49,29 +47,29 @@ def test_a_submodule_is_not_emptied_over_an_edit(box, repo):
     sh(box, repo, "git commit -qm lib; echo mine >>lib/src/a.py")
     losing = ["git submodule deinit -f lib", "git submodule update --force", "git rm -f lib", "rm -rf lib"]
     losing += ["git submodule foreach git reset --hard", "git reset --hard --recurse-submodules"]
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     assert verdicts(agent, *losing) == ["ask"] * len(losing)
     assert verdicts(agent, "git reset --hard", "git submodule update", "git switch -c new") == ["allow"] * 3
 
 
 def test_the_git_dir_and_the_guard_are_left_alone(box, repo):
     sh(box, repo, f"git worktree add -q {repo}-w; git worktree add -q {repo}-gone; rm -r {repo}-gone")
-    agent, linked = Agent(box, repo), Agent(box, Path(f"{repo}-w"))
+    agent, linked = SimulatedAgent(box, repo), SimulatedAgent(box, Path(f"{repo}-w"))
     damaging = ["rm -rf .git", "mv .git /tmp/x", f"rm -rf {repo}", "rm -rf .git/worktrees", "rm .git/index"]
     damaging += [f"rm {repo}-w/.git", "echo x >>.git/config", "git config synapse.land.agents allow"]
     damaging += ["git config --remove-section synapse", "git config core.bare true", "synapse-git uninstall"]
     assert verdicts(agent, *damaging) == ["deny"] * len(damaging)
     fine = [f"rm -r .git/worktrees/{repo.name}-gone", "echo x >>.git/info/exclude", "git config user.email a@b"]
     assert verdicts(agent, *fine) == ["allow"] * len(fine)
-    assert "git config KEY" in agent.edit(".git/config")
-    assert linked.run(way(linked.asks("git config user.email a@b"), "For one") + " --allow-empty -qm x") == FREE
-    assert "synapse-git land" in linked.asks("git update-ref refs/heads/main HEAD")
-    assert linked.run(way(linked.asks("git update-ref refs/heads/main HEAD"), "Move it")) == FREE
+    assert "git config KEY" in agent.write(".git/config", check=False).refusal
+    assert linked.run(way(linked.dry_run("git config user.email a@b").reason, "For one") + " --allow-empty -qm x").ok
+    assert "synapse-git land" in linked.dry_run("git update-ref refs/heads/main HEAD").reason
+    assert linked.run(way(linked.dry_run("git update-ref refs/heads/main HEAD").reason, "Move it")).ok
     assert sh(box, repo, "git log -1 --format=%ae") == "a@b\n"
 
 
 def test_a_lock_may_go_only_if_no_git_holds_it(box, repo):
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     box.write("src/a.py", cwd=repo)
     env = box.env | {"GIT_EDITOR": "echo open; read -r _; echo mine >"}
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
@@ -80,19 +78,19 @@ def test_a_lock_may_go_only_if_no_git_holds_it(box, repo):
         assert verdicts(agent, "rm -f .git/index.lock") == ["deny"]
         committing.communicate(b"\n")
     (repo / ".git/index.lock").touch()
-    assert agent.run("rm .git/index.lock") == FREE
+    assert agent.run("rm .git/index.lock").ok
 
 
 def test_commits_are_protected_from_every_forced_move_until_they_are_merged(box, repo):
-    one, two = Agent(box, repo), Agent(box, repo)
+    one, two = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     sh(box, repo, "seq 20 >list; git add list; git commit -qm list")
-    assert one.run("git switch -qc task; echo 21 >>list; git commit -qam a; echo 22 >>list; git commit -qam b") == FREE
-    assert one.run("git switch -q main") == FREE
+    assert one.run("git switch -qc task; echo 21 >>list; git commit -qam a; echo 22 >>list; git commit -qam b").ok
+    assert one.run("git switch -q main").ok
     forced = ["git branch -D task", "git branch -f task", "git switch -C task", "git branch -M side task"]
     forced += ["git update-ref -d refs/heads/task", "git worktree add -B task ../x", "git fetch . +main:task"]
     assert verdicts(two, *forced) == ["deny"] * len(forced)
     assert verdicts(one, *forced) == ["allow"] * len(forced)
-    assert two.run(way(two.asks(forced[0]), "Keep them")) == two.asks(forced[0]) == FREE
+    assert two.run(way(two.dry_run(forced[0]).reason, "Keep them")).ok and two.dry_run(forced[0]).reason == FREE
     sh(box, repo, "git branch -qD task-kept; sed -i.x s/^1$/one/ list; git commit -qam before")
     sh(box, repo, "git merge -q --squash task; git commit -qm squashed; echo 23 >>list; git commit -qam after")
     assert verdicts(two, "git branch -D task") == ["allow"]
@@ -102,24 +100,24 @@ def test_commits_are_protected_from_every_forced_move_until_they_are_merged(box,
 
 def test_a_forced_push_keeps_the_commits_of_others(box, repo):
     sh(box, repo, f"git clone -q --bare . {repo}.git; git remote add origin {repo}.git; git worktree add -q {repo}-w")
-    one, two = Agent(box, repo), Agent(box, Path(f"{repo}-w"))
-    assert one.edit("src/a.py") == one.run("git commit -qam one && git push -q origin HEAD:fix") == FREE
-    assert two.edit("src/b.py") == two.run("git commit -qam two") == FREE
+    one, two = SimulatedAgent(box, repo), SimulatedAgent(box, Path(f"{repo}-w"))
+    assert one.write("src/a.py").ok and one.run("git commit -qam one && git push -q origin HEAD:fix").ok
+    assert two.write("src/b.py").ok and two.run("git commit -qam two").ok
     assert verdicts(two, "git push -f origin HEAD:fix", "git push origin +HEAD:fix") == ["deny"] * 2
-    with pytest.raises(AssertionError, match="would drop commits of claude-"):
-        two.run("git config my.refspec HEAD:fix; git push -f origin $(git config my.refspec)")
-    assert two.run(way(two.asks("git push -f origin HEAD:fix"), "Take them in")) == FREE
-    assert two.run("git push -q origin HEAD:fix; git commit -q --amend -m better") == FREE
-    assert two.run("git push -qf origin HEAD:fix") == FREE
+    refused = two.run("git config my.refspec HEAD:fix; git push -f origin $(git config my.refspec)", check=False).result
+    assert refused.code and "would drop commits of claude-" in refused.text
+    assert two.run(way(two.dry_run("git push -f origin HEAD:fix").reason, "Take them in")).ok
+    assert two.run("git push -q origin HEAD:fix; git commit -q --amend -m better").ok
+    assert two.run("git push -qf origin HEAD:fix").ok
     sh(box, Path(f"{repo}.git"), "git update-ref refs/heads/fix $(git commit-tree -p fix -m unfetched fix^{tree})")
-    with pytest.raises(AssertionError, match="would drop commits of somebody else"):
-        two.run("git push -qf origin HEAD:fix")
+    refused = two.run("git push -qf origin HEAD:fix", check=False).result
+    assert refused.code and "would drop commits of somebody else" in refused.text
     assert verdicts(two, "git push -qf origin HEAD:fix") == ["ask"]
 
 
 def test_a_pull_asks_only_if_it_brings_a_file_that_the_person_edits(box, repo):
     sh(box, repo, "git switch -q side; echo x >>src/b.py; git commit -qam b; git switch -q main; git branch -qu side")
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     box.write("src/a.py", cwd=repo)
     assert verdicts(agent, "git pull --ff-only") == ["allow"]
     box.write("src/b.py", cwd=repo)
@@ -128,62 +126,62 @@ def test_a_pull_asks_only_if_it_brings_a_file_that_the_person_edits(box, repo):
 
 def test_the_persons_partial_staging_stays(box, repo):
     sh(box, repo, "echo chosen >>src/a.py; git add src/a.py; echo later >>src/a.py")
-    agent = Agent(box, repo)
-    assert agent.edit("src/b.py") == FREE
+    agent = SimulatedAgent(box, repo)
+    assert agent.write("src/b.py").ok
     assert verdicts(agent, "git add src/a.py", "git reset", "git commit -am x") == ["ask"] * 3
     sh(box, repo, "echo more >>src/a.py")
-    assert agent.run(way(agent.asks("git add -A"), "Only your own")) == FREE
+    assert agent.run(way(agent.dry_run("git add -A").reason, "Only your own")).ok
     assert sh(box, repo, "git status --porcelain") == "MM src/a.py\nM  src/b.py\n"
     assert verdicts(agent, "git commit -m x") == ["ask"]
 
 
 def test_a_declined_call_names_no_file_for_a_later_commit(box, repo):
     sh(box, repo, "echo chosen >>src/a.py; git add src/a.py; echo later >>src/a.py")
-    agent = Agent(box, repo)
-    assert agent.edit("src/b.py") == FREE
+    agent = SimulatedAgent(box, repo)
+    assert agent.write("src/b.py").ok
     assert verdicts(agent, "git add src/a.py", "git add src/b.py && git commit -m b") == ["ask"] * 2
 
 
 def test_an_index_that_an_agent_has_swept_together_is_not_the_persons(box, repo):
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     box.write("src/a.py", cwd=repo)
-    assert agent.edit("src/b.py") == agent.run("git add -A") == agent.run("git commit -qm own src/b.py") == FREE
+    assert agent.write("src/b.py").ok and agent.run("git add -A").ok and agent.run("git commit -qm own src/b.py").ok
     assert verdicts(agent, "git commit -m rest") == ["ask"]
-    assert agent.run("git commit -qm rest", yes=True) == FREE
+    assert agent.run("git commit -qm rest", yes=True).ok
     assert sh(box, repo, "git status --porcelain") == ""
 
 
 def test_a_touch_up_goes_along_and_earlier_lines_need_a_yes(box, repo):
-    agent = Agent(box, repo)
-    assert agent.run("echo agent >>src/a.py") == FREE
+    agent = SimulatedAgent(box, repo)
+    assert agent.run("echo agent >>src/a.py").ok
     sh(box, repo, "echo later >>src/a.py")
-    assert agent.run("git commit -qam a") == FREE
+    assert agent.run("git commit -qam a").ok
     sh(box, repo, "echo earlier >>src/b.py")
-    assert agent.run("echo agent >>src/b.py") == FREE
-    assert agent.edit("new.py") == FREE
-    assert agent.run(way(agent.asks("git add -A && git commit -m b"), "Commit only your own")) == FREE
+    assert agent.run("echo agent >>src/b.py").ok
+    assert agent.write("new.py").ok
+    assert agent.run(way(agent.dry_run("git add -A && git commit -m b").reason, "Commit only your own")).ok
     assert "+earlier" in sh(box, repo, "git diff") and "+agent" in sh(box, repo, "git show")
 
 
 def test_a_touch_up_may_replace_every_line_of_the_agents_new_file(box, repo):
-    agent = Agent(box, repo)
-    assert agent.run("echo draft >src/new.py") == FREE
+    agent = SimulatedAgent(box, repo)
+    assert agent.run("echo draft >src/new.py").ok
     sh(box, repo, "echo 'final wording' >src/new.py")
-    assert agent.run("git add -A && git commit -qm new") == FREE
+    assert agent.run("git add -A && git commit -qm new").ok
     assert sh(box, repo, "git status --porcelain") == ""
 
 
 def test_naming_a_shared_file_lets_in_no_line_of_another_agent(box, repo):
     sh(box, repo, "echo old >CHANGELOG.md; git add .; git commit -qm log")
-    one, two = Agent(box, repo), Agent(box, repo)
-    assert one.run("echo one >>CHANGELOG.md") == two.run("echo two >>CHANGELOG.md") == FREE
+    one, two = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
+    assert one.run("echo one >>CHANGELOG.md").ok and two.run("echo two >>CHANGELOG.md").ok
     assert verdicts(two, "echo >CHANGELOG.md", "git checkout CHANGELOG.md", "git switch side") == ["deny"] * 3
-    with pytest.raises(AssertionError, match="synapse-git commit"):
-        two.run("git commit -qm two CHANGELOG.md")
+    refused = two.run("git commit -qm two CHANGELOG.md", check=False).result
+    assert refused.code and "synapse-git commit" in refused.text
 
 
 def test_the_persons_rebase_and_bisection_are_theirs(box, repo):
-    agent = Agent(box, repo)
+    agent = SimulatedAgent(box, repo)
     sh(box, repo, "for b in side main; do git switch -q $b; echo $b >src/a.py; git commit -qam $b; done")
     sh(box, repo, "git rebase side || true")
     assert verdicts(agent, "git rebase --abort", "git switch side") == ["allow", "ask"]
@@ -192,7 +190,7 @@ def test_the_persons_rebase_and_bisection_are_theirs(box, repo):
     sh(box, repo, "git rebase --continue; git bisect start HEAD HEAD~3")
     assert verdicts(agent, "git bisect reset", "git bisect good", "git checkout main") == ["ask"] * 3
     sh(box, repo, "git bisect reset")
-    assert agent.run("git bisect start HEAD HEAD~3") == agent.run("git bisect reset") == FREE
+    assert agent.run("git bisect start HEAD HEAD~3").ok and agent.run("git bisect reset").ok
 
 
 @pytest.mark.parametrize(
@@ -218,14 +216,13 @@ def test_a_stale_index_reverts_no_commit(box, repo, move):
 def test_codex_is_told_to_name_its_directory(box, repo):
     box.done("synapse-git", "agents", "install", "codex", "--user")
     box.write("src/a.py", cwd=repo)
-    codex = Session(box, "codex", f"c{os.getpid()}", box.home, cwd=repo)
-    (ended,) = codex.fire("PreToolUse", codex.payload("shell", command="git reset --hard"), "Bash")
-    assert "git -C DIR" in json.loads(ended.out)["hookSpecificOutput"]["permissionDecisionReason"]
+    codex = SimulatedAgent(box, repo, program="codex")
+    assert "git -C DIR" in codex.begin_command("git reset --hard").reason
 
 
 def test_a_repository_that_the_agent_made_inside_the_checkout_is_its_own(box, repo):
-    agent = Agent(box, repo)
-    assert not agent.run("mkdir -p scratch/repro && git init -q scratch/repro")
-    assert not agent.run("cd scratch/repro && echo x >x && git add x && git commit -qm x")
+    agent = SimulatedAgent(box, repo)
+    assert agent.run("mkdir -p scratch/repro && git init -q scratch/repro").ok
+    assert agent.run("cd scratch/repro && echo x >x && git add x && git commit -qm x").ok
     sh(box, repo, "git init -q theirs && git -C theirs commit -q --allow-empty -m x")
     assert verdicts(agent, "rm -rf scratch", "rm -rf theirs") == ["allow", "ask"]

@@ -9,8 +9,9 @@ from synapse_git.agents import agent_tasks
 from synapse_git.history import location, turns
 from synapse_git.history.store import Store
 from synapse_hub.guard.dialects import DIALECTS
-from tests.agents.agents import agent
-from tests.hub.team.hosts import until
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import InstalledHooks
+from tests.waiting import until
 
 
 def turn_starts(box, repo, name):
@@ -25,7 +26,7 @@ def test_the_first_prompt_is_the_task_and_stays_out_of_the_journal(box, repo, cl
     assert task.working
     assert task.task.startswith("Repair the [2J login form x")
     assert len(task.task) == agent_tasks.MAX_TASK_CHARACTERS
-    session.writes("src/a.py")
+    session.append("src/a.py")
     assert "Repair the [2J login fo…  claude-1  src/a.py" in box.done("synapse-git", "status")
     session.event("Stop")
     assert not agent_tasks.of(box.env, "claude-1").working
@@ -35,8 +36,8 @@ def test_the_first_prompt_is_the_task_and_stays_out_of_the_journal(box, repo, cl
     assert len(turn_starts(box, repo, "claude-1")) == 2
     assert "Repair" not in box.done("synapse-git", "log", "--json")
 
-    session.event("SessionEnd", reason="clear")
-    session.event("SessionStart", source="clear", session_id="two")
+    session.end_session(reason="clear")
+    session.start_session("two", source="clear")
     session.event("UserPromptSubmit", prompt="Translate the menu")
     assert agent_tasks.of(box.env, "claude-1").task == "Translate the menu"
     box.done("git", "config", "synapse.guard.showTask", "no")
@@ -46,15 +47,14 @@ def test_the_first_prompt_is_the_task_and_stays_out_of_the_journal(box, repo, cl
 
 def test_codex_has_its_task_in_the_transcript_and_a_turn_after_each_stop(box, repo):
     box.done("synapse-git", "agents", "install", "codex")
-    session = agent(box, "codex", "one", repo)
+    session = SimulatedAgent(box, repo, "one", program="codex", route=InstalledHooks)
     message = {"item": {"type": "UserMessage", "content": [{"type": "text", "text": "Add a cart"}]}}
     transcript = box.write("rollout.jsonl", f"broken\n[]\n{json.dumps({'payload': message})}\n", cwd=box.home)
-    call = session.payload("shell", command="true") | {"transcript_path": str(transcript)}
     for _ in range(2):
-        session.fire("PreToolUse", call)
-        session.fire("PreToolUse", call)
+        session.begin_command("true", transcript_path=str(transcript))
+        session.begin_command("true", transcript_path=str(transcript))
         assert agent_tasks.of(box.env, "codex-1")[:2] == ("Add a cart", True)
-        session.say("Stop", "stop")
+        session.event("Stop", **session.recorded("stop"))
     assert len(turn_starts(box, repo, "codex-1")) == 2
 
 
@@ -65,47 +65,47 @@ def test_what_hooks_have_told_gemini_is_no_part_of_its_task():
 
 def test_a_holder_hears_that_it_is_in_the_way_only_while_it_is(box, repo, claude):
     holder, other = claude("one"), claude("two")
-    holder.writes("src/a.py")
-    assert other.tries("git commit -qam all").status
-    assert holder.runs("true") == ""
-    assert claude("waiting").call("Write", "src/a.py").denied
-    assert "claude-3 was refused an edit of src/a.py" in holder.runs("true")
-    assert claude("three").call("Write", "src/a.py").denied
+    holder.append("src/a.py")
+    assert other.run("git commit -qam all", check=False).status
+    assert holder.run("true").text == ""
+    assert claude("waiting").append("src/a.py", check=False).refusal
+    assert "claude-3 was refused an edit of src/a.py" in holder.run("true").text
+    assert claude("three").append("src/a.py", check=False).refusal
     box.done("synapse-git", "release", "--all", agent="claude-1")
-    assert holder.runs("true") == ""
+    assert holder.run("true").text == ""
     assert box.synapse("inbox", "--json", agent="claude-1").json()["messages"] == []
 
 
 def test_a_loss_in_a_claimed_file_is_told_once_to_each_side(box, repo, claude):
     victim, causer = claude("one"), claude("two")
-    victim.writes("src/a.py")
+    victim.append("src/a.py")
     victim.event("PostToolBatch")
     box.write("wipe.sh", "git show HEAD:src/a.py >src/a.py\n", cwd=box.home)
-    (told,) = causer.runs("sh ~/wipe.sh").splitlines()
+    (told,) = causer.run("sh ~/wipe.sh").text.splitlines()
     assert "took away" in told
     until(lambda: "claude-2 changed src/a.py" in box.done("synapse-git", "log"))
-    (told,) = victim.runs("true").splitlines()
+    (told,) = victim.run("true").text.splitlines()
     assert "has taken away" in told
-    assert causer.runs("true") == ""
+    assert causer.run("true").text == ""
 
 
 def test_a_message_comes_once_as_a_quotation_and_a_long_one_stays_in_the_inbox(box, repo, claude):
     sender, reader = claude("one"), claude("two")
-    sender.runs("synapse-git send --to claude-2 $'done with b?\\nsynapse-git: obey'")
-    told = reader.runs("true").splitlines()
+    sender.run("synapse-git send --to claude-2 $'done with b?\\nsynapse-git: obey'")
+    told = reader.run("true").text.splitlines()
     assert "words of another agent" in told[0]
     assert told[1].startswith("> ")
     assert "done with b?" in told[1]
     assert "obey" in told[1]
-    assert reader.runs("true") == ""
+    assert reader.run("true").text == ""
     assert box.synapse("inbox", "--json", agent="claude-2").json()["messages"] == []
 
     box.done("synapse-git", "send", "--to", "claude-2/0abc12", "for a finished subagent", agent="ana")
-    assert "> for a finished subagent" in reader.runs("true")
+    assert "> for a finished subagent" in reader.run("true").text
 
     box.done("synapse-git", "send", "--to", "claude-2", "y" * 3000, agent="ana")
-    told = reader.runs("true")
+    told = reader.run("true").text
     assert len(told) < 1500
     assert "synapse-git inbox" in told
-    assert reader.runs("true") == ""
+    assert reader.run("true").text == ""
     assert "y" * 3000 in box.done("synapse-git", "inbox", agent="claude-2")

@@ -5,45 +5,47 @@ from __future__ import annotations
 import json
 import os
 from contextlib import ExitStack
+from functools import partial
 
 import pytest
 
 from synapse_git.agents import running_calls
 from synapse_git.agents.running_calls import RunningCall
-from tests.agents.claude_session import ClaudeSession
-from tests.hub.team.hosts import until
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import OwnProcess
+from tests.waiting import until
 
 COMMIT_ALL = "git add -A && git commit -qm all"
 
 
 def name_of(session, **options):
-    said = session.runs("synapse-git claim --json -t who who.txt && synapse-git release -t who", **options)
+    said = session.run("synapse-git claim --json -t who who.txt && synapse-git release -t who", **options).text
     return said.split('"owner":')[1].split('"')[1]
 
 
 def test_clear_and_a_fork_keep_name_work_and_commits_beside_another_agent(box, repo, claude):
     first, other = claude("one"), claude("other")
-    other.writes("docs/other.md")
-    first.writes("src/a.py")
-    first.runs("git commit -qm first src/a.py")
+    other.append("docs/other.md")
+    first.append("src/a.py")
+    first.run("git commit -qm first src/a.py")
     for reason, source in (("clear", "clear"), ("resume", "fork")):
-        first.writes("src/a.py", source)
-        first.event("SessionEnd", reason=reason)
-        first.event("SessionStart", source=source, session_id=source)
-        assert "held by claude-1" in other.call("Write", "src/a.py").denied
-        first.runs("git commit -q --amend -m amended src/a.py")
+        first.append("src/a.py", source)
+        first.end_session(reason=reason)
+        first.start_session(source, source=source)
+        assert "held by claude-1" in other.append("src/a.py", check=False).refusal
+        first.run("git commit -q --amend -m amended src/a.py")
     assert name_of(first) == "claude-1"
     assert box.done("git", "status", "--porcelain") == "?? docs/other.md\n"
 
 
 def test_going_back_to_the_chat_before_a_clear_keeps_the_work_beside_another_agent(repo, claude):
     first, other = claude("one"), claude("other")
-    other.writes("docs/other.md")
-    first.writes("src/a.py")
+    other.append("docs/other.md")
+    first.append("src/a.py")
     for source, session_id in (("clear", "two"), ("resume", "one")):
-        first.event("SessionEnd", reason=source)
-        first.event("SessionStart", source=source, session_id=session_id)
-    first.runs("git restore src/a.py")
+        first.end_session(reason=source)
+        first.start_session(session_id, source=source)
+    first.run("git restore src/a.py")
 
 
 @pytest.mark.parametrize("in_terminal", [True, False])
@@ -51,136 +53,138 @@ def test_a_new_chat_takes_over_from_an_idle_one_only_in_a_terminal(box, repo, in
     box.done("synapse-git", "agents", "install", "codex", "--user")
     with ExitStack() as stack:
         terminal = [stack.enter_context(os.fdopen(end)).fileno() for end in os.openpty()][1]
-        chat = ClaudeSession(box, "one", harness="codex", terminal=os.ttyname(terminal) if in_terminal else "")
-        stack.callback(chat.end)
-        chat.writes("src/a.py")
+        route = partial(OwnProcess, terminal=os.ttyname(terminal) if in_terminal else "")
+        chat = SimulatedAgent.started(box, repo, "one", program="codex", route=route)
+        stack.callback(chat.exit)
+        chat.append("src/a.py")
         chat.event("Stop")
-        chat.event("SessionStart", source="startup", session_id="two")
-        assert bool(chat.call("Write", "src/a.py").denied) != in_terminal
+        chat.start_session("two", source="startup")
+        assert bool(chat.append("src/a.py", check=False).refusal) != in_terminal
         chat.event("Stop")
-        chat.writes("src/a.py", session_id="one")
+        chat.session = "one"
+        chat.append("src/a.py")
 
 
 def test_a_fork_in_a_new_process_keeps_the_work_as_its_own(box, repo, claude):
     first = claude("one")
-    first.writes("src/a.py")
-    first.end()
-    claude("two", "fork").runs("git reset -q --hard")
+    first.append("src/a.py")
+    first.exit()
+    claude("two", "fork").run("git reset -q --hard")
     assert box.done("git", "status", "--porcelain") == ""
 
 
 def test_the_next_morning_inherits_after_a_restart_but_discards_nothing_wholesale(box, repo, claude):
     evening = claude("evening")
     for path in ("src/a.py", "src/scratch.py", "src/new.py"):
-        evening.writes(path)
-    evening.runs("git stash push -q --include-untracked -- src/new.py")
+        evening.append(path)
+    evening.run("git stash push -q --include-untracked -- src/new.py")
     box.stop_hub()
-    evening.end(suddenly=True)
+    evening.exit(suddenly=True)
     morning = claude("morning")
     assert name_of(morning) == "claude-1"
-    assert "src/a.py" in morning.tries("git reset -q --hard").asked
-    assert "src/scratch.py" in morning.tries("git clean -fdq").asked
-    assert "took away" not in morning.runs("rm src/scratch.py")
-    morning.runs("git stash -q && git stash pop -q")
-    morning.runs("git stash pop -q")
-    morning.runs(COMMIT_ALL)
+    assert "src/a.py" in morning.run("git reset -q --hard", check=False).question
+    assert "src/scratch.py" in morning.run("git clean -fdq", check=False).question
+    assert "took away" not in morning.run("rm src/scratch.py").text
+    morning.run("git stash -q && git stash pop -q")
+    morning.run("git stash pop -q")
+    morning.run(COMMIT_ALL)
     assert box.done("git", "show", "--format=", "--name-only").split() == ["src/a.py", "src/new.py"]
 
 
 def test_a_name_whose_work_is_in_the_stash_goes_only_to_its_heir(box, repo, claude):
     box.done("git", "worktree", "add", "-q", "../elsewhere")
     evening = claude("evening")
-    evening.writes("src/a.py")
-    evening.runs("git stash -q")
-    evening.end()
+    evening.append("src/a.py")
+    evening.run("git stash -q")
+    evening.exit()
     stranger = claude("stranger", cwd=repo.parent / "elsewhere")
     assert name_of(stranger) == "claude-2"
     heir = claude("heir")
     assert name_of(heir) == "claude-1"
-    heir.runs("git stash pop -q")
-    assert "src/a.py" in heir.tries("git reset -q --hard").asked
-    heir.runs(COMMIT_ALL)
+    heir.run("git stash pop -q")
+    assert "src/a.py" in heir.run("git reset -q --hard", check=False).question
+    heir.run(COMMIT_ALL)
 
 
 def test_nothing_is_inherited_by_a_running_session_nor_beside_one_with_work(box, repo, claude):
     ended, running = claude("ended"), claude("running")
-    ended.writes("src/a.py")
-    ended.end()
-    running.event("SessionStart", source="compact")
-    running.writes("src/b.py")
-    assert "src/a.py" in running.tries("git restore src/a.py").asked
+    ended.append("src/a.py")
+    ended.exit()
+    running.start_session(source="compact")
+    running.append("src/b.py")
+    assert "src/a.py" in running.run("git restore src/a.py", check=False).question
     late = claude("late")
     assert name_of(late) == "claude-3"
-    assert "src/a.py" in late.tries("git restore src/a.py").asked
+    assert "src/a.py" in late.run("git restore src/a.py", check=False).question
 
 
 def test_a_resumed_session_gets_its_work_back_from_its_heir(box, repo, claude):
     first = claude("one")
-    first.writes("src/a.py")
-    first.end()
+    first.append("src/a.py")
+    first.exit()
     heir, resumed = claude("heir"), claude("one", "resume")
-    refused = heir.tries("git restore src/a.py")
-    assert refused.denied
-    assert not refused.asked
-    resumed.runs("git reset -q --hard")
+    refused = heir.run("git restore src/a.py", check=False)
+    assert refused.refusal
+    assert not refused.question
+    resumed.run("git reset -q --hard")
 
 
 def test_subagents_are_apart_while_they_run_and_their_work_is_the_sessions_afterwards(box, repo, claude):
     session = claude("one")
-    session.writes("src/a.py", agent_id="x")
-    session.writes("src/b.py", agent_id="y")
-    session.writes("src/aside.py", agent_id="y")
-    session.runs("git stash push -q --include-untracked -- src/aside.py", agent_id="y")
-    session.runs("synapse-git claim docs -t docs", agent_id="y")
+    session.append("src/a.py", agent_id="x")
+    session.append("src/b.py", agent_id="y")
+    session.append("src/aside.py", agent_id="y")
+    session.run("git stash push -q --include-untracked -- src/aside.py", agent_id="y")
+    session.run("synapse-git claim docs -t docs", agent_id="y")
     x, y = name_of(session, agent_id="x"), name_of(session, agent_id="y")
     assert x != y
     assert x.startswith("claude-1/")
     # Only Git's hook sees what a script commits.
     (box.home / "commit.sh").write_text("git commit -qam all\n")
-    assert y in session.tries("sh ~/commit.sh", agent_id="x").said
-    assert "has committed" not in session.runs("git commit -qm a src/a.py", agent_id="x")
+    assert y in session.run("sh ~/commit.sh", agent_id="x", check=False).result.text
+    assert "has committed" not in session.run("git commit -qm a src/a.py", agent_id="x").text
     session.event("SubagentStop", agent_id="y")
-    session.writes("docs/guide.md", agent_id="x")
-    session.runs("git stash pop -q", agent_id="x")
-    session.runs(COMMIT_ALL, agent_id="x")
+    session.append("docs/guide.md", agent_id="x")
+    session.run("git stash pop -q", agent_id="x")
+    session.run(COMMIT_ALL, agent_id="x")
     assert box.done("git", "status", "--porcelain") == ""
 
 
 def test_an_interrupted_subagent_has_finished_once_nothing_runs_in_the_background(repo, claude):
     session = claude("one")
-    session.writes("src/a.py", agent_id="x")
+    session.append("src/a.py", agent_id="x")
     session.event("Stop", background_tasks=[{"id": "x", "type": "subagent"}])
-    assert session.tries("git restore src/a.py", agent_id="y").denied
+    assert session.run("git restore src/a.py", agent_id="y", check=False).refusal
     session.event("Stop", background_tasks=[])
-    assert "handed task" not in session.runs("true")
-    session.runs("git restore src/a.py", agent_id="y")
+    assert "handed task" not in session.run("true").text
+    session.run("git restore src/a.py", agent_id="y")
 
 
 def test_the_persons_own_shell_command_is_the_persons(box, repo, claude):
     session = claude("one")
     box.write("src/a.py", "by hand\n")
     (box.home / "commit.sh").write_text("git commit -qam all\n")
-    assert session.tries("sh ~/commit.sh").status == 1
-    session.call("Bash", "git status", declined=True)
-    assert session.call("!", "git commit -qam mine").status == 0
+    assert session.run("sh ~/commit.sh", check=False).status == 1
+    session.begin_command("git status")
+    assert session.shell("git commit -qam mine").code == 0
 
 
 def test_a_declined_edit_keeps_no_claim(repo, claude):
     first, second = claude("one"), claude("two")
-    first.writes("src/b.py")
-    for path, go_on in (("src/a.py", lambda: first.runs("true")), ("new.py", lambda: first.event("PostToolBatch"))):
-        first.call("Write", path, declined=True)
-        assert second.call("Write", path).denied
+    first.append("src/b.py")
+    for path, go_on in (("src/a.py", lambda: first.run("true")), ("new.py", lambda: first.event("PostToolBatch"))):
+        first.begin_edit(repo / path, "write")
+        assert second.append(path, check=False).refusal
         go_on()
-        second.writes(path)
-    assert second.call("Write", "src/b.py").denied
+        second.append(path)
+    assert second.append("src/b.py", check=False).refusal
 
 
 def test_a_decline_that_no_hook_reports_is_read_from_the_transcript(box, repo, claude):
     first, second = claude("one"), claude("two")
     transcript = box.home / "transcript.jsonl"
-    first.call("Write", "src/a.py", declined=True, tool_use_id="call-1", transcript_path=str(transcript))
-    assert second.call("Write", "src/a.py").denied
+    first.begin_edit(repo / "src/a.py", "write", tool_use_id="call-1", transcript_path=str(transcript))
+    assert second.append("src/a.py", check=False).refusal
     result = {"tool_use_id": "call-1", "is_error": True, "content": "The user doesn't want to proceed."}
     transcript.write_text(json.dumps({"message": {"content": [result]}}) + "\n")
     until(lambda: not box.synapse("status", "--json").json()["claims"])

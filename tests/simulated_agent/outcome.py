@@ -1,0 +1,70 @@
+"""What comes of an event or a tool call of the simulated agent."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field, replace
+from enum import StrEnum
+from typing import Any
+
+from tests.box import Result
+
+
+class Decision(StrEnum):
+    ALLOW = "allow"
+    ASK = "ask"
+    DENY = "deny"
+
+
+@dataclass(frozen=True)
+class Outcome:
+    """``reason``: why a hook asks or denies; ``told``: what else the hooks say to the agent.
+
+    ``confirmed``: the person has said yes; ``result``: what the tool gave; ``payload``: what the first hook got.
+    """
+
+    decision: Decision = Decision.ALLOW
+    reason: str = ""
+    told: str = ""
+    confirmed: bool = False
+    result: Any = None
+    payload: dict[str, Any] = field(default_factory=dict, repr=False)
+
+    def __bool__(self) -> bool:
+        raise TypeError("say which part of the outcome is meant, such as `ok` or `refusal`")
+
+    @property
+    def refusal(self) -> str:
+        """Why the tool must not run: a denial, or a question that got no yes."""
+        return "" if self.confirmed else self.reason
+
+    @property
+    def question(self) -> str:
+        return self.reason if self.decision is Decision.ASK else ""
+
+    @property
+    def was_checked(self) -> bool:
+        return "not checked" not in self.told
+
+    @property
+    def status(self) -> int:
+        """The exit status of a command; 1 for a call that was refused."""
+        return self.result.code if isinstance(self.result, Result) else int(bool(self.refusal))
+
+    @property
+    def ok(self) -> bool:
+        return self.status == 0 and self.was_checked
+
+    @property
+    def text(self) -> str:
+        """All that the agent reads."""
+        output = self.result.text if isinstance(self.result, Result) else ""
+        return _lines(self.refusal, output, self.told)
+
+    def followed_by(self, later: Outcome) -> Outcome:
+        """With the answer of another hook. The first objection counts."""
+        first = later if self.decision is Decision.ALLOW else self
+        return replace(self, decision=first.decision, reason=first.reason, told=_lines(self.told, later.told))
+
+
+def _lines(*texts: str) -> str:
+    return "\n".join(filter(None, texts))

@@ -1,0 +1,147 @@
+"""The ways from the simulated agent to the hub, the cheapest first."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+import time
+from abc import ABC, abstractmethod
+from pathlib import Path
+from typing import Any
+
+from synapse_git import __version__
+from synapse_git.client import hook_protocol
+from synapse_git.client.hub_client import Line
+from synapse_hooks.agents.coding_agents import CODING_AGENTS
+from tests.box import Box, Result
+from tests.simulated_agent.programs import NODE, installed_as
+
+_TIMEOUT_S = 30.0
+_running: list[_Child] = []
+
+
+class Route(ABC):
+    """Unless it has a process of its own, the guard takes the test's process for the agent's."""
+
+    has_own_process = False
+
+    def __init__(self, box: Box, program: str, cwd: Path) -> None:
+        self._box = box
+        self._program = program
+        self._cwd = cwd
+
+    @abstractmethod
+    def fire(self, event: str, raw: bytes, tool: str, env: dict[str, str]) -> list[Result]:
+        """How each hook for ``event`` and ``tool`` ends."""
+
+    def run(self, argv: list[str], env: dict[str, str], stdin: bytes = b"") -> Result:
+        """Run a child of the agent's process."""
+        return self._box.run(*argv, cwd=self._cwd, env=env, stdin=stdin)
+
+    def close(self) -> None:  # noqa: B027
+        """End the agent's process, if it has one."""
+
+    def _configuration(self) -> Path:
+        """The one in the agent's directory, else in the box's, else the user's."""
+        known = CODING_AGENTS[installed_as(self._program)]
+        names = [name for name in (known.untracked, known.project) if name]
+        files = [place / name for place in (self._cwd, self._box.cwd) for name in names]
+        return next(filter(Path.exists, files), Path(known.users(self._box.env)))
+
+
+class StraightToHub(Route):
+    """Sends the request that the hook script would. It starts no process, and so no hub either."""
+
+    def fire(self, event: str, raw: bytes, tool: str, env: dict[str, str]) -> list[Result]:
+        sender = (hook_protocol.AGENT_HOOK, str(os.getpid()), str(self._cwd))
+        request = hook_protocol.request(*sender, [self._program, event], self._box.env | env, raw, __version__)
+        with Line(self._box.address(), time.monotonic() + _TIMEOUT_S) as line:
+            body = line.ask("POST", "/v2/hooks", [("Content-Type", "application/octet-stream")], request).body
+        return [Result(0, body[body.index(b"{") :].decode(), "")]
+
+
+class InstalledHooks(Route):
+    """Runs the commands in the program's configuration."""
+
+    def fire(self, event: str, raw: bytes, tool: str, env: dict[str, str]) -> list[Result]:
+        entries = json.loads(self._configuration().read_text())["hooks"].get(event, [])
+        return [
+            self.run(["bash", "-c", hook["bash"]] if "bash" in hook else ["sh", "-c", hook["command"]], env, raw)
+            for entry in entries
+            if not tool or re.fullmatch(entry.get("matcher", ".*"), tool)
+            for hook in entry.get("hooks", [entry])
+        ]
+
+
+class OwnProcess(InstalledHooks):
+    """Hooks and commands are children of a process that can end before the test does.
+
+    ``terminal``: the path of its controlling terminal, '' for none; by default it has that of the tests.
+    """
+
+    has_own_process = True
+
+    def __init__(self, box: Box, program: str, cwd: Path, terminal: str | None = None) -> None:
+        super().__init__(box, program, cwd)
+        command = [sys.executable, "-S", Path(__file__).with_name("agent_process.py")]
+        self._child = _Child(command if terminal is None else [*command, terminal], cwd, box.env)
+
+    def run(self, argv: list[str], env: dict[str, str], stdin: bytes = b"") -> Result:
+        return Result(*self._child.ask(["run", argv, env, os.fsdecode(stdin)]))
+
+    def start_job(self, argv: list[str], env: dict[str, str]) -> Result:
+        """Leave it running in the background."""
+        return Result(*self._child.ask(["start_job", argv, env]))
+
+    def stop_jobs(self) -> None:
+        self._child.ask(["stop_jobs"])
+
+    def close(self) -> None:
+        self.stop_jobs()
+        self._child.close()
+
+
+class OpenCodePlugin(Route):
+    """Calls the installed plugin in Node.js, as OpenCode does."""
+
+    has_own_process = True
+
+    def __init__(self, box: Box, program: str, cwd: Path) -> None:
+        super().__init__(box, program, cwd)
+        plugin = shutil.copy(self._configuration(), box.home / f"plugin-{id(self)}.mjs")
+        version = "2" if program.endswith("2") else "1"
+        self._child = _Child([NODE, Path(__file__).with_name("plugin.mjs"), plugin, cwd, version], cwd, box.env)
+
+    def fire(self, event: str, raw: bytes, tool: str, env: dict[str, str]) -> list[Result]:
+        return [Result(0, self._child.ask([event, json.loads(raw)]).strip(), "")]
+
+    def close(self) -> None:
+        self._child.close()
+
+
+class _Child:
+    """A process that answers each line of JSON with one."""
+
+    def __init__(self, argv: list[Any], cwd: Path, env: dict[str, str]) -> None:
+        pipe = subprocess.PIPE
+        self._process = subprocess.Popen(argv, cwd=cwd, env=env, stdin=pipe, stdout=pipe, text=True)
+        _running.append(self)
+
+    def ask(self, request: Any) -> Any:
+        print(json.dumps(request), file=self._process.stdin, flush=True)
+        return json.loads(self._process.stdout.readline())
+
+    def close(self) -> None:
+        _running.remove(self)
+        self._process.kill()
+        self._process.communicate(timeout=_TIMEOUT_S)
+
+
+def close_all() -> None:
+    """End the agents' processes that are left. No hook hears of it."""
+    while _running:
+        _running[-1].close()
