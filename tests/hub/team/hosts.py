@@ -16,6 +16,8 @@ from synapse_git.client import hub_client
 from tests.box import Box, Result
 
 NAMESPACE = "acme/api"
+PROMPTLY_S = 10.0
+"""How soon a change must have reached another hub."""
 
 
 class Host(Box):

@@ -20,7 +20,7 @@ from synapse_hub.team.peer_client import client_context
 from synapse_hub.team.signatures import SignedRequest, Signer
 from tests.box import Box
 from tests.faults.scale import long_only
-from tests.hub.team.hosts import NAMESPACE, Host, found, heard, join, origin
+from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, found, heard, join, origin
 from tests.hub.team.proxy import Proxy
 from tests.waiting import until
 
@@ -56,7 +56,7 @@ def test_inv_cr_1_an_answer_that_is_lost_after_the_commit_takes_effect_once(
     assert claim.code == 0, claim.text
     assert proxy.swallow == 0 and claim.json()["replayed"] is True
     assert granted(a, "login") == [before[0] + 1]
-    until(lambda: granted(b, "login") == granted(a, "login"))
+    until(lambda: granted(b, "login") == granted(a, "login"), PROMPTLY_S)
 
 
 def test_inv_mh_2_what_was_granted_once_is_not_taken_to_be_held_still(between: tuple[Host, Host, Proxy]) -> None:
@@ -118,7 +118,7 @@ def test_a_hub_that_is_killed_comes_back_with_what_it_knew(between: tuple[Host, 
     assert granted(a, "login") == granted(b, "login")
     assert b.commit("src/a.py", "ben").code == 0
     assert a.synapse("claim", "src/a.py", agent="ana").code == 1
-    until(lambda: b.synapse("release", "-t", "login", agent="ben").code == 0)
+    until(lambda: b.synapse("release", "-t", "login", agent="ben").code == 0, PROMPTLY_S)
     assert a.synapse("claim", "src/a.py", agent="ana").code == 0
 
 
@@ -166,7 +166,7 @@ def test_inv_mh_1_an_owner_from_a_plain_copy_grants_nothing_twice(between: tuple
     a.stop_hub()
     shutil.copytree(a.state, a.home / "copy", ignore=shutil.ignore_patterns("hooks"))  # pipes
     a.done("synapse-git", "hub", "start")
-    until(lambda: b.synapse("claim", "src/a.py", "-t", "login", agent="ben").code == 0)
+    until(lambda: b.synapse("claim", "src/a.py", "-t", "login", agent="ben").code == 0, PROMPTLY_S)
     a.stop_hub()
     shutil.rmtree(a.state)
     shutil.copytree(a.home / "copy", a.state)
@@ -219,7 +219,7 @@ def test_inv_cr_4_two_owners_of_one_namespace_grant_nothing_until_one_gives_way(
     file.write_text(before.replace('owner = "a"', 'owner = "b"\nmembers = ["a"]'))
     heard(b)
     for host in (a, b):
-        until(partial(is_refused, host, "CONTESTED"))
+        until(partial(is_refused, host, "CONTESTED"), PROMPTLY_S)
         assert "CONTESTED" in host.synapse("team", "status").out
         host.stop_hub()
     for host in (a, b):
@@ -227,7 +227,7 @@ def test_inv_cr_4_two_owners_of_one_namespace_grant_nothing_until_one_gives_way(
     file.write_text(before)
     heard(b)
     for host in (a, b):
-        until(partial(is_refused, host, ""))
+        until(partial(is_refused, host, ""), PROMPTLY_S)
 
 
 def is_refused(host: Host, expected: str) -> bool:

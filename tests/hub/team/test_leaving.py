@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.hub.team.hosts import NAMESPACE, Host, heard
+from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, heard
 from tests.waiting import until
 
 
@@ -33,7 +33,7 @@ def test_who_is_removed_may_ask_no_more(team: tuple[Host, Host]) -> None:
     removed = a.synapse("team", "remove", NAMESPACE, "b")
     assert removed.code == 0 and "free for others in a minute: login" in removed.out
     heard(b)
-    until(lambda: "nothing is claimed" in b.synapse("status").out)
+    until(lambda: "nothing is claimed" in b.synapse("status").out, PROMPTLY_S)
     told = b.synapse("inbox", agent="ben").out
     assert "task login (src/a.py) is not yours any more, says a" in told
     refused = b.synapse("claim", "docs", "--json", agent="ben").json()

@@ -4,7 +4,7 @@ import pytest
 
 from synapse_git import __version__
 from synapse_hub.team.feed import Freed, decode_line
-from tests.hub.team.hosts import NAMESPACE, Host, found, free_port, join, origin
+from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, found, free_port, join, origin
 from tests.releases import RELEASES, Installation
 from tests.waiting import until
 
@@ -47,13 +47,13 @@ def test_either_release_can_own_the_namespace(box, hosts, owner_name):
         host.done("synapse-git", "send", "--to", f"{other.name}/cy", "hello", agent="ana")
         assert "hello" in other.synapse("inbox", agent="cy").out
     member.done("synapse-git", "release", "-t", member.name, agent="ana")
-    until(lambda: peer(old)["standing"] == peer(new)["standing"] == "following")
+    until(lambda: peer(old)["standing"] == peer(new)["standing"] == "following", PROMPTLY_S)
     assert peer(new)["version"] == PREVIOUS_VERSION
     assert f"(version {PREVIOUS_VERSION})" in new.synapse("team", "status").out
     if owner is new:
         assert "Upgrade synapse-git there first" in new.synapse("team", "transfer", NAMESPACE, "old").text
     old.stop_hub()
-    until(lambda: peer(new)["standing"] == "unreachable" and not peer(new)["connected"])
+    until(lambda: peer(new)["standing"] == "unreachable" and not peer(new)["connected"], PROMPTLY_S)
 
 
 def test_either_release_can_stand_by_for_the_other(tmp_path, hosts, database):
@@ -75,11 +75,11 @@ def test_either_release_can_stand_by_for_the_other(tmp_path, hosts, database):
     hubs = new.synapse("team", "status", "--json").json()["hubs"]
     assert [hub["version"] for hub in hubs] == [PREVIOUS_VERSION, __version__]
     old.stop_hub()
-    until(lambda: claim(new, "two").code == 0)
+    until(lambda: claim(new, "two").code == 0, PROMPTLY_S)
     assert "SCOPE_CONFLICT" in claim(new, "one").text
     assert "stands by" in old.synapse("hub", "start").text
     new.stop_hub()
-    until(lambda: "new-two" in old.synapse("status", "--all").out)
+    until(lambda: "new-two" in old.synapse("status", "--all").out, PROMPTLY_S)
     assert "old-one" in old.synapse("status", "--all").out
 
 

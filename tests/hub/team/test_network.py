@@ -5,7 +5,7 @@ from __future__ import annotations
 from concurrent.futures import ThreadPoolExecutor
 
 from tests.faults.scale import long_only
-from tests.hub.team.hosts import Host
+from tests.hub.team.hosts import PROMPTLY_S, Host
 from tests.hub.team.network import Wired
 from tests.waiting import until
 
@@ -29,7 +29,7 @@ def test_inv_mh_2_a_link_that_is_down_grants_nothing_and_lets_through_what_a_cac
     assert a.synapse("claim", "docs", "-t", "mine", agent="ana").code == 0
     assert a.synapse("claim", "src", "--json", agent="ana").json()["conflicts"][0]["owner"] == "b/ben"
     net.plug("b")
-    until(lambda: b.synapse("claim", "docs", "--json", agent="ben").json()["reason"] == "SCOPE_CONFLICT")
+    until(lambda: b.synapse("claim", "docs", "--json", agent="ben").json()["reason"] == "SCOPE_CONFLICT", PROMPTLY_S)
     assert b.synapse("renew", "-t", "login", agent="ben").code == 0
 
 

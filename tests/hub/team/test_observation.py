@@ -11,7 +11,7 @@ from typing import Any
 
 from websockets.sync.client import ClientConnection, connect
 
-from tests.hub.team.hosts import NAMESPACE, Host
+from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host
 from tests.hub.watch.watching import foreign_edits, is_live
 from tests.waiting import until
 
@@ -37,13 +37,13 @@ def test_what_other_hosts_hold_is_shown_as_it_changes(shared: tuple[Host, Host])
     a.done("synapse-git", "claim", "src/a.py", "-t", "login", agent="ana")
     a.done("git", "init", "-q", "elsewhere")
     a.done("synapse-git", "-C", "elsewhere", "claim", "secret", "-t", "private", agent="ana")
-    until(lambda: told(b) == {"login": ("a", "a/ana", ["src/a.py"])})
+    until(lambda: told(b) == {"login": ("a", "a/ana", ["src/a.py"])}, PROMPTLY_S)
     assert "a/ana" in b.synapse("status", "--all-hosts").out
     b.done("synapse-git", "claim", "docs", "-t", "docs", agent="ben")
     a.done("synapse-git", "handoff", "cy", "-t", "login", agent="ana")
-    until(lambda: told(b)["login"][1] == "a/cy")
+    until(lambda: told(b)["login"][1] == "a/cy", PROMPTLY_S)
     a.done("synapse-git", "release", "-t", "login", agent="cy")
-    until(lambda: told(b) == {})
+    until(lambda: told(b) == {}, PROMPTLY_S)
     (listed,) = b.synapse("status", "--json").json()["claims"]
     assert (listed["task_id"], listed["namespace"]) == ("docs", NAMESPACE)
     assert peers(a)["b"]["standing"] == "silent"
@@ -53,16 +53,16 @@ def test_inv_mh_2_what_peers_told_grants_nothing_and_says_how_old_it_is(team: tu
     """With the owner away its claims are shown as last told, and nothing is granted, held or free."""
     a, b = team
     a.done("synapse-git", "claim", "src/a.py", "-t", "login", agent="ana")
-    until(lambda: "login" in told(b))
+    until(lambda: "login" in told(b), PROMPTLY_S)
     a.stop_hub()
-    until(lambda: peers(b)["a"]["standing"] == "unreachable")
+    until(lambda: peers(b)["a"]["standing"] == "unreachable", PROMPTLY_S)
     assert "cannot be reached" in b.synapse("team", "status").out and "login" in told(b)
     for path in ("src/a.py", "docs"):
         refused = b.synapse("claim", path, "--json", agent="ben")
         assert refused.json()["reason"] == "OWNER_UNREACHABLE"
     a.done("synapse-git", "hub", "start")
     a.done("synapse-git", "release", "-t", "login", agent="ana")
-    until(lambda: peers(b)["a"]["standing"] == "following" and not told(b))
+    until(lambda: peers(b)["a"]["standing"] == "following" and not told(b), PROMPTLY_S)
 
 
 def inbox(host: Host, agent: str) -> str:
@@ -74,19 +74,19 @@ def test_a_holder_on_another_host_is_told_what_concerns_it(team: tuple[Host, Hos
     a, b = team
     b.done("synapse-git", "claim", "src/a.py", "-t", "login", agent="ben")
     assert a.synapse("claim", "src", agent="ana").code == 1
-    until(lambda: "a/ana was refused a claim of src" in inbox(b, "ben"))
+    until(lambda: "a/ana was refused a claim of src" in inbox(b, "ben"), PROMPTLY_S)
     a.write("src/a.py", "over it\n")
     a.done("git", "commit", "-qam", "x", agent="ana", env={"SYNAPSE_OVERRIDE": "it burns"})
-    until(lambda: "a/ana went over your claim" in inbox(b, "ben") and "it burns" in inbox(b, "ben"))
+    until(lambda: "a/ana went over your claim" in inbox(b, "ben") and "it burns" in inbox(b, "ben"), PROMPTLY_S)
     a.done("synapse-git", "release", "-t", "login", "--force", "--reason", "gone home", agent="ana")
-    until(lambda: "a/ana took task login" in inbox(b, "ben"))
+    until(lambda: "a/ana took task login" in inbox(b, "ben"), PROMPTLY_S)
     assert inbox(b, "ben").count("gone home") == 1
     a.done("synapse-git", "claim", "docs", "-t", "docs", agent="ana")
-    until(lambda: "a/ana, as a said" in b.synapse("show", "docs", agent="ben").out)
+    until(lambda: "a/ana, as a said" in b.synapse("show", "docs", agent="ben").out, PROMPTLY_S)
     assert b.synapse("renew", "-t", "docs", "--json", agent="ben").json()["reason"] == "NOT_OWNER"
     a.done("synapse-git", "handoff", "b/ben", "-t", "docs", agent="ana")
     until(lambda: b.synapse("renew", "-t", "docs", agent="ben").code == 0, 3.0)
-    until(lambda: "a/ana handed task docs" in inbox(b, "ben"))
+    until(lambda: "a/ana handed task docs" in inbox(b, "ben"), PROMPTLY_S)
     assert "no messages" in inbox(b, "cy")
     a.done("synapse-git", "claim", "src", "-t", "late", agent="ana")
     b.done("synapse-git", "release", "-t", "late", "--force", "--reason", "gone home", agent="ben")
@@ -99,7 +99,7 @@ def test_an_override_is_told_to_the_holder_at_the_owner(shared: tuple[Host, Host
     a.done("synapse-git", "claim", "src/a.py", "-t", "login", agent="ana")
     b.write("src/a.py", "over it\n")
     b.done("git", "commit", "-qam", "x", agent="ben", env={"SYNAPSE_OVERRIDE": "it burns"})
-    until(lambda: "b/ben went over your claim" in inbox(a, "ana"))
+    until(lambda: "b/ben went over your claim" in inbox(a, "ana"), PROMPTLY_S)
 
 
 def test_agents_of_two_hosts_talk_to_each_other(team: tuple[Host, Host]) -> None:
@@ -115,7 +115,7 @@ def test_agents_of_two_hosts_talk_to_each_other(team: tuple[Host, Host]) -> None
     until(lambda: "you may" in inbox(b, "ben"), 20.0)
     a.stop_hub()
     a.done("synapse-git", "hub", "start")
-    until(lambda: peers(b)["a"]["standing"] == "following")
+    until(lambda: peers(b)["a"]["standing"] == "following", PROMPTLY_S)
     assert inbox(b, "ben").count("you may") == 1
     assert b.synapse("send", "--to", "a/ana", "me", "--json", agent="a/cy").json()["reason"] == "NAME_OWNED"
 
@@ -134,7 +134,7 @@ def session(host: Host, agent: str) -> Iterator[ClientConnection]:
 def test_sessions_on_two_hosts_talk_live(team: tuple[Host, Host]) -> None:
     """What is said to an agent elsewhere is heard there as it comes; to nobody of that name in vain, which is said."""
     a, b = team
-    until(lambda: peers(b)["a"]["standing"] == "following")
+    until(lambda: peers(b)["a"]["standing"] == "following", PROMPTLY_S)
     with session(a, "ana") as ana, session(b, "ben") as ben:
         ben.send(json.dumps({"type": "chat", "to": "a/ana", "body": "may I", "client_msg_id": "m1"}))
         sent = json.loads(ben.recv(5))
@@ -155,16 +155,16 @@ def test_a_watcher_knows_what_is_held_on_other_hosts(team: tuple[Host, Host]) ->
     """A change here of what somebody holds there is told here, and its holder hears of it there."""
     a, b = team
     a.done("synapse-git", "claim", "src", "-t", "login", agent="ana")
-    until(lambda: "login" in told(b))
+    until(lambda: "login" in told(b), PROMPTLY_S)
     b.done("synapse-git", "claim", "notes", agent="bo")
-    until(lambda: is_live(b))
+    until(lambda: is_live(b), PROMPTLY_S)
     b.write("docs/free.md")
     b.write("src/a.py", "over it\n")
-    until(lambda: foreign_edits(b) == {"src/a.py": ""})
+    until(lambda: foreign_edits(b) == {"src/a.py": ""}, PROMPTLY_S)
     (seen,) = b.synapse("status", "--json").json()["worktrees"]
     assert [edit["holders"][0]["owner"] for edit in seen["foreign_edits"]] == ["a/ana"]
     assert "somebody unknown changed src/a.py, held by a/ana (task login)" in b.synapse("log").out
-    until(lambda: "somebody unknown changed src/a.py, which you hold for task login" in inbox(a, "ana"))
+    until(lambda: "somebody unknown changed src/a.py, which you hold for task login" in inbox(a, "ana"), PROMPTLY_S)
 
 
 def test_inv_cr_4_two_that_own_the_same_find_out_by_following_each_other(team: tuple[Host, Host]) -> None:

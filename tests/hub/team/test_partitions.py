@@ -19,7 +19,7 @@ import pytest
 from synapse_git.base.constants import HUB_AGENT, LEASE_CACHE_SECONDS, REVOCATION_SECONDS
 from synapse_hub import hub_config
 from tests.faults.scale import long_only
-from tests.hub.team.hosts import Host, heard
+from tests.hub.team.hosts import PROMPTLY_S, Host, heard
 from tests.hub.team.network import Network, Wired
 from tests.waiting import until
 
@@ -143,7 +143,7 @@ def test_inv_mh_2_a_cached_lease_counts_for_its_time_and_no_longer(wired: Wired)
     assert uncovered(b, "src/a.py")
     assert last - before > LEASE_CACHE_SECONDS - 3 and last - after < LEASE_CACHE_SECONDS
     net.plug("b")
-    until(lambda: claim(b, "src", 2) == "SCOPE_CONFLICT")
+    until(lambda: claim(b, "src", 2) == "SCOPE_CONFLICT", PROMPTLY_S)
     assert b.commit("src/a.py", "b").code == 1
 
 

@@ -16,7 +16,7 @@ from synapse_git.base.constants import LEASE_CACHE_SECONDS, REVOCATION_SECONDS
 from tests.box import Box
 from tests.faults.scale import LONG, long_only
 from tests.hub.team.clocks import Clock, library
-from tests.hub.team.hosts import Host, found, join, origin
+from tests.hub.team.hosts import PROMPTLY_S, Host, found, join, origin
 from tests.hub.team.proxy import Proxy
 from tests.waiting import until
 
@@ -123,12 +123,12 @@ def test_inv_ck_2_an_owner_that_started_on_a_wrong_clock_says_what_to_do(timed: 
     owners.set(HOUR)
     owners.restart()
     # It answers on its socket before it listens to others, and only then takes note of the time.
-    until(lambda: reason(b, "claim", "src") == "EXPIRED")
+    until(lambda: reason(b, "claim", "src") == "EXPIRED", PROMPTLY_S)
     owners.set(0.0)
     assert reason(b, "claim", "src") == "EXPIRED"
     assert "synapse-git hub stop" in b.synapse("claim", "src", agent="b").text
     owners.restart()
-    until(lambda: reason(b, "claim", "src", "-t", "login") == "")
+    until(lambda: reason(b, "claim", "src", "-t", "login") == "", PROMPTLY_S)
 
 
 @long_only
@@ -149,7 +149,7 @@ def test_inv_mh_2_machines_that_slept_keep_no_word_for_longer(timed: Timed) -> N
     edges.set(REVOCATION_SECONDS)
     assert reason(a, "claim", "src", "-t", "mine") == "" and covered(a)
     way.closed = False
-    until(lambda: reason(b, "claim", "src") == "SCOPE_CONFLICT")
+    until(lambda: reason(b, "claim", "src") == "SCOPE_CONFLICT", PROMPTLY_S)
     assert not covered(b)
 
 

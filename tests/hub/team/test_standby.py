@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from synapse_git.base import hub_process
-from tests.hub.team.hosts import NAMESPACE, Host, free_port, join
+from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, free_port, join
 from tests.waiting import until
 
 
@@ -67,7 +67,7 @@ def test_a_member_learns_of_a_new_standby_at_once(tmp_path, leader, database):
         def owner():
             return member.synapse("team", "status", "--json").json()["peers"][0]
 
-        until(lambda: owner()["standing"] == "following")
+        until(lambda: owner()["standing"] == "following", PROMPTLY_S)
         assert owner()["standbys"] == []
         standby.done("synapse-git", "team", "standby", "--listen", "127.0.0.1:0", "--journal", database)
         until(lambda: owner()["standbys"], 3)

@@ -14,7 +14,7 @@ import pytest
 
 from tests.box import Box
 from tests.faults.scale import times
-from tests.hub.team.hosts import NAMESPACE, Host, found, join, origin
+from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, found, join, origin
 from tests.hub.team.proxy import Proxy
 from tests.waiting import until
 
@@ -106,18 +106,18 @@ def test_inv_mh_2_one_path_has_one_holder_whatever_happens_on_the_way(three: Thr
             for way in three.ways:
                 heal(way)
             for host in three.hosts:
-                until(partial(released, host, number))
+                until(partial(released, host, number), PROMPTLY_S)
             for host in three.hosts:
-                until(partial(may_not_commit, host, path))
+                until(partial(may_not_commit, host, path), PROMPTLY_S)
 
 
 def test_members_talk_to_each_other_by_way_of_the_owner(three: Three) -> None:
     """Either way, although neither knows the other; refused while the owner is away. A name of one's own stays here."""
     a, b, c = three.hosts
     c.done("synapse-git", "send", "--to", "b/ben", "may I", agent="cy")
-    until(lambda: "c/cy to you: may I" in b.synapse("inbox", agent="ben").out)
+    until(lambda: "c/cy to you: may I" in b.synapse("inbox", agent="ben").out, PROMPTLY_S)
     b.done("synapse-git", "send", "--to", "c/cy", "you may", agent="ben")
-    until(lambda: "b/ben to you: you may" in c.synapse("inbox", agent="cy").out)
+    until(lambda: "b/ben to you: you may" in c.synapse("inbox", agent="cy").out, PROMPTLY_S)
     c.done("synapse-git", "-C", c.init("elsewhere"), "claim", "x", agent="crew/dan")
     c.done("synapse-git", "send", "--to", "crew/dan", "here", agent="cy")
     a.stop_hub()

@@ -14,7 +14,7 @@ from synapse_git.base.constants import REVOCATION_SECONDS
 from synapse_hub import hub_config
 from synapse_hub.hub_config import Place
 from tests.hub.services import running
-from tests.hub.team.hosts import NAMESPACE, Host, found, join, origin
+from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, found, join, origin
 from tests.hub.team.two_hubs import Side, Way, pair
 from tests.waiting import until
 
@@ -45,7 +45,7 @@ def test_claims_move_with_the_namespace_and_every_member_follows(box, tmp_path):
         words = ["synapse-git", "claim", "src/a.py", "-t", "next", "--agent", "cy", "--wait", "30"]
         waiter = stack.enter_context(subprocess.Popen(words, cwd=c.cwd, env=c.env, stdout=subprocess.DEVNULL))
         stack.callback(waiter.kill)
-        until(lambda: "c/cy" in a.synapse("inbox", agent="ana").out)
+        until(lambda: "c/cy" in a.synapse("inbox", agent="ana").out, PROMPTLY_S)
 
         moved = a.synapse("team", "transfer", NAMESPACE, "b", "--json").json()
         assert (moved["owner"], moved["term"], moved["claims"], moved["uninformed"]) == ("b", 1, 3, [])

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from tests.box import Box
-from tests.hub.team.hosts import NAMESPACE, Host, found, heard, join
+from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, found, heard, join
 from tests.waiting import until
 
 
@@ -88,7 +88,7 @@ def test_a_forwarded_claim_is_used_like_any_other(shared: tuple[Host, Host]) -> 
     assert a.synapse("status", "--json").json()["claims"][0]["owner"] == "b/cy"
     assert b.synapse("heartbeat", "--json", agent="cy").json()["claims"][0]["task_id"] == "login"
     assert b.synapse("handoff", "a/ana", "-t", "login", agent="cy").code == 0
-    until(lambda: b.synapse("status", "--json").json()["claims"] == [])
+    until(lambda: b.synapse("status", "--json").json()["claims"] == [], PROMPTLY_S)
     assert a.synapse("release", "-t", "login", agent="ana").code == 0
 
 
@@ -118,7 +118,7 @@ def test_without_the_owner_nothing_is_granted_and_what_was_covered_a_moment_ago_
     assert warned.code == 0 and "a cannot be reached" in warned.text
     a.done("synapse-git", "hub", "start")
     b.done("git", "config", "synapse.guard.ownerDown", "warn")
-    until(lambda: b.synapse("claim", "docs", agent="ben").code == 0)
+    until(lambda: b.synapse("claim", "docs", agent="ben").code == 0, PROMPTLY_S)
 
 
 def test_what_is_taken_away_is_given_on_once_its_holders_hub_knows(shared: tuple[Host, Host]) -> None:
@@ -159,7 +159,7 @@ def test_a_file_that_is_gone_or_broken_grants_nothing(team: tuple[Host, Host]) -
             else:
                 file.write_text(broken)
             heard(host)
-            until(partial(_ungoverned, host))
+            until(partial(_ungoverned, host), PROMPTLY_S)
             assert host.commit("docs/guide.md", "ana").code == 1
             if broken and "ownr" in broken:
                 assert "hub.toml" in host.synapse("hub", "status").out
@@ -167,7 +167,7 @@ def test_a_file_that_is_gone_or_broken_grants_nothing(team: tuple[Host, Host]) -
             host.done("git", "reset", "-q", "--hard")
             file.write_text(text)
             heard(host)
-            until(partial(_granted, host))
+            until(partial(_granted, host), PROMPTLY_S)
         assert host.synapse("release", "-t", "t", agent="ana").code == 0
         assert other.synapse("status").code == 0
 
@@ -210,7 +210,7 @@ def test_inv_mh_4_two_default_hubs_exclude_nothing_between_them(tmp_path: Path, 
         if joined:
             held = b.synapse("status")
             assert "nothing is claimed by agents of this machine" in held.out and "status --all-hosts" in held.err
-            until(lambda: "a/ana" in b.synapse("status", "--all-hosts").out)
+            until(lambda: "a/ana" in b.synapse("status", "--all-hosts").out, PROMPTLY_S)
             assert "nothing is claimed" not in b.synapse("status", "--all-hosts").out
             b.done("git", "config", "synapse.namespace", "acme/apj")
             alone = b.synapse("status").err
@@ -225,7 +225,7 @@ def test_an_owner_moves_with_its_state_directory(team: tuple[Host, Host], tmp_pa
     with Host(tmp_path, "new") as new:
         shutil.copytree(a.state, new.state, dirs_exist_ok=True, ignore=shutil.ignore_patterns("pipes"))
         new.done("synapse-git", "hub", "start")
-        until(lambda: b.synapse("renew", "-t", "login", agent="ben").code == 0)
+        until(lambda: b.synapse("renew", "-t", "login", agent="ben").code == 0, PROMPTLY_S)
         (held,) = new.synapse("status", "--json").json()["claims"]
         assert (held["task_id"], held["owner"]) == ("login", "b/ben")
         assert b.synapse("claim", "docs", agent="ben").code == 0

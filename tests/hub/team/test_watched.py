@@ -8,7 +8,7 @@ from typing import Any
 
 from synapse_git.client import hub_client
 from tests.box import Box
-from tests.hub.team.hosts import NAMESPACE, Host, found, origin
+from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, found, origin
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import InstalledHooks
 from tests.waiting import until
@@ -26,7 +26,7 @@ def test_who_joins_after_the_installation_is_watched(team: tuple[Host, Host]) ->
         assert listed(host, host.repo)["namespace"] == NAMESPACE
         assert host.synapse("claim", f"src/{host.name}.py", agent="ana").code == 0
     for host in team:
-        until(lambda host=host: listed(host, host.repo)["watch"]["state"] == "live")  # type: ignore[misc]  # mypy infers no such lambda
+        until(lambda host=host: listed(host, host.repo)["watch"]["state"] == "live", PROMPTLY_S)  # type: ignore[misc]  # mypy infers no such lambda
 
 
 def test_other_clones_are_listed_anew_by_the_next_that_looks(box: Box, tmp_path: Path) -> None:
