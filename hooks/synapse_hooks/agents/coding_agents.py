@@ -28,6 +28,7 @@ class CodingAgent(NamedTuple):
     may name another directory.
 
     ``events``: those that we are told of, each with the tools that it is for ('' for all, or where there are none);
+    ``second_entries``: more tools for some events, in an entry of their own;
     ``entry``: makes what stands under an event of a command and its tools; ``root``: what else the file must say;
     ``script``: the plugin that is the whole configuration; ``note``: what is left to the user after an installation.
 
@@ -42,6 +43,7 @@ class CodingAgent(NamedTuple):
     file: str
     events: Mapping[str, str]
     entry: Callable[[str, str, str], Entry]
+    second_entries: Mapping[str, str] = {}
     untracked: str = ""
     variable: str = ""
     root: Mapping[str, Any] = {}
@@ -52,9 +54,12 @@ class CodingAgent(NamedTuple):
     project_settings: tuple[str, ...] = ()
     switches: Mapping[str, bool] = {}
 
-    def entries(self, name: str) -> dict[str, Entry]:
+    def entries(self, name: str) -> dict[str, list[Entry]]:
         """What is wanted under each event."""
-        return {event: self.entry(event, command(name, event), tools) for event, tools in self.events.items()}
+        wanted: dict[str, list[Entry]] = {}
+        for event, tools in (*self.events.items(), *self.second_entries.items()):
+            wanted.setdefault(event, []).append(self.entry(event, command(name, event), tools))
+        return wanted
 
     def users(self, env: Mapping[str, str]) -> str:
         """The user's own configuration."""
@@ -138,8 +143,10 @@ CODING_AGENTS: dict[str, CodingAgent] = {
         home=".codex",
         file="hooks.json",
         variable="CODEX_HOME",
-        events=_tools("PreToolUse", "PostToolUse", "apply_patch", "Edit", "Write", "Bash", "mcp__.*")
+        events=_tools("PreToolUse", "PostToolUse", "apply_patch", "Edit", "Write", "Bash")
         | dict.fromkeys(("SessionStart", "Stop", "SubagentStop", "SessionEnd"), ""),
+        # Codex would skip a changed entry, and so check no edit, until its user has trusted it again.
+        second_entries=_tools("PreToolUse", "PostToolUse", "mcp__.*"),
         entry=_codex,
         settings=("config.toml",),
         project_settings=(".codex/config.toml",),

@@ -28,7 +28,7 @@ class JsonHooks:
     def __init__(self, harness: str) -> None:
         self._harness = harness
         self._root_members = CODING_AGENTS[harness].root
-        self._wanted = {event: [entry] for event, entry in CODING_AGENTS[harness].entries(harness).items()}
+        self._wanted = CODING_AGENTS[harness].entries(harness)
 
     def text(self) -> str:
         """A configuration that says nothing else."""
@@ -56,7 +56,8 @@ class JsonHooks:
             return _append(text, [], HOOKS, self._wanted)
         for event, entries in self._wanted.items():
             if event in listed:
-                text = _append(text, [HOOKS, event], "", entries[0])
+                for entry in entries:
+                    text = _append(text, [HOOKS, event], "", entry)
             else:
                 text = _append(text, [HOOKS], event, entries)
         return text
