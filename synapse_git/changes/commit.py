@@ -16,7 +16,7 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.interruptions import handled_by
-from synapse_git.changes import cross_check, index, separation
+from synapse_git.changes import cross_check, index, separation, staged_versions
 from synapse_git.changes.index import Index
 from synapse_git.changes.scratch import scratch_directory
 from synapse_git.changes.separation import Chosen
@@ -26,6 +26,7 @@ from synapse_git.history import line_matching
 from synapse_git.history.git_objects import TreeEntry
 from synapse_git.history.reading import has_content
 from synapse_git.history.working_tree import WorkingTree
+from synapse_git.history.writers import PERSON
 from synapse_git.repo import git, refs
 
 # What Git keeps in the git dir during each command. A rebase may pick or merge, so it comes first.
@@ -75,11 +76,13 @@ class Outcome(NamedTuple):
     """``status``: Git's, negative for a signal. ``commit``: '' if none was made.
 
     ``staged_whole``: the files that a hook staged with other writers' lines, which stopped the commit.
+    ``unstaged``: paths and blob ids of others' staged versions that were in no file, and had to give way.
     """
 
     status: int
     commit: str = ""
     staged_whole: Sequence[str] = ()
+    unstaged: Sequence[tuple[str, str]] = ()
 
 
 def parts(files: Sequence[FileWork], chosen: Chosen) -> list[Part]:
@@ -157,8 +160,8 @@ def commit(work: Work, head: str, chosen: Chosen, planned: Sequence[Part], invoc
             status = _run_git(private, guarded, invocation, children)
             made = refs.head(tree.git_dir)
             if made != head and (not status or _is_commit_of(private, made)):
-                _update_real_index(real, head, made, chosen, planned)
-                return Outcome(status, made)
+                unstaged = _update_real_index(work, real, (head, made), chosen, planned)
+                return Outcome(status, made, unstaged=unstaged)
         return Outcome(status, "", _staged_whole(private, guarded))
 
 
@@ -267,18 +270,27 @@ def _forwarded_signals() -> Iterator[list[int]]:
 # ---- the real index ----
 
 
-def _update_real_index(real: Index, old: str, new: str, chosen: Chosen, planned: Sequence[Part]) -> None:
-    """Stage what was committed, and keep what the others had staged."""
-    tree = real.tree
+def _update_real_index(
+    work: Work, real: Index, move: tuple[str, str], chosen: Chosen, planned: Sequence[Part]
+) -> list[tuple[str, str]]:
+    """Stage what was committed, and keep what the others had staged. Returns `Outcome.unstaged`."""
+    tree, (old, new) = real.tree, move
     by_path = {part.file.path: part for part in planned}
     listed = real.git("diff-tree", "-r", "-z", "--name-only", "--no-commit-id", "--root", *filter(None, (old, new)))
     changed = [repo_paths.from_bytes(path) for path in listed.split(b"\0")[:-1]]
     staged = real.entries(changed)
     entries: dict[str, TreeEntry | None] = {}
     contents: dict[str, tuple[int, bytes]] = {}
+    unstaged = []
     for path in changed:
-        committed, part = file_at(tree, new, path), by_path.get(path)
-        kept = _with_others(tree, part, staged.get(path), committed, chosen) if part and committed else None
+        committed, part, entry = file_at(tree, new, path), by_path.get(path), staged.get(path)
+        kept = None
+        if part and entry and entry not in (part.file.base, committed):
+            is_foreign = _is_foreign_version(work, part.file, entry, chosen)
+            if committed and (part.partial or is_foreign):
+                kept = _with_others(tree, part, entry, committed, chosen)
+            if is_foreign and staged_versions.has_more(work, part.file, entry, kept[1] if kept else b""):
+                unstaged.append((path, entry.id))
         if kept:
             contents[path] = kept
         else:
@@ -287,14 +299,22 @@ def _update_real_index(real: Index, old: str, new: str, chosen: Chosen, planned:
     real.put_contents(contents)
     real.refresh()
     real.install()
+    return unstaged
+
+
+def _is_foreign_version(work: Work, file: FileWork, staged: TreeEntry, chosen: Chosen) -> bool:
+    """Is it neither the file's content nor an earlier one of the chosen writers? An unrecorded one is the person's."""
+    if has_content(staged, file.content):
+        return False
+    return not any(map(chosen, staged_versions.writers_of(work, file.path, staged) or {PERSON}))
 
 
 def _with_others(
-    tree: WorkingTree, part: Part, staged: TreeEntry | None, committed: TreeEntry, chosen: Chosen
+    tree: WorkingTree, part: Part, staged: TreeEntry, committed: TreeEntry, chosen: Chosen
 ) -> tuple[int, bytes] | None:
     """The committed mode and content plus the others' staged changes; None if they have staged none."""
-    file, lines = part.file, part.file.owned.lines
-    if not part.partial or lines is None or staged is None or staged == file.base:
+    file, lines = part.file, part.file.divisible_lines
+    if lines is None or not stat.S_ISREG(staged.mode):
         return None
     content = tree.objects.read(staged.id, HISTORY_MAX_FILE_BYTES)
     if content is None or (not content and not file.base):  # the second is `git add --intent-to-add`

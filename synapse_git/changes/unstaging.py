@@ -7,7 +7,7 @@ from collections.abc import Collection, Mapping, Sequence
 
 from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
-from synapse_git.changes import index, separation, worktree_files
+from synapse_git.changes import index, separation, staged_versions, worktree_files
 from synapse_git.changes.undo_steps import Step, Strip
 from synapse_git.changes.work import Blob, FileWork, Work
 from synapse_git.history import line_matching, safe_copies
@@ -114,10 +114,8 @@ class Unstaging:
 
     def _is_the_writers(self, path: str, staged: TreeEntry) -> bool:
         """Did the writer ever leave the file with this content?"""
-        blob = worktree_files.checked_out(self._work.tree, {path: staged}).get(path)
-        entries = (stored.entry for stored in self._work.store.entries_of(self._work.worktree, path))
-        own = (entry.after.blob for entry in entries if self._is_undone(frozenset({entry.writer})))
-        return blob is not None and any(has_content(TreeEntry(0, written), blob.content) for written in own if written)
+        writers = staged_versions.writers_of(self._work, path, staged)
+        return any(self._is_undone(frozenset({writer})) for writer in writers)
 
 
 def _is_same(entry: TreeEntry, file: FileWork) -> bool:

@@ -209,7 +209,9 @@ def _report(context: Context, names: Sequence[str], planned: Sequence[Part], out
             }
             for part in planned
         ]
-        output.structure({"commit": outcome.commit, "writers": names, "files": files})
+        unstaged = [{"path": repo_paths.to_wire(path), "blob": blob} for path, blob in outcome.unstaged]
+        extra = {"unstaged": unstaged} if unstaged else {}
+        output.structure({"commit": outcome.commit, "writers": names, "files": files} | extra)
         return
     notes = []
     for part in planned:
@@ -220,8 +222,12 @@ def _report(context: Context, names: Sequence[str], planned: Sequence[Part], out
         elif others and part.file.owned.lines is None:
             notes.append(f"{path} cannot be divided, so it went in with the changes by {whose}.")
     more = [f"The same holds for {len(notes) - _SHOWN} more files."] if len(notes) > _SHOWN else []
-    if notes:
-        output.result("\n".join([*notes[:_SHOWN], *more]))
+    replaced = [
+        f"The index had lines of {repo_paths.show(path)} that were not in the file. To see them: git show {blob}"
+        for path, blob in outcome.unstaged
+    ]
+    if notes or replaced:
+        output.result("\n".join([*notes[:_SHOWN], *more, *replaced]))
 
 
 def _listed(names: Sequence[str]) -> str:

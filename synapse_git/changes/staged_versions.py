@@ -1,0 +1,29 @@
+"""Whose a version in the index is, and whether it has text that is nowhere else. Functions may raise CheckoutError."""
+
+from __future__ import annotations
+
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.changes import worktree_files
+from synapse_git.changes.work import FileWork, Work
+from synapse_git.history import line_matching
+from synapse_git.history.git_objects import GITLINK, TreeEntry
+from synapse_git.history.reading import has_content
+from synapse_git.history.writers import Writer
+
+
+def writers_of(work: Work, path: str, staged: TreeEntry) -> set[Writer]:
+    """Those who ever left the file with this content."""
+    if (blob := worktree_files.checked_out(work.tree, {path: staged}).get(path)) is None:
+        return set()
+    entries = (stored.entry for stored in work.store.entries_of(work.worktree, path) if stored.entry.after.blob)
+    return {entry.writer for entry in entries if has_content(TreeEntry(0, entry.after.blob), blob.content)}
+
+
+def has_more(work: Work, file: FileWork, staged: TreeEntry, kept: bytes) -> bool:
+    """Does it have lines that are neither in HEAD, nor in the file, nor in ``kept``?"""
+    if staged.mode == GITLINK:
+        return False
+    content = work.tree.objects.read(staged.id, HISTORY_MAX_FILE_BYTES)
+    at_head = work.tree.objects.read(file.original.id, HISTORY_MAX_FILE_BYTES) if file.original else None
+    elsewhere = {line for text in (at_head, file.content, kept) for line in line_matching.split(text or b"")}
+    return content is None or not elsewhere.issuperset(line_matching.split(content))
