@@ -226,7 +226,7 @@ def _prepare(
 def _copy(work: Work, step: Step) -> tuple[Snapshot, Copy]:
     """What stands there, and its copy. Raises: OSError."""
     full, state = work.tree.full(step.path), step.state
-    standing = replacing.snapshot(full)
+    standing = Snapshot() if work.tree.is_beyond_link(step.path) else replacing.snapshot(full)
     # The last turn may have left a file as HEAD has it, and the history keeps no copy of those.
     copy = state.copy if state else Copy(standing.mode, standing.size, standing.blob, time.time())
     if not work.is_as_recorded(step.path, state) or (_is_kept(copy) and copy.blob != standing.blob):

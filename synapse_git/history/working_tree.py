@@ -45,6 +45,10 @@ class WorkingTree:
     def full(self, path: str) -> str:
         return f"{self.root}/{os.fsdecode(repo_paths.to_bytes(path))}"
 
+    def is_beyond_link(self, path: str) -> bool:
+        """Has a link taken the place of one of its directories? What `full` leads to is then another file."""
+        return any(os.path.islink(self.full(above)) for above in repo_paths.upwards(path.rpartition("/")[0]) if above)
+
     def selection(self) -> Selection:
         home = hub_process.home(os.environ)
         places = (f"{self.common_dir}/config", f"{home}/.gitconfig", f"{_user_directory()}/config")
