@@ -130,13 +130,15 @@ class _File:
         remainder = separation.without(lines, strip, force=force)
         plan.left.extend(Left(path, "built_on", names_of(one.builders), one.line) for one in remainder.left)
         content = b"".join(line_owners.current(remainder.lines))
-        if content == now.content:
+        is_mode_known = first.mode and not self._committed and self._work.records_modes
+        mode = _others_mode(first, entries, afters, strip) if is_mode_known else now.mode
+        if Blob(mode, content) == now:
             return
         division = cross_check.Division(lines, remainder.kept, content)
         if not force and (objection := cross_check.objection(self._work.tree, division)):
             plan.left.append(unverified(path, objection))
             return
-        target = Blob(now.mode, content) if content or first.mode else _MISSING
+        target = Blob(mode, content) if content or first.mode else _MISSING
         plan.steps.append(Step(path, state, target, raw=True, lines=lines, heir=heir))
 
     def _uncommitted(self, lines: Sequence[Line]) -> list[Line] | None:
@@ -157,6 +159,17 @@ class _File:
                 elif removed[line.text.rstrip()] or (still_added and all(still_added)):
                     result.append(line)
         return result
+
+
+def _others_mode(first: Blob, entries: Sequence[Entry], afters: Sequence[Blob | None], strip: Strip) -> int:
+    """The mode that another writer set last, or else that of ``first``."""
+    mode = previous = first.mode
+    for entry, after in zip(entries, afters, strict=True):
+        if after and after.mode:
+            if after.mode != previous and strip(frozenset({entry.writer})):
+                mode = after.mode
+            previous = after.mode
+    return mode
 
 
 def _replayed(first: Blob, entries: Sequence[Entry], afters: Sequence[Blob | None]) -> list[Line] | None:

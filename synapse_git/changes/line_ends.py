@@ -21,6 +21,10 @@ def candidates(checked_out: bytes, model: bytes | None, size: int) -> list[bytes
     return likely[: likely.index(checked_out) + 1]
 
 
+def are_all_that_differs(text: bytes, other: bytes) -> bool:
+    return text.replace(_CRLF, _LF) == other.replace(_CRLF, _LF)
+
+
 def _like(plain: bytes, model: bytes, new_end: bytes | None) -> bytes:
     """Lines of ``model`` keep their ends. Others get ``new_end``, or that of the line they replace or follow."""
     if model.count(_CRLF) == (model.count(_LF) if new_end == _CRLF else 0) and (new_end or _CRLF not in model):

@@ -12,7 +12,7 @@ import msgspec
 from msgspec.structs import replace
 
 from synapse_git.base import repo_paths
-from synapse_git.changes import ignored_files, index, last_turn, undo_steps, worktree_files
+from synapse_git.changes import ignored_files, index, last_turn, line_ends, undo_steps, worktree_files
 from synapse_git.changes.ignored_files import Updated
 from synapse_git.changes.undo_steps import Left, Plan, Step, Strip
 from synapse_git.changes.unstaging import Unstaging
@@ -103,9 +103,10 @@ def undo(recorder: Recorder, request: Request, cause_of: CauseOf) -> Outcome:
         files = {step.path: file for step in steps if (file := work.file(step.path))}
         relabelled = [step for step in steps if _only_relabels(step, files.get(step.path))]
         changing = [step for step in steps if not _only_relabels(step, files.get(step.path))]
-        earlier = {
-            step.path: _before_writer(work, step.path, request, turn.start if turn else 0.0) for step in changing
-        }
+        since = turn.start if turn else 0.0
+        firsts = {step.path: _first_in_a_row(work, step.path, request, since) for step in changing}
+        earlier = {path: first.before if first else None for path, first in firsts.items()}
+        changing = [_with_earlier_line_ends(work, step, firsts[step.path], request) for step in changing]
         writes = _prepare(work, changing, files, earlier, plan.left)
         copies = {write.step.path: write.copy for write in writes}
         unstaging = Unstaging(work, files, staged, strip, request.acting)
@@ -189,14 +190,26 @@ def _result(work: Work, path: str) -> Result:
 # ---- the files ----
 
 
-def _before_writer(work: Work, path: str, request: Request, since: float) -> Copy | None:
-    """The file before the writer's latest changes in a row since that time; None if no copy was made of it."""
-    earlier = None
+def _first_in_a_row(work: Work, path: str, request: Request, since: float) -> Entry | None:
+    """The first of the writer's latest changes in a row since that time; None if no copy was made before it."""
+    first = None
     for entry in (stored.entry for stored in work.store.entries_of(work.worktree, path)):
         if entry.at < since or entry.undone or not by(request.writer)(entry.writer):
             break
-        earlier = entry.before
-    return earlier if earlier and earlier.mode else None
+        first = entry
+    return first if first and first.before and first.before.mode else None
+
+
+def _with_earlier_line_ends(work: Work, step: Step, first: Entry | None, request: Request) -> Step:
+    """A writer who converts a file's line ends also converts those of the others' lines, which stay theirs."""
+    if step.raw or not (step.target and step.target.content and step.state and first and first.before):
+        return step
+    if step.state.stored or any(map(by(request.writer), first.owners)):
+        return step
+    earlier = undo_steps.load(work, first.before)
+    if earlier and earlier.content and line_ends.are_all_that_differs(earlier.content, step.target.content):
+        return step._replace(target=step.target._replace(content=earlier.content))
+    return step
 
 
 def _prepare(
