@@ -139,6 +139,8 @@ class WatchedCheckout:
         """
         with self.locked():
             self.start()
+            with suppress(CheckoutError, OSError):  # the call may come before a killed command's watchdog is done
+                index.repair(self.recorder.tree)
             late = thorough and not (self._events and self._events.ordered)
             unseen = bool(self._shared_mount) and (thorough or self._scan_took_s < _QUICK_SCAN_S)
             self._sync(named, also, scans=late or unseen)
