@@ -263,7 +263,21 @@ def _write(work: Work, writes: Sequence[_Write], left: list[Left]) -> list[Step]
                 left.append(_failed(step, error))
             else:
                 written.append(step)
+        paths = {step.path for step in written}
+        for write in writes:
+            step = write.step
+            if step.moves_to and step.path in paths and step.moves_to not in paths and _put_back(work, replacer, write):
+                written.remove(step)
     return written
+
+
+def _put_back(work: Work, replacer: Replacer, deletion: _Write) -> bool:
+    """A file that could not get its old name back keeps the new one. Returns whether it is there again."""
+    with suppress(OSError):
+        if content := undo_steps.load(work, deletion.copy):
+            worktree_files.write(replacer, work.tree, deletion.step.path, Snapshot(), content, deletion.copy)
+            return True
+    return False
 
 
 def _failed(step: Step, error: OSError) -> Left:

@@ -41,6 +41,7 @@ class Step(NamedTuple):
     ``raw``: the target is in the worktree's form, not in the one that Git stores.
     ``lines``: the line owners before, if it is text. ``owned``: the owners afterwards, if they are known.
     ``heir``: otherwise, whose the lines are that come back.
+    ``moves_to``: the path whose step takes over the content of this deleted file.
     """
 
     path: str
@@ -50,6 +51,7 @@ class Step(NamedTuple):
     lines: Sequence[Line] | None = None
     owned: Owned | None = None
     heir: Writer | None = None
+    moves_to: str = ""
 
 
 class Plan(NamedTuple):
@@ -222,7 +224,8 @@ def _plan_renamed(plan: Plan, work: Work, new: FileWork, old: FileWork, strip: S
         return
     movers = step.owned.whole
     if not movers:
-        plan.steps.extend([Step(new.path, new.state, None), step._replace(path=old.path, state=old.state)])
+        plan.steps.append(Step(new.path, new.state, None, moves_to=old.path))
+        plan.steps.append(step._replace(path=old.path, state=old.state))
         return
     plan.steps.append(step._replace(owned=Owned(renames.as_new_file(step.owned.lines or (), movers))))
     removals = tuple(replace(hunk, owners=strip(hunk.owners)) for hunk in old.owned.removals if strip(hunk.owners))
