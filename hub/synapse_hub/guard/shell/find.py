@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from typing import NamedTuple
 
+from synapse_hub.guard.shell import regex
 from synapse_hub.guard.shell.command import Word
 from synapse_hub.guard.shell.disk import Disk, OutOfTime
 from synapse_hub.guard.shell.limits import Limit
@@ -23,8 +24,9 @@ _MAX_QUERY_WORDS = 200
 _EXECUTING = ("-exec", "-execdir", "-ok", "-okdir")
 _BY_PATTERN = ("-name", "-iname", "-path", "-ipath", "-wholename")
 _SECONDS = {"-mmin": 60, "-mtime": 86_400}
-_VALUED = (*_BY_PATTERN, *_SECONDS, "-type", "-maxdepth", "-mindepth")
+_VALUED = (*_BY_PATTERN, *_SECONDS, "-type", "-maxdepth", "-mindepth", "-newer", "-regex")
 _TYPES = {"f": stat.S_IFREG, "d": stat.S_IFDIR, "l": stat.S_IFLNK}
+_BASIC_SPELLING = {"+": r"\+", "?": r"\?", r"\+": "+", r"\?": "?"}
 _OR = ("-o", "-or")
 
 
@@ -92,11 +94,11 @@ def found_by(asked: Search, directory: str, disk: Disk) -> list[Word]:
         return [None]
     paths: list[Word] = []
     try:
-        for path in _Query(asked.query).walk(asked.starts, directory, disk):
+        for path in _Query(asked.query, directory, disk).walk(asked.starts):
             if len(paths) == _MAX_FOUND:
                 return [*paths, None]
             paths.append(path)
-    except (_Unsupported, OutOfTime):
+    except (_Unsupported, regex.Unsupported, OutOfTime):
         return [*paths, None]
     return [*paths, None] if disk.uncertain else paths
 
@@ -113,27 +115,29 @@ def commands_of(action: list[Word], paths: list[Word]) -> list[list[Word]]:
 
 
 class _Query:
-    """A parsed expression. Raises: _Unsupported, TooComplex."""
+    """A parsed expression. Raises: _Unsupported, regex.Unsupported, TooComplex."""
 
-    def __init__(self, words: list[str]) -> None:
+    def __init__(self, words: list[str], directory: str, disk: Disk) -> None:
         self._words = deque(words)
+        self._directory = directory
+        self._disk = disk
         self._depths = {"-mindepth": 0, "-maxdepth": 10_000}
         self._prunes = True
         self._test = self._alternatives()
         if self._words:
             raise _Unsupported
 
-    def walk(self, starts: list[str], directory: str, disk: Disk) -> Iterator[str]:
+    def walk(self, starts: list[str]) -> Iterator[str]:
         """Shallow files come first, since time may run out in a directory of dependencies. Raises: OutOfTime."""
         waiting = deque[_Entry]()
         for start in filter(None, starts):
-            full = os.path.join(directory, start)
+            full = os.path.join(self._directory, start)
             with suppress(OSError, ValueError):
                 waiting.append(_Entry(start, full, stat.S_IFMT(os.lstat(full).st_mode), 0))
-            if disk.is_new(os.path.normpath(full)) and not os.path.lexists(full):
+            if self._disk.is_new(os.path.normpath(full)) and not os.path.lexists(full):
                 raise _Unsupported
         while waiting:
-            disk.check_time()
+            self._disk.check_time()
             entry = waiting.popleft()
             with suppress(OSError):
                 if entry.depth >= self._depths["-mindepth"]:
@@ -176,6 +180,10 @@ class _Query:
             case "-maxdepth" | "-mindepth" if re.fullmatch(r"\d{1,4}", self._words[0]):
                 self._depths[word] = int(self._words.popleft())
                 return lambda _: True
+            case "-newer":
+                return _newer_than(os.path.join(self._directory, self._words.popleft()))
+            case "-regex":
+                return _matching(self._words.popleft(), self._disk)
             case _ if word in _VALUED:
                 return _comparison(word, self._words.popleft())
             case _ if word in _PLAIN:
@@ -199,6 +207,22 @@ def _comparison(test: str, value: str) -> _Test:
         limit = time.time() - units * _SECONDS[test]
         return lambda entry: (os.lstat(entry.full).st_mtime < limit) == (value[0] == "+")
     raise _Unsupported
+
+
+def _newer_than(reference: str) -> _Test:
+    try:
+        limit = os.lstat(reference).st_mtime_ns
+    except (OSError, ValueError):
+        raise _Unsupported from None
+    return lambda entry: os.lstat(entry.full).st_mtime_ns > limit
+
+
+def _matching(pattern: str, disk: Disk) -> _Test:
+    """GNU's default syntax is the basic one, but for ``+`` and ``?``, which are operators without a backslash."""
+    Limit.WILDCARD.check(len(pattern))
+    basic = re.sub(r"\[[^]]*\]|\\.|[+?]", lambda symbol: _BASIC_SPELLING.get(symbol[0], symbol[0]), pattern)
+    whole = regex.Regex(rf"^\({basic}\)$", disk.check_time, extended=False)
+    return lambda entry: whole.occurs_in(entry.path)
 
 
 def _children(parent: _Entry) -> Iterator[_Entry]:
