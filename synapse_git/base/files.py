@@ -9,6 +9,7 @@ import stat
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from typing import BinaryIO
 
 
 def read(path: str, most: int) -> bytes:
@@ -26,6 +27,11 @@ def read(path: str, most: int) -> bytes:
         return found
     finally:
         os.close(descriptor)
+
+
+def open_file(full: str) -> BinaryIO:
+    """Follows no link and waits for no pipe. Raises: OSError."""
+    return open(os.open(full, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC), "rb")
 
 
 def written_at(path: str, missing: float = 0.0) -> float:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from synapse_git.base.files import open_file
 from synapse_git.changes import filters, index, worktree_files
-from synapse_git.history.reading import open_file
 from synapse_git.history.working_tree import WorkingTree
 
 

@@ -14,7 +14,7 @@ import msgspec
 
 from synapse_git.base import files
 from synapse_git.base.constants import PRIVATE_INDEX
-from synapse_git.history.reading import open_file
+from synapse_git.base.files import open_file
 from synapse_git.repo import refs
 
 _MAX_BYTES = 4096

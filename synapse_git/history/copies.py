@@ -6,10 +6,11 @@ import time
 
 from msgspec.structs import replace
 
+from synapse_git.base.files import open_file
 from synapse_git.history import file_owners
 from synapse_git.history.drafts import Draft
 from synapse_git.history.file_owners import Ownership
-from synapse_git.history.reading import SAMPLE_EVERY_S, Reading, open_file
+from synapse_git.history.reading import SAMPLE_EVERY_S, Reading
 from synapse_git.history.records import Copy, FileState
 from synapse_git.history.store import Store
 from synapse_git.history.working_tree import WorkingTree

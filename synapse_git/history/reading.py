@@ -8,10 +8,11 @@ import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import BinaryIO, Literal
+from typing import Literal
 
 from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES, HISTORY_MAX_NAMED_FILE_BYTES
+from synapse_git.base.files import open_file
 from synapse_git.history import fingerprints, selection
 from synapse_git.history.blobs import blob_id
 from synapse_git.history.git_objects import GITLINK, TreeEntry
@@ -314,8 +315,3 @@ def has_content(entry: TreeEntry, content: bytes | None) -> bool:
 def _git_id(content: bytes, like: str) -> str:
     """In the object format of the id ``like``."""
     return blob_id(content, "sha1" if len(like) == 40 else "sha256")
-
-
-def open_file(full: str) -> BinaryIO:
-    """Follows no link and waits for no pipe. Raises: OSError."""
-    return open(os.open(full, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC), "rb")

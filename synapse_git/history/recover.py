@@ -12,10 +12,11 @@ from typing import NamedTuple
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.base.errors import CheckoutError
+from synapse_git.base.files import open_file
 from synapse_git.history import old_copies, recoveries, selection, versions
 from synapse_git.history.calls import Calls
 from synapse_git.history.git_objects import GITLINK, GitObjects, TreeEntry
-from synapse_git.history.reading import Reading, has_content, open_file
+from synapse_git.history.reading import Reading, has_content
 from synapse_git.history.recorder import Cause, Recorder
 from synapse_git.history.store import FileSet, HistoryError, Store
 from synapse_git.history.versions import Version

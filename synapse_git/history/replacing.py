@@ -17,8 +17,8 @@ from typing import BinaryIO, NamedTuple
 import msgspec
 
 from synapse_git.base import file_system, files, watchdog
+from synapse_git.base.files import open_file
 from synapse_git.history.blobs import blob_id, stream_id
-from synapse_git.history.reading import open_file
 
 _FORMAT = 1
 _LOG = "synapse-replacing-"

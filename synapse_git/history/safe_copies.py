@@ -7,9 +7,9 @@ import os
 import stat
 import time
 
+from synapse_git.base.files import open_file
 from synapse_git.history.blobs import Blobs
 from synapse_git.history.file_owners import Ownership
-from synapse_git.history.reading import open_file
 from synapse_git.history.records import Copy, Entry, FileState, Stamp
 from synapse_git.history.replacing import Changed, Snapshot
 from synapse_git.history.store import Store

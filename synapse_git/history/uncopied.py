@@ -7,13 +7,14 @@ import os
 import stat
 from collections.abc import Sequence
 
+from synapse_git.base.files import open_file
 from synapse_git.history import file_owners, fingerprints
 from synapse_git.history.blobs import Blobs
 from synapse_git.history.drafts import Draft
 from synapse_git.history.file_owners import Owned
 from synapse_git.history.git_objects import GITLINK
 from synapse_git.history.line_owners import FRESH, Undone
-from synapse_git.history.reading import Reading, open_file
+from synapse_git.history.reading import Reading
 from synapse_git.history.records import FileState
 from synapse_git.history.working_tree import WorkingTree
 

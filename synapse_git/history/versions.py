@@ -10,9 +10,9 @@ from functools import partial
 from typing import NamedTuple
 
 from synapse_git.base import repo_paths
+from synapse_git.base.files import open_file
 from synapse_git.history import quarantine
 from synapse_git.history.blobs import blob_id, stream_id
-from synapse_git.history.reading import open_file
 from synapse_git.history.records import Copy, Entry
 from synapse_git.history.store import Store, Stored
 from synapse_git.history.writers import YOU, names

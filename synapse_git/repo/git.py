@@ -19,7 +19,6 @@ from typing import IO
 from synapse_git.base import trusted_programs
 from synapse_git.base.constants import GIT_TIMEOUT_SECONDS
 from synapse_git.base.errors import CheckoutError
-from synapse_git.repo import git_confinement
 
 # Never ask a file-system monitor, never take a lock that a user's own command may need, never page or prompt.
 # The monitor is empty, since Git 2.34 takes "false" for the name of a program.
@@ -94,6 +93,8 @@ def program(env: Mapping[str, str]) -> str:
 def _prepared(arguments: Sequence[str], env: Mapping[str, str]) -> tuple[list[str], Mapping[str, str]]:
     """The command line and the environment of a Git process. Raises: CheckoutError."""
     if _is_confined.get():
+        from synapse_git.repo import git_confinement  # commands start sooner without it
+
         given = env
         arguments, env = git_confinement.confined(arguments, given, lambda words: run(words, given, ok=(0, 1)))
         env = {**env, "PATH": trusted_programs.search_path(env)}
@@ -150,6 +151,8 @@ class Question:
 
     def _name(self) -> str:
         """``git`` and its subcommand."""
+        from synapse_git.repo import git_confinement
+
         return f"git {git_confinement.split(self._arguments).verb}".rstrip()
 
 

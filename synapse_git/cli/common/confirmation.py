@@ -9,8 +9,9 @@ from synapse_git.cli.common import output
 
 
 def is_interactive() -> bool:
-    """Does a person type this command and read its output? Not if either is redirected, as in a script."""
-    return sys.stdin is not None and sys.stdin.isatty() and sys.stdout.isatty()
+    """Can a person see a question and answer it? Not in a script that redirects the input, or all output."""
+    stdin, stdout, stderr = (stream is not None and stream.isatty() for stream in (sys.stdin, sys.stdout, sys.stderr))
+    return stdin and (stdout or stderr)
 
 
 def confirm(question: str) -> bool:

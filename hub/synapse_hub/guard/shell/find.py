@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import math
+import operator
 import os
 import re
 import stat
@@ -24,7 +26,8 @@ _MAX_QUERY_WORDS = 200
 _EXECUTING = ("-exec", "-execdir", "-ok", "-okdir")
 _BY_PATTERN = ("-name", "-iname", "-path", "-ipath", "-wholename")
 _SECONDS = {"-mmin": 60, "-mtime": 86_400}
-_VALUED = (*_BY_PATTERN, *_SECONDS, "-type", "-maxdepth", "-mindepth", "-newer", "-regex")
+_VALUED = (*_BY_PATTERN, *_SECONDS, "-type", "-maxdepth", "-mindepth", "-size", "-newer", "-regex")
+_BYTES = {"": 512, "c": 1, "k": 1 << 10, "M": 1 << 20, "G": 1 << 30}
 _TYPES = {"f": stat.S_IFREG, "d": stat.S_IFDIR, "l": stat.S_IFLNK}
 _BASIC_SPELLING = {"+": r"\+", "?": r"\?", r"\+": "+", r"\?": "?"}
 _OR = ("-o", "-or")
@@ -206,6 +209,9 @@ def _comparison(test: str, value: str) -> _Test:
         units = int(value[1:]) + (test == "-mtime" and value[0] == "+")
         limit = time.time() - units * _SECONDS[test]
         return lambda entry: (os.lstat(entry.full).st_mtime < limit) == (value[0] == "+")
+    if test == "-size" and (size := re.fullmatch(r"([-+]?)(\d{1,12})([ckMG]?)", value)):
+        compare = {"-": operator.lt, "+": operator.gt, "": operator.eq}[size[1]]
+        return lambda entry: compare(math.ceil(os.lstat(entry.full).st_size / _BYTES[size[3]]), int(size[2]))
     raise _Unsupported
 
 

@@ -1,4 +1,4 @@
-"""The tests of `find` on age and whole paths. The real program is the oracle."""
+"""The tests of `find` on size, age and whole paths. The real program is the oracle."""
 
 import os
 import subprocess
@@ -8,14 +8,14 @@ import pytest
 
 from synapse_hub.guard.shell.parser import read
 
-GNU = pytest.mark.skipif(sys.platform != "linux", reason="BSD's find spells operators otherwise")
+GNU = pytest.mark.skipif(sys.platform != "linux", reason="BSD's find rounds sizes and spells operators otherwise")
 
 
 @pytest.mark.parametrize(
     "tests",
     [
-        *("-newer b.py", "-regex '.*/[ab]\\.py'", "-regex b.py"),
-        pytest.param("-regex '.*/[a-c]+\\.\\(py\\|txt\\)?'", marks=GNU),
+        *("-size 0", "-size +5c", "-newer b.py", "-regex '.*/[ab]\\.py'", "-regex b.py"),
+        *(pytest.param(tests, marks=GNU) for tests in ("-size -1k", "-regex '.*/[a-c]+\\.\\(py\\|txt\\)?'")),
     ],
 )
 def test_it_reaches_the_same_files(tests, tmp_path):

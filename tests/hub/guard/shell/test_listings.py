@@ -55,7 +55,7 @@ UNKNOWN = [
     *("git branch | grep -E 'a{2}'", "git branch | grep '\\(a\\)\\1'", "git branch | grep -e a -e b"),
     *("git branch --merged missing", "git diff --name-only topic", "git diff --name-only -- ':!a'"),
     *("git -C build/nested ls-files -o", "git init -q made; git -C made branch", "git stash; git diff --name-only"),
-    *("git switch topic; git branch --merged", "find -L d", "find d -size 0", "find d \\( -name a", "find d -o"),
+    *("git switch topic; git branch --merged", "find -L d", "find d -perm 644", "find d \\( -name a", "find d -o"),
     "cp -r d made; find made",
 ]
 
