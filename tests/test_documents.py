@@ -320,13 +320,13 @@ def _nodes(path: Path) -> list[ast.AST]:
     return list(ast.walk(ast.parse(path.read_text())))
 
 
-def _texts() -> Iterator[str]:
+@cache
+def _texts() -> list[str]:
     """Every string constant of the sources."""
-    for root in ("synapse_git", "hub/synapse_hub", "hooks/synapse_hooks"):
-        for source in sorted((ROOT / root).rglob("*.py")):
-            for node in _nodes(source):
-                if isinstance(node, ast.Constant) and isinstance(node.value, str):
-                    yield node.value
+    roots = ("synapse_git", "hub/synapse_hub", "hooks/synapse_hooks")
+    sources = (source for root in roots for source in sorted((ROOT / root).rglob("*.py")))
+    nodes = (node for source in sources for node in ast.walk(ast.parse(source.read_text())))
+    return [node.value for node in nodes if isinstance(node, ast.Constant) and isinstance(node.value, str)]
 
 
 # ---- invariants ----

@@ -34,13 +34,15 @@ journal.close()
 with sqlite3.connect(journal.path) as connection:
     connection.execute("DELETE FROM events WHERE seq = 1")
 """
-# What its watcher called: the first release quarantined a file, later ones keep a copy.
+# What its watcher called: the first release quarantined a file, the second kept a copy. Later ones have a history.
 _LOSE_WORK = """
-import hashlib, importlib.util, os
+import hashlib, importlib.util, os, subprocess
 root = os.getcwd()
 with open("lost.txt", "w") as file:
     file.write("precious\\n")
-if importlib.util.find_spec("synapse_git.backups"):
+if importlib.util.find_spec("synapse_git.history"):
+    subprocess.run(["synapse-git", "diff"], check=True)
+elif importlib.util.find_spec("synapse_git.backups"):
     from synapse_git import backups
     assert not backups.keep_copy(root, root + "/.git", "")
 else:

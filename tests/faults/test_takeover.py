@@ -200,6 +200,7 @@ def sources(*broken: Breakage) -> Iterator[Path]:
         yield stack.enter_context(tree.copy(*changes)) if changes else tree.ROOT
 
 
+@long_only
 @pytest.mark.skipif(bool(postgres.MISSING), reason=postgres.MISSING)
 def test_two_hubs_on_one_database_lose_nothing_and_grant_nothing_twice(tmp_path: Path) -> None:
     """Hubs are killed, stopped and cut off, the database is killed and replaced by its standby, under 16 clients."""

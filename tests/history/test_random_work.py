@@ -7,7 +7,7 @@ from contextlib import closing
 import pytest
 
 from synapse_git.history import line_owners, returns, survival
-from tests.faults.scale import times
+from tests.faults.scale import long_only, times
 from tests.history.drivers import InProcess, RealHub
 from tests.history.random_work import Work
 
@@ -21,7 +21,7 @@ def run_in_process(box, watcher, seed):
         work.run(driver, STEPS)
 
 
-@pytest.mark.parametrize("seed", range(times(6, 600)))
+@pytest.mark.parametrize("seed", range(times(3, 600)))
 def test_the_model_agrees_with_the_watcher_on_off_and_failing(box, seed):
     run_in_process(box, ("on", "off", "failing")[seed % 3], seed)
 
@@ -35,6 +35,7 @@ def test_the_model_agrees_with_a_hub_that_overflows_and_is_killed(box, seed):
         work.run(driver, STEPS)
 
 
+@long_only
 @pytest.mark.parametrize(
     ("target", "name", "broken"),
     [

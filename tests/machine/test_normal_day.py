@@ -21,6 +21,7 @@ import pytest
 from synapse_git.client import hub_client
 from tests.box import Box
 from tests.faults import scale
+from tests.faults.scale import long_only
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import OwnProcess
 from tests.waiting import until
@@ -317,6 +318,7 @@ def test_a_persons_commit_ends_what_its_agent_claimed_by_name(box: Box, place: P
         agent.exit()
 
 
+@long_only
 def test_the_oracle_sees_a_guard_that_allows_everything(box: Box, place: Path) -> None:
     """Without the guard somebody's work is lost, or ends in another's commit, within a day."""
     box.done("synapse-git", "uninstall", cwd=place)
@@ -327,6 +329,7 @@ def test_the_oracle_sees_a_guard_that_allows_everything(box: Box, place: Path) -
     day.end()
 
 
+@long_only
 def test_the_oracle_sees_a_guard_that_refuses_everything(box: Box, place: Path) -> None:
     """An agent that never gets a free file waits for nothing."""
     settings = box.home / ".claude/settings.json"

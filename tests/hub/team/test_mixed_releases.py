@@ -1,9 +1,10 @@
-"""A team of this release and the one before, with that release's real code."""
+"""A team whose machines run this release and 0.2.0, the oldest with the same protocol."""
 
 import pytest
 
 from synapse_git import __version__
 from synapse_hub.team.feed import Freed, decode_line
+from tests.faults.scale import long_only, variants
 from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, found, free_port, join, origin
 from tests.releases import RELEASES, Installation
 from tests.waiting import until
@@ -13,7 +14,7 @@ PREVIOUS_VERSION = "0.1.0"
 
 @pytest.fixture(scope="module")
 def previous(tmp_path_factory):
-    return Installation(tmp_path_factory.mktemp("previous") / "program", RELEASES[-1])
+    return Installation(tmp_path_factory.mktemp("previous") / "program", RELEASES[1])
 
 
 @pytest.fixture
@@ -29,7 +30,7 @@ def peer(host):
     return only
 
 
-@pytest.mark.parametrize("owner_name", ["old", "new"])
+@pytest.mark.parametrize("owner_name", variants(["old", "new"], short=["old"]))
 def test_either_release_can_own_the_namespace(box, hosts, owner_name):
     """Claims, commits and messages work both ways, and `team status` is right on both machines."""
     old, new = hosts
@@ -56,6 +57,7 @@ def test_either_release_can_own_the_namespace(box, hosts, owner_name):
     until(lambda: peer(new)["standing"] == "unreachable" and not peer(new)["connected"], PROMPTLY_S)
 
 
+@long_only
 def test_either_release_can_stand_by_for_the_other(tmp_path, hosts, database):
     """The previous release makes the tables, without a format marker. No claim is lost in either takeover."""
     old, new = hosts
