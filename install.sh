@@ -369,7 +369,7 @@ run_tests() {
     [ -d tests/__pycache__ ] || compile_tests
     # Without bytecode every process of the run would prepare all of the tests anew.
     unset PYTHONDONTWRITEBYTECODE
-    exec "$environment/bin/python" -m pytest -n 5 --dist worksteal "$@"
+    exec "$environment/bin/python" -m pytest -n 6 --dist worksteal "$@"
 }
 
 # ---- the way through ----

@@ -82,7 +82,7 @@ def coverage(session: nox.Session) -> None:
 def docs(session: nox.Session) -> None:
     """The documents' fences are run and their tables compared with the code."""
     _prepare(session)
-    session.run("python", "-m", "pytest", *DOCUMENTS, *session.posargs)
+    session.run("python", "-m", "pytest", *DOCUMENTS, *session.posargs, env={"SYNAPSE_FAULTS": "long"})
 
 
 @nox.session

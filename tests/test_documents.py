@@ -42,6 +42,7 @@ from synapse_hub.team.joining import TeamAdmitBody, TeamInitBody, TeamJoinBody, 
 from synapse_hub.team.transfer import TeamInheritBody, TeamTransferBody
 from tests import cli_reference
 from tests.box import Box
+from tests.faults.scale import long_only, variants
 from tests.hub.team.hosts import Host, free_port, join, origin
 from tests.releases import RELEASES
 from tests.waiting import until
@@ -137,7 +138,11 @@ def _matches(expected: list[str], printed: str) -> bool:
     return re.fullmatch(pattern, printed) is not None
 
 
-@pytest.mark.parametrize("page", SESSIONS, ids=_name)
+# The pages about an agent's work. `nox -s docs` runs the sessions of all pages.
+DAILY = ("tutorial", "coding-agents", "review", "recover", "shared-files", "land")
+
+
+@pytest.mark.parametrize("page", variants(SESSIONS, short=[page for page in SESSIONS if page.stem in DAILY]), ids=_name)
 def test_the_sessions_in_a_page_run_as_printed(page: Path, box: Box) -> None:
     """Typed into one shell, one after the other, the commands print what the page shows."""
     steps = _steps(page)
@@ -171,6 +176,7 @@ def test_two_machines_come_to_a_refused_commit_as_the_page_shows(box: Box, tmp_p
     assert codes == [0, 0, 0, 0, 0, 1]
 
 
+@long_only
 def test_a_claim_outlives_the_machine_that_granted_it_as_the_page_shows(
     box: Box, tmp_path: Path, database: str
 ) -> None:

@@ -12,7 +12,7 @@ import pytest
 from synapse_git import __version__
 from synapse_git.base import hub_process
 from tests.box import Box
-from tests.faults.scale import times
+from tests.faults.scale import long_only, times, variants
 from tests.waiting import until
 
 OTHER_VERSION = """
@@ -63,7 +63,7 @@ def test_hub_status_only_looks(box: Box) -> None:
     assert box.hub_pid() == old
 
 
-@pytest.mark.parametrize("version", ["99.0", "not a version at all 1"])
+@pytest.mark.parametrize("version", variants(["99.0", "not a version at all 1"], short=["99.0"]))
 def test_a_newer_hub_is_left_alone(box: Box, version: str) -> None:
     """As is one that this program cannot place."""
     box.cwd = box.init()
@@ -81,6 +81,7 @@ def test_a_hub_named_by_the_environment_is_left_alone(box: Box) -> None:
     assert box.hub_pid() == pid
 
 
+@long_only
 def test_swapping_versions_under_load_loses_nothing(box: Box) -> None:
     """In each round three clients meet an old hub together, so one ends it while the others are asking."""
     box.cwd = box.init()

@@ -14,6 +14,7 @@ from tests.faults.talkers import AGENTS, Talker
 from tests.faults.tree import Breakage
 
 
+@long_only
 def test_what_was_said_survives_kills(tmp_path: Path) -> None:
     """As each agent saw it, and as the journal has it in the end."""
     operations, kills = times(600, 100_000), times(2, 300)

@@ -144,6 +144,7 @@ def restarted(directory: Path, last: State) -> list[str]:
     return found
 
 
+@long_only
 def test_a_year_of_use_stays_bounded(tmp_path: Path) -> None:
     """Journal, evidence, key table and what a restart replays."""
     assert findings(tmp_path) == []

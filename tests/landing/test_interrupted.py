@@ -26,10 +26,10 @@ CHANGING = re.compile(r" rebase --quiet| merge --quiet|^version| checkout --quie
 @pytest.mark.parametrize(
     ("fault", "passing"),
     [
-        *((fault, True) for fault in FAULTS),
+        ("kill", True),
         ("ctrl-c", False),
-        ("kill", False),
-        pytest.param("hub", False, marks=long_only),
+        ("hub", True),
+        *(pytest.param(*case, marks=long_only) for case in [("kill", False), ("ctrl-c", True), ("hub", False)]),
     ],
 )
 def test_main_is_old_or_tested_no_work_is_lost_and_the_next_landing_goes_through(project, tmp_path, fault, passing):

@@ -1,4 +1,4 @@
-"""A team whose machines run this release and 0.2.0, the oldest with the same protocol."""
+"""A team of this release and 0.2.0, with that release's real code."""
 
 import pytest
 

@@ -85,6 +85,7 @@ def test_a_message_is_shown_once(box: Box, harness: str, project: Path) -> None:
     assert session.end_edit(project / "src/a.py").text == FREE
 
 
+@pytest.mark.parametrize("harness", variants(AGENT_PROGRAMS, short=["claude", "codex"]))
 def test_install_and_uninstall_leave_no_trace(box: Box, harness: str, project: Path) -> None:
     """For the project and for the user."""
     harness = installed_as(harness)
