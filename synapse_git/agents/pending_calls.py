@@ -26,11 +26,11 @@ _ID_LENGTH = 6
 _LOCK_TIMEOUT_S = 2.0
 
 BY_ALLOW = (
-    "Only the person you work for can allow this. They can type `synapse-git allow` in a terminal of their own. "
+    "Only the user can allow this. They can type `synapse-git allow` in a terminal of their own. "
     "Then repeat exactly the same call, in this session and within ten minutes."
 )
-_BY_PROMPT = "If the person you work for wants this, repeat exactly the same command: they will be asked."
-_BY_HAND = "If the person you work for wants this, ask them to run the command themselves."
+_BY_PROMPT = "If the user wants this, repeat exactly the same command: they will be asked."
+_BY_HAND = "If the user wants this, ask them to run the command themselves."
 
 
 class PendingCall(NamedTuple):
@@ -139,7 +139,7 @@ def require_person(env: Mapping[str, str]) -> None:
     """Raises: Refused, if a coding agent runs this process."""
     if agent_names.within_agent(env):
         detail = "only a person can allow a call, and a coding agent runs this command"
-        fix = "Ask the person you work for to type it in a terminal of their own: synapse-git allow"
+        fix = "Ask the user to type it in a terminal of their own: synapse-git allow"
         raise Refused({"reason": "NOT_AUTHORISED", "detail": detail, "fix": fix})
 
 

@@ -15,6 +15,7 @@ from synapse_git.base.constants import AUTOMATIC, COMMAND
 
 # How much of another's words a refusal repeats, in characters; `show` has them all.
 _REPEATED = 200
+_ADDRESSES = (("the user's ", "your "), ("the user has ", "you have "), ("the user is ", "you are "))
 
 OUTSIDE_SANDBOX = "Run it outside the sandbox. In Claude Code, add the command to the setting sandbox.excludedCommands"
 
@@ -46,6 +47,18 @@ def said(text: object, *, most: int | None = _REPEATED) -> str:
     words = str(text)
     cut = "…" if most is not None and len(words) > most else ""
     return (repo_paths.show(words[:most]) if words else "") + cut
+
+
+def for_person(text: str) -> str:
+    """A refusal or a question, which is written for an agent, as the person reads it: "the user" becomes "you"."""
+    for to_agent, to_person in _ADDRESSES:
+        text = text.replace(to_agent, to_person)
+    return text
+
+
+def count(number: int, noun: str) -> str:
+    """``1 file``, ``2 files``."""
+    return f"{number} {noun}{'s' * (number != 1)}"
 
 
 def shell(word: str) -> str:

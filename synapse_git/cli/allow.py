@@ -98,7 +98,7 @@ def _shown(call: PendingCall) -> str:
     age = texts.span(time.time() - call.at)
     lines = [f"{texts.said(call.agent)}, {age} ago, in {repo_paths.show(call.directory)}:"]
     lines += [f"  $ {texts.said(line, most=None)}" for line in call.command.split("\n")]
-    lines += [f"  {texts.said(line, most=None)}" for line in call.reason.split("\n")]
+    lines += [f"  {texts.said(line, most=None)}" for line in texts.for_person(call.reason).split("\n")]
     return "\n".join(lines)
 
 

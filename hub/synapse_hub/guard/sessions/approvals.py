@@ -12,6 +12,7 @@ from typing import Protocol
 
 from synapse_git.agents import pending_calls
 from synapse_git.agents.running_calls import RunningCall
+from synapse_git.base import texts
 from synapse_git.base.versioned_files import NewerFormat
 from synapse_hub.guard.objection import Objection
 
@@ -57,7 +58,7 @@ class ApprovalBeforeCall:
     @property
     def prompt(self) -> str:
         """What the agent program is to ask the person; '' if the call runs without that."""
-        return "" if self.has_yes() else "\n".join(self.questions)
+        return "" if self.has_yes() else texts.for_person("\n".join(self.questions))
 
     def conclude(self) -> RunningCall:
         """All checks have passed, so the yes is used up. Returns the call with what it has a yes for, if it runs.
@@ -68,7 +69,7 @@ class ApprovalBeforeCall:
         if self._earlier and not pending_calls.remove(self._env, self._earlier) and self.has_yes():
             raise self._objection(self._earlier.reason)
         if self.prompt:
-            waiting = pending_calls.of_call(self._call, self.prompt)._replace(prompted=self._call.attended)
+            waiting = pending_calls.of_call(self._call, "\n".join(self.questions))._replace(prompted=self._call.attended)
             with suppress(OSError, NewerFormat):  # the prompt denies where nobody attends the session
                 pending_calls.put(self._env, waiting)
         return self._call._replace(reasons=self.questions)
@@ -78,7 +79,7 @@ class ApprovalBeforeCall:
             pending_calls.put(self._env, pending_calls.of_call(self._call, question))
         except (OSError, NewerFormat) as error:
             log.warning("a call of %s cannot wait for a yes: %s", self._call.agent, error)
-            return Objection(f"{question}\nIf the person you work for wants this, ask them to run it themselves.")
+            return Objection(f"{question}\nIf the user wants this, ask them to run it themselves.")
         return Objection(f"{question}\n{pending_calls.BY_ALLOW}")
 
 
