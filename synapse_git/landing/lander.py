@@ -10,7 +10,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError, SynapseError
 from synapse_git.base.interruptions import uninterrupted
-from synapse_git.landing import branches, claims, combine, move_main, remarks, state, submodules
+from synapse_git.landing import branches, claims, combine, move_main, remarks, results, state, submodules
 from synapse_git.landing.branches import Branch
 from synapse_git.landing.checks import check_finished, check_main
 from synapse_git.landing.combine import Method
@@ -63,6 +63,7 @@ class Lander:
             self._remember(branch, outcome, people)
         except CheckoutError as error:  # other branches may still land
             outcome.failure = outcome.failure or NotLanded(Reason.GIT, texts.said(error, most=None))
+        results.record(self._here.common_dir, outcome, main_name)
         return outcome
 
     @contextmanager
