@@ -55,6 +55,8 @@ class Entries:
             after=_without_placeholder(state.copy) if state else Copy(one.mode, one.size, one.blob, time.time()),
             clean=one.clean,
             ignored=old.ignored if old else one.ignored,
+            at_head=one.base_key,
+            late=not draft.changed,
         )
         known = bool(one.blob) and self._store.had_content(self._worktree, one.path, one.blob)
         if old and draft.changed:

@@ -70,6 +70,8 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
     ``removal``: the file was deleted, reset, overwritten or put back. ``generated``: it is nobody's work.
     ``rebased``: HEAD's version of the file changed too. ``base``: HEAD's version before, as in `FileState`.
     ``undone``: for a change made by `undo`, the state before it. It is deliberate, and so no loss.
+    ``at_head``: HEAD's version at the time, as `FileState.base`; None in entries of 0.3.0.
+    ``late``: it only adds the copy of an earlier change, so ``before`` says nothing.
     """
 
     at: float
@@ -90,6 +92,8 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
     rebased: bool = False
     base: str = ""
     undone: FileState | None = None
+    at_head: str | None = None
+    late: bool = False
 
     @property
     def is_disposable(self) -> bool:
