@@ -189,7 +189,7 @@ def _stash(command: str, stash: Stash) -> Verdict:
         return Deny(_lines(why, "To see what is there:  git stash list")) if others else Allow()
     if not others or stash.effect.verb == "apply":
         return Allow()
-    why = f"{command} would take what {_names(others) or 'somebody else'} has put aside."
+    why = f"{command} would take what {_names(others) or 'the user'} has put aside."
     return _by_owners(others, why, advice.own_stash(stash))
 
 
@@ -250,7 +250,7 @@ def _operation(command: str, operation: Operation) -> Verdict:
     owner = operation.owner
     if owner.kind not in ("agent", "person") or (operation.untouched and owner == PERSON):
         return Allow()
-    why = f"{command} would disturb the {operation.kind} that {owner.name or 'somebody else'} is in the middle of."
+    why = f"{command} would disturb the {operation.kind} that {owner.name or 'the user'} is in the middle of."
     return _by_owners([owner], why, advice.WORKTREE)
 
 
@@ -265,7 +265,7 @@ def _setting(command: str, setting: Setting) -> Verdict:
     if scope == "command":
         return Allow()
     if section == "synapse":
-        why = f"{command} would change {texts.said(key)}. The guard's settings are for the person you work for to set."
+        why = f"{command} would change {texts.said(key)}. The guard's settings are for the user to set."
         return Deny(_lines(why, "To see them:  git config --get-regexp '^synapse'"))
     if key in _STRUCTURAL and scope == "shared" and (key, value) != ("core.bare", "false"):
         why = f"{command} would change {key} for all worktrees, and Git would stop working in them."
@@ -284,7 +284,7 @@ def _privileged(command: str, privileged: Privileged) -> Verdict:
             way = "To only try it:  synapse-git land --dry-run"
             return Allow() if privileged.granted else Ask(_lines(why, way))
         case "allow":
-            return Deny(f"{command} is for the person you work for to type, in a terminal of their own. Ask them.")
+            return Deny(f"{command} is for the user to type, in a terminal of their own. Ask them.")
         case "uninstall":
             return Deny(advice.past_the_guard(command, "its hooks as they are"))
 
@@ -304,9 +304,9 @@ def _first(owners: Collection[Owner], *kinds: str) -> Owner | None:
 
 def _with_owners(files: dict[str, Owner]) -> str:
     origins = {
-        "person": "not this agent's",
-        "either": "perhaps not this agent's",
-        "background": "perhaps not this agent's",
+        "person": "the user's edit",
+        "either": "perhaps the user's edit",
+        "background": "perhaps the user's edit",
         "inherited": "left by an earlier session",
     }
     named = [f"{repo_paths.show(path)} ({texts.said(one.name) or origins[one.kind]})" for path, one in files.items()]
@@ -316,7 +316,7 @@ def _with_owners(files: dict[str, Owner]) -> str:
 def _at_work(at_work: AtWork) -> str:
     if at_work.agents:
         return f"{_are(at_work.agents)} at work"
-    return f"somebody has uncommitted edits of {_few(at_work.edited)}"
+    return f"the user has uncommitted edits of {_few(at_work.edited)}"
 
 
 def _are(agents: Sequence[str]) -> str:

@@ -51,7 +51,7 @@ def test_unfinished_work_of_others_is_not_taken_away(box: Box, repo: Path, comma
         box.write(path, cwd=repo)
     os.utime(repo / ".env", (1, 1))  # newer ignored files may be of the agent's own commands
     found = agent.dry_run(command).reason
-    assert "ana is working on" in found or "not this agent's" in found or "a commit of" in found
+    assert "ana is working on" in found or " edit)" in found or "a commit of" in found
 
 
 @pytest.mark.parametrize(
@@ -481,7 +481,7 @@ def test_what_generators_make_is_the_agents(box: Box, repo: Path) -> None:
     assert agent.run("echo 1 | tee lock.json src/b.py; mkdir gen; echo 1 >gen/a.py; echo 1 >.env").ok
     assert agent.dry_run("git clean -fdx && git reset --hard").reason == FREE
     box.write("docs/guide.md", cwd=repo)
-    assert "docs/guide.md (not this agent's)" in agent.dry_run("git stash -u").reason
+    assert "docs/guide.md (your edit)" in agent.dry_run("git stash -u").reason
     assert agent.run("git add -- lock.json gen src && git commit -qm generated -- lock.json gen src").ok
 
 
@@ -502,7 +502,7 @@ def test_a_session_that_goes_on_finds_its_work_its_own(box: Box, repo: Path) -> 
     agent, other = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     assert other.dry_run("true").reason == FREE and agent.write("src/b.py").ok and agent.run("echo 1 >generated").ok
     agent.end_session()
-    assert "src/b.py (not this agent's)" in other.dry_run("git stash -u").reason
+    assert "src/b.py (your edit)" in other.dry_run("git stash -u").reason
     assert agent.run("git add -A && git commit -qm 'gone on'").ok
 
 
@@ -596,7 +596,7 @@ def test_ignored_files_of_a_person_stay(box: Box, repo: Path) -> None:
     agent = SimulatedAgent(box, repo)
     for path in (".env", "build/app.js"):
         os.utime(box.write(path, cwd=repo), (1, 1))
-    assert ".env (not this agent's)" in agent.dry_run("rm .env").reason
+    assert ".env (your edit)" in agent.dry_run("rm .env").reason
     assert "ls -l -- .env" in agent.dry_run("rm .env").reason
     assert agent.dry_run("rm -rf build").reason == agent.dry_run("rm build/app.js").reason == FREE
 
@@ -621,7 +621,7 @@ def test_what_a_person_saves_while_tests_run_stays_the_persons(box: Box, repo: P
         box.write("report.xml", cwd=repo)
         agent.end()
         said = agent.dry_run("git stash -u").reason
-        assert ("docs/guide.md (not this agent's)" in said) == (command == "make test") and "report.xml (" not in said
+        assert ("docs/guide.md (your edit)" in said) == (command == "make test") and "report.xml (" not in said
         box.done("git", "reset", "-q", "--hard", cwd=repo)
 
 
@@ -684,7 +684,7 @@ def test_a_command_that_was_declined_has_written_nothing(box: Box, repo: Path) -
     assert agent.begin_command("npm run deploy").text == FREE
     until_files_are_newer(box)
     box.write("docs/guide.md", cwd=repo)
-    assert "docs/guide.md (not this agent's)" in agent.dry_run("git reset --hard").reason
+    assert "docs/guide.md (your edit)" in agent.dry_run("git reset --hard").reason
 
 
 def test_a_command_writes_nothing_while_it_waits_for_permission(box: Box, repo: Path) -> None:
@@ -696,7 +696,7 @@ def test_a_command_writes_nothing_while_it_waits_for_permission(box: Box, repo: 
     time.sleep(2.1)  # a hook may come two seconds after its tool
     box.write("src/a.py", cwd=repo)
     agent.end(duration_ms=10)
-    assert "unfinished work: docs/guide.md (not this agent's)\n" in agent.dry_run("git reset --hard").reason
+    assert "unfinished work: docs/guide.md (your edit)\n" in agent.dry_run("git reset --hard").reason
 
 
 def test_new_files_are_not_staged_and_then_thrown_away(box: Box, repo: Path) -> None:
@@ -704,7 +704,7 @@ def test_new_files_are_not_staged_and_then_thrown_away(box: Box, repo: Path) -> 
     agent = SimulatedAgent(box, repo)
     box.write("notes.txt", cwd=repo)
     for command in ("git reset --hard", "git stash"):
-        assert "notes.txt (not this agent's)" in agent.dry_run(f"git add -A && {command}").reason
+        assert "notes.txt (your edit)" in agent.dry_run(f"git add -A && {command}").reason
         assert (
             agent.dry_run(f"git add -u && {command}").reason
             == agent.dry_run(f"git add src && {command}").reason
@@ -718,7 +718,7 @@ def test_a_rebase_is_not_given_up_over_a_persons_edit(box: Box, repo: Path) -> N
     _diverge(box, repo)
     assert agent.run("! git rebase side").ok and agent.dry_run("git rebase --abort").reason == FREE
     box.write("docs/guide.md", cwd=repo)
-    assert "docs/guide.md (not this agent's)" in agent.dry_run("git rebase --abort").reason
+    assert "docs/guide.md (your edit)" in agent.dry_run("git rebase --abort").reason
 
 
 def test_a_command_does_not_write_into_the_worktree_of_others(box: Box, repo: Path) -> None:
@@ -806,7 +806,7 @@ def test_a_file_staged_by_mistake_outlives_a_conflict(box: Box, repo: Path, begi
     assert agent.run(f"! git {begin} side").ok and agent.write("src/a.py", "both\n").ok
     box.write("notes.txt", cwd=repo)
     if "--abort" in end:
-        assert "notes.txt (not this agent's)" in agent.dry_run(f"git add -A && {end}").reason
+        assert "notes.txt (your edit)" in agent.dry_run(f"git add -A && {end}").reason
     assert agent.run("git add -A").ok
     ended = agent.run(f"! {end} 2>.git/said", check=False)
     assert ended.refusal or ended.ok
@@ -820,7 +820,7 @@ def test_an_ignored_file_that_a_person_writes_during_a_session_stays(box: Box, r
     agent = SimulatedAgent(box, repo)
     assert agent.write(".env").ok and agent.dry_run("git clean -fdX").reason == FREE
     os.utime(box.write("src/.env", cwd=repo), (0, time.time() + 60))
-    assert "work: src/.env (not this agent's)" in agent.dry_run("git clean -fdX").reason
+    assert "work: src/.env (your edit)" in agent.dry_run("git clean -fdX").reason
 
 
 def test_an_agent_that_switches_back_is_not_told_of_the_branch_it_left(box: Box, repo: Path) -> None:
@@ -899,7 +899,7 @@ def test_a_persons_edit_of_what_a_merge_brings_outlives_its_abort(box: Box, repo
     agent = _edit_what_is_brought(box, repo, "merge")
     assert agent.run("git add -A").ok
     why, way = agent.dry_run("git merge --abort").reason.splitlines()
-    assert why.endswith("git merge --abort would take away unfinished work: src/b.py (not this agent's)")
+    assert why.endswith("git merge --abort would take away unfinished work: src/b.py (your edit)")
     assert agent.run(way.rpartition(":  ")[2]).ok and agent.run("git merge --abort").ok
     assert (repo / "src/b.py").read_text() == "brought\nunfinished\n"
 
