@@ -22,7 +22,7 @@ from synapse_git.history.line_owners import Line
 from synapse_git.history.records import FileState
 from synapse_git.history.store import FileSet, Store
 from synapse_git.history.working_tree import WorkingTree, git_mode
-from synapse_git.history.writers import NOBODY, YOU, Writer, Writers
+from synapse_git.history.writers import NOBODY, YOU, Writer, Writers, sessions_of
 from synapse_git.repo import git
 
 if TYPE_CHECKING:
@@ -37,12 +37,16 @@ _RENAME_SHARE = 0.5
 
 
 def by(*names: str) -> Chosen:
-    """Selects the changes of these writers: `YOU`, `GIT`, or an agent with its subagents."""
+    """Selects the changes of these writers: `YOU`, `GIT`, or an agent with its subagents.
+
+    An uncertain change is selected only with all of its candidates, or by its name from `names_of`.
+    """
 
     def chosen(writer: Writer) -> bool:
         if writer.how == "git":
             return GIT in names
-        return any(is_called(agent, name) for agent in writer.agents or (YOU,) for name in names)
+        called = [any(is_called(agent, name) for name in names) for agent in writer.agents or (YOU,)]
+        return (all(called) or _name_of(writer) in names) if writer.is_uncertain else any(called)
 
     return chosen
 
@@ -52,10 +56,15 @@ def is_called(agent: str, name: str) -> bool:
 
 
 def names_of(writers: Iterable[Writer]) -> list[str]:
-    """The names that `by` takes, sorted, with the person last. A subagent counts as its session."""
-    found = {name for one in writers for name in ((GIT,) if one.how == "git" else one.agents or (YOU,))}
-    sessions = {name.partition(agent_names.SUBAGENT)[0] if agent_names.is_session(name) else name for name in found}
-    return sorted(sessions, key=lambda name: (name == YOU, len(name), name))
+    """The names that `by` takes, sorted, with the person last. A subagent counts as its session.
+
+    An uncertain writer has a name of its own: ``claude-1 or claude-2``.
+    """
+    return sorted({*map(_name_of, writers)}, key=lambda name: (name == YOU, len(name), name))
+
+
+def _name_of(writer: Writer) -> str:
+    return GIT if writer.how == "git" else " or ".join(sessions_of(writer.agents)) or YOU
 
 
 def matches(path: str, pathspecs: Collection[str]) -> bool:

@@ -6,16 +6,20 @@ import threading
 import time
 from collections import deque
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import NamedTuple
 
 import msgspec
+from msgspec.structs import replace
 
 from synapse_git.base import processes
 from synapse_git.history import attribution, recoveries, relabel
-from synapse_git.history.attribution import Call, Changed, Job
+from synapse_git.history.attribution import Call, Changed, Inquiry, Job
+from synapse_git.history.evidence import Finding
 from synapse_git.history.reading import Reading
+from synapse_git.history.step_writes import StepWrites
 from synapse_git.history.store import Store
-from synapse_git.history.writers import Cause
+from synapse_git.history.writers import Cause, Share
 
 _KIND = "call"
 _JOBS = "jobs"
@@ -46,6 +50,7 @@ class Calls:
         decoder = msgspec.msgpack.Decoder(Call)
         self._open = {key: store.decode(decoder.decode, raw) for key, raw in store.facts(_KIND).items()}
         self._jobs = _stored_jobs(store)
+        self._writes = StepWrites()
         # With the monotonic time at which each was closed.
         self._closed: deque[tuple[float, Call]] = deque(maxlen=_MAX_CLOSED)
 
@@ -59,9 +64,26 @@ class Calls:
 
     def cause_of(self, full: str, reading: Reading, synced_at: float) -> Cause:
         """Who changed the file at the absolute path ``full``. ``synced_at``: the last sync point of its checkout."""
-        changed = Changed(full, reading.base is not None, reading.changed_at, time.time(), synced_at)
-        cause = attribution.cause_of(changed, self.open(), [one.job for one in self._jobs])
-        return cause._replace(restores=recoveries.is_announced(self._store, full, reading))
+        tracked, at = reading.base is not None, reading.changed_at
+        changed = Changed(full, tracked, at, time.time(), synced_at, reading.ignored, reading.clean)
+        jobs = [running.job for running in self._jobs]
+        inquiry = Inquiry(changed, self.open(), jobs, partial(self._writes.earlier, changed))
+        restores = recoveries.is_announced(self._store, full, reading)
+
+        def concluded(finding: Finding) -> Cause:
+            self._writes.note(changed, finding)
+            return inquiry.cause(finding)
+
+        def divide(old: Sequence[bytes], new: Sequence[bytes]) -> list[Share]:
+            return [Share(concluded(finding), texts) for finding, texts in inquiry.shares(old, new)]
+
+        if inquiry.needs_text and not restores:
+            return inquiry.cause(inquiry.whole())._replace(divide=divide)
+        return concluded(inquiry.whole())._replace(restores=restores)
+
+    def written_by(self, call: Call) -> list[str]:
+        """The absolute paths in which the open ``call`` has certainly written."""
+        return self._writes.paths(call)
 
     def put(self, call: Call) -> None:
         """Open ``call``, or note that it runs. Changes that were attributed to it meanwhile are settled."""
@@ -76,7 +98,8 @@ class Calls:
         with self._lock, self._store.transaction():
             self._open.pop(_key(call), None)
             self._store.put_fact(_KIND, _key(call), None)
-            self._closed.append((time.monotonic(), call))
+            self._closed.append((time.monotonic(), replace(call, steps=None)))
+            self._writes.keep_only(self._open.values())
             self._settle(call)
 
     def settle_closed_since(self, began: float) -> None:
@@ -101,7 +124,7 @@ class Calls:
     def add_job(self, call: Call, found: Sequence[tuple[int, str]]) -> None:
         """``call`` has left these processes running, each a PID and its start."""
         with self._lock:
-            self._set_jobs([*self._jobs, _Running(Job(call, (time.time(),)), tuple(found))])
+            self._set_jobs([*self._jobs, _Running(Job(replace(call, steps=None), (time.time(),)), tuple(found))])
 
     def edited(self, agent: str) -> None:
         """A dev server or a watcher of ``agent`` may react to its edit."""

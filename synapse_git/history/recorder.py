@@ -1,6 +1,6 @@
-"""Bring the history of one checkout up to date: find what changed, and store it in one transaction.
+"""Bring the history of one checkout up to date: find what changed, and store it.
 
-A file passes through `reading`, `drafts`, `uncopied`, `returns`, `copies` and `entries`, in that order.
+A file passes through `reading`, `shares`, `drafts`, `uncopied`, `returns`, `copies` and `entries`, in that order.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from collections.abc import Callable, Collection, Iterator
 from msgspec.structs import replace
 
 from synapse_git.base import texts
-from synapse_git.history import entries, returns, uncopied
+from synapse_git.history import entries, returns, shares, uncopied
 from synapse_git.history.copies import Copier
 from synapse_git.history.drafts import Draft, draft, recorded_content
 from synapse_git.history.entries import Change, Entries
@@ -98,8 +98,16 @@ class Recorder:
         states = {path: self.store.file(self.id, path) for path in paths}
         readings = reader.read(states, ignored, lambda one: self._skip_half_written(one, cause_of))
         merged = self._merge_result() if readings else ""
-        drafts = [draft(one, self._cause(one, cause_of, merged), self.store.blobs, reader) for one in readings]
-        return self._save(drafts, survival, head)
+        changes: list[Change] = []
+        drafts = []
+        for reading in readings:
+            steps = shares.divided(reading, self._cause(reading, cause_of, merged), self.store.blobs, reader)
+            for version, cause in steps[:-1]:
+                version.old = reading.old
+                changes += self._save([draft(version, cause, self.store.blobs, reader)], survival, self.head)
+                reading.old = self.store.file(self.id, reading.path)
+            drafts.append(draft(*steps[-1], self.store.blobs, reader))
+        return [*changes, *self._save(drafts, survival, head)]
 
     def _skip_half_written(self, one: Reading, cause_of: CauseOf) -> None:
         """Read a file as unchanged while an edit tool has truncated it and not finished writing.
@@ -166,7 +174,7 @@ class Recorder:
             return cause
         result = self.tree.objects.entry(merged, one.path)
         untouched = has_content(result, one.stored) if result else not one.mode and bool(one.base)
-        return cause._replace(writer=replace(cause.writer, how="git")) if untouched else cause
+        return cause._replace(writer=replace(cause.writer, how="git"), divide=None) if untouched else cause
 
     def _save(self, drafts: list[Draft], survival: Survival | None, head: str) -> list[Change]:
         uncopied.find_losses(drafts, self.tree, self.store.blobs)

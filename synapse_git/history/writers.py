@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Sequence
 from typing import Literal, NamedTuple
 
 import msgspec
@@ -11,7 +11,7 @@ from synapse_git.agents import agent_names
 
 
 class Writer(msgspec.Struct, frozen=True, order=True, omit_defaults=True):
-    """``agents``: empty for the person; several if their commands overlapped, so that it was one of them.
+    """``agents``: empty for the person; several if the evidence fits their calls equally.
 
     ``how``: ``sure``; ``probably`` for a file that a command did not name; ``background`` for a background job; ``git``
     for the untouched result of a merge, pick or rebase that these agents began.
@@ -36,6 +36,11 @@ class Writer(msgspec.Struct, frozen=True, order=True, omit_defaults=True):
     def is_guess(self) -> bool:
         return self.how in ("probably", "background")
 
+    @property
+    def is_uncertain(self) -> bool:
+        """Was it one of several sessions?"""
+        return len(self.agents) > 1 and len(sessions_of(self.agents)) > 1
+
     def may_be(self, agent: str) -> bool:
         """Can this be ``agent``, its session or its subagent? An empty name stands for the person."""
         if not agent:
@@ -59,10 +64,24 @@ def names(writers: Iterable[Writer]) -> list[str]:
     return sorted({agent for writer in writers for agent in writer.agents or ("",)})
 
 
+def sessions_of(agents: Iterable[str]) -> list[str]:
+    """Each name once, a subagent under its session's, with ``claude-2`` before ``claude-10``."""
+    sessions = {name.partition(agent_names.SUBAGENT)[0] if agent_names.is_session(name) else name for name in agents}
+    return sorted(sessions, key=lambda name: (len(name), name))
+
+
+class Share(NamedTuple):
+    """One writer's part of a change. ``texts``: the file's lines after it and all earlier shares."""
+
+    cause: Cause
+    texts: Sequence[bytes]
+
+
 class Cause(NamedTuple):
     """Who changed a file. ``exact``: by an edit tool's exact replacement; ``generates``: by a run of tests.
 
     ``restores``: the hub put a lost version back, which is no loss in its turn.
+    ``divide``: set where the changed lines can tell more. From the old and the new lines, it gives each writer's share.
     """
 
     writer: Writer = PERSON
@@ -71,3 +90,4 @@ class Cause(NamedTuple):
     exact: bool = False
     generates: bool = False
     restores: bool = False
+    divide: Callable[[Sequence[bytes], Sequence[bytes]], list[Share]] | None = None

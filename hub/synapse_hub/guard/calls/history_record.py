@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from synapse_git.history.attribution import EDIT, Call
 from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.calls.call_steps import steps_of
 from synapse_hub.guard.calls.intent import Intent
 from synapse_hub.guard.dialects.agent_event import AgentEvent
 from synapse_hub.guard.work.named_paths import relative, resolved
@@ -36,8 +37,9 @@ class HistoryRecord:
         self._agent = agent
         self._id = call_id
 
-    def open(self, places: Sequence[Checkout], intent: Intent, synced_at: float, *, exact: bool) -> None:
-        """``synced_at``: when the sync point before the call began. ``exact``: it replaces text that it quotes."""
+    def open(self, places: Sequence[Checkout], intent: Intent, event: AgentEvent, synced_at: float) -> None:
+        """``synced_at``: when the sync point before the call began."""
+        steps = steps_of(intent, event.arguments) if places else None
         call = Call(
             self._id,
             self._agent,
@@ -45,8 +47,9 @@ class HistoryRecord:
             intent.reason,
             _stored(intent.named),
             intent.writes,
-            exact,
+            event.exact and intent.is_edit,
             synced=synced_at,
+            steps=steps,
         )
         histories = by_repository(self._histories, places)
         for _, earlier in self._calls():  # the same input twice at once, without ids
@@ -63,7 +66,7 @@ class HistoryRecord:
     def finish(
         self, places: Sequence[Checkout], intent: Intent, event: AgentEvent, jobs: Sequence[tuple[int, str]]
     ) -> list[str]:
-        """The tool has run: record what it wrote. Returns the absolute paths that the call has named.
+        """The tool has run: record what it wrote. Returns the absolute paths that the call has named or written.
 
         ``jobs``: the processes that it has left running, each a PID and its start.
         """
@@ -75,16 +78,17 @@ class HistoryRecord:
             calls = [(history, unannounced) for history in repositories]
         if not calls:
             _sync_if_cheap(repositories)
+        written = [os.fsdecode(path) for _, call in calls for path in call.named]
         for history, call in calls:
             ran = replace(call, running_since=max(call.began, time.time() - event.ran_s))
             if jobs:
                 history.calls.add_job(ran, jobs)
-            _record_and_close(history, ran, repositories.get(history, ()))
+            written += _record_and_close(history, ran, repositories.get(history, ()))
             if call.reason == EDIT:
                 history.calls.edited(self._agent)
                 if event.follow_ups:
                     history.calls.put(Call(f"{call.id}+", self._agent, time.time(), EDIT, call.named, follow_up=True))
-        return [*dict.fromkeys(os.fsdecode(path) for _, call in calls for path in call.named)]
+        return [*dict.fromkeys(written)]
 
     def abandon(self, *, user_hooks_ran: bool) -> None:
         """No hook will report the end. Unless the call is known to have run, it wrote nothing.
@@ -108,7 +112,8 @@ def _stored(paths: Sequence[str]) -> tuple[bytes, ...]:
     return tuple(map(os.fsencode, resolved(paths)))
 
 
-def _record_and_close(history: RepositoryHistory, call: Call, places: Sequence[Checkout]) -> None:
+def _record_and_close(history: RepositoryHistory, call: Call, places: Sequence[Checkout]) -> list[str]:
+    """Returns the absolute paths in which the call has certainly written."""
     named = [*map(os.fsdecode, call.named)]
     history.calls.put(call)
     try:
@@ -119,10 +124,12 @@ def _record_and_close(history: RepositoryHistory, call: Call, places: Sequence[C
         else:
             roots = (history.checkout(here).root for here in places)
             history.sync({root: relative(root, named) for root in roots})
+        written = history.calls.written_by(call)
     finally:
         history.calls.close(call)
     if call.reason != EDIT:
         time.sleep(_FILE_CLOCK_S)
+    return written
 
 
 def _sync_if_cheap(repositories: dict[RepositoryHistory, list[Checkout]]) -> None:

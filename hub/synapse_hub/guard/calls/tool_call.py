@@ -179,7 +179,7 @@ class ToolCall:
             self._stages.edit_claims.take(self.agent, run.checkouts.locate(intent.edits), shared)
 
     def _open(self, run: HookRun, places: Sequence[Checkout], intent: Intent, synced_at: float) -> None:
-        self._record.open(places, intent, synced_at, exact=run.event.exact and intent.is_edit)
+        self._record.open(places, intent, run.event, synced_at)
         if places and not intent.is_edit:
             self._snapshot = Snapshot.take(places, background=intent.background)
 

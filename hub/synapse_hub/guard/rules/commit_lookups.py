@@ -91,8 +91,7 @@ def note_rebase_step(scene: Scene, here: Checkout, paths: Sequence[str]) -> None
 
 
 def _is_own(scene: Scene, writer: Writer) -> bool:
-    """Either of two agents whose commands overlapped may commit what was written meanwhile."""
-    return writer.may_be(scene.agent)
+    return writer.may_be(scene.agent) and not writer.is_uncertain
 
 
 def _staged_owners(

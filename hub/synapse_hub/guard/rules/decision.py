@@ -179,7 +179,9 @@ def _against_committing(file: StagedFile, *, persons_index: bool) -> Owner | Non
     if agent := _first(file.owners, "agent"):
         return agent
     meant = persons_index or file.touched_up or (file.named and not file.shared)
-    return PERSON if PERSON in file.owners and not meant else None
+    if PERSON in file.owners and not meant:
+        return PERSON
+    return None if persons_index or file.named else _first(file.owners, "either")
 
 
 def _stash(command: str, stash: Stash) -> Verdict:

@@ -69,7 +69,9 @@ class ApprovalBeforeCall:
         if self._earlier and not pending_calls.remove(self._env, self._earlier) and self.has_yes():
             raise self._objection(self._earlier.reason)
         if self.prompt:
-            waiting = pending_calls.of_call(self._call, "\n".join(self.questions))._replace(prompted=self._call.attended)
+            waiting = pending_calls.of_call(self._call, "\n".join(self.questions))._replace(
+                prompted=self._call.attended
+            )
             with suppress(OSError, NewerFormat):  # the prompt denies where nobody attends the session
                 pending_calls.put(self._env, waiting)
         return self._call._replace(reasons=self.questions)

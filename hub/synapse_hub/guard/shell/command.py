@@ -41,6 +41,8 @@ class Command(NamedTuple):
     ``directory``: where it runs, '' if unknown; it need not exist yet. ``changes``: what it does to files, except by
     Git's verbs. ``patterns``: words that came from a wildcard or a search. ``env``: the variables that the line sets
     for it; None is an unknown value, '' an unset one. ``new_checkouts``: those that earlier commands of the line make.
+    ``input``: what is typed for its standard input: here-documents, and the words of earlier stages of its pipeline.
+    For a redirection, the same of the command whose output it takes, and that command's words.
     """
 
     words: list[Word]
@@ -49,6 +51,7 @@ class Command(NamedTuple):
     patterns: frozenset[str] = frozenset()
     env: Mapping[str, str | None] = MappingProxyType({})
     new_checkouts: tuple[str, ...] = ()
+    input: tuple[str, ...] = ()
 
     @property
     def program(self) -> str:

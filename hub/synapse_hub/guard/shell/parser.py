@@ -31,6 +31,9 @@ __all__ = ["Command", "TooComplex", "read"]
 
 _MAX_ROUNDS = 100
 _MAX_WORDS = 200_000
+# Limits on what `Command.input` takes from earlier commands.
+_MAX_TYPED_COMMANDS = 100
+_MAX_TYPED_WORDS = 200
 _MAX_STAGES = 3 * MAX_COMMAND_STEPS
 _READ_LOOP = re.compile(r"while\s+(?P<whole>IFS=\s+)?read\s+(-r\s+)?(?P<name>\w+)\s*[;\n]\s*do\s")
 _BRANCHES = ("elif_clause", "else_clause", "case_item")
@@ -98,6 +101,7 @@ class _Shell:
         self._scope = scope
         self._depth = depth
         self._stdin = stdin
+        self._typed: tuple[str, ...] = ()  # see `Command.input`
         self._searches = True
         self._calling = set[str]()
 
@@ -185,16 +189,19 @@ class _Shell:
             return self._stage(stages[0], start)
         output = self._stdin
         for stage in stages:
-            output = self._subshell(output)._stage(stage, start).output
+            subshell = self._subshell(output)
+            subshell._typed = self._typed_since(start)
+            output = subshell._stage(stage, start).output
         return _Outcome(None, output)
 
     def _stage(self, stage: Stage, start: int) -> _Outcome:
         """``start``: the index of the first command of its pipeline."""
         self._line.count_stage()
         Limit.REDIRECTIONS.check(len(stage.redirects))
-        outer = self._stdin
+        outer = self._stdin, self._typed
         written = [change for redirect in stage.redirects for change in self._redirect(redirect)]
         if changes := file_changes.recorded(written, self._disk):
+            position = len(self._line.commands)
             self._line.commands.append(Command([], self._scope.directory, changes))
         if stage.node is None:
             outcome = _SILENT
@@ -202,12 +209,20 @@ class _Shell:
             outcome = self._command(stage.node, stage.words)
         else:
             outcome = self._compound(stage.node)
-        self._stdin = outer
+        self._stdin, self._typed = outer
+        if changes:
+            self._line.commands[position] = self._line.commands[position]._replace(input=self._typed_since(start))
         sources = self._operands_since(start) if changes else frozenset()
         for change in changes:
             kept = self._disk.made_from.get(change.path, ()) if change.kind == "edits" else ()
             self._disk.made_from[change.path] = sources.union(kept) - {change.path}
         return outcome._replace(output=_unknown) if any(map(_takes_output, stage.redirects)) else outcome
+
+    def _typed_since(self, start: int) -> tuple[str, ...]:
+        """The arguments and the input of the commands from ``start`` on, which may end up in their output."""
+        commands = self._line.commands[start : start + _MAX_TYPED_COMMANDS]
+        texts = (text for command in commands for text in (*command.words[1:_MAX_TYPED_WORDS], *command.input))
+        return tuple(dict.fromkeys(filter(None, texts)))
 
     def _operands_since(self, start: int) -> frozenset[str]:
         """The files that the commands from ``start`` on may have read. Git reads other versions of them."""
@@ -219,6 +234,7 @@ class _Shell:
         if node.type != "file_redirect":
             text = self._input(node)
             self._stdin = lambda: text
+            self._typed = (text_of(node) if text is None else text,)
             return []
         operator = syntax.operator_of(node)
         targets = syntax.adjacent(node.children_by_field_name("destination"))
@@ -506,7 +522,7 @@ class _Shell:
     def _add(self, words: list[Word], directory: str, env: dict[str, Word]) -> None:
         patterns = frozenset(word for word in words if word and word in self._line.patterns)
         changes = file_changes.changes_of(words, directory, self._disk, patterns)
-        command = Command(words, directory, changes, patterns, env, self._disk.new_checkouts)
+        command = Command(words, directory, changes, patterns, env, self._disk.new_checkouts, self._typed)
         self._line.commands.append(command)
         self._line.count_stage()
         if made := made_checkout(command):

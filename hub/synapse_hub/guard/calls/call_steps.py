@@ -1,0 +1,179 @@
+"""The steps of a tool call that can write, with the hashes of their texts. The history compares changes with them."""
+
+from __future__ import annotations
+
+import os
+import re
+import stat
+from collections.abc import Iterable, Iterator, Sequence
+
+from synapse_git.base.files import open_file
+from synapse_git.history import words
+from synapse_git.history.writing_steps import Kind, Reach, WritingStep
+from synapse_hub.guard.calls import script_text
+from synapse_hub.guard.calls.intent import Intent
+from synapse_hub.guard.shell import programs
+from synapse_hub.guard.shell.command import Command, joined
+from synapse_hub.guard.shell.options import arguments
+from synapse_hub.guard.shell.wrappers import SHELLS
+from synapse_hub.guard.work.named_paths import resolved
+
+# A call with more text or more steps is judged by time and by the files that it names.
+_MAX_CHARACTERS = 1_000_000
+_MAX_STEPS = 200
+_INTERPRETER = re.compile(r"(python|pypy|node|nodejs|bun|deno|tsx|ts-node|ruby|perl|php)[\d.]*")
+_INLINE_OPTIONS = ("c", "e", "E", "p", "eval", "print")
+_INTERPRETER_VALUED = "c e E p r W X I eval print require import input-type"
+_STREAM_EDITORS = ("sed", "gsed", "perl")
+
+
+class _TooLong(Exception):
+    pass
+
+
+def steps_of(intent: Intent, tool_input: object) -> tuple[WritingStep, ...] | None:
+    """None if the call has too much text. ``tool_input``: the arguments of its tool, as the agent program sent them."""
+    reader = _StepReader()
+    try:
+        steps = [*reader.of_tool(intent, tool_input), *reader.of_commands(intent.commands)]
+    except _TooLong:
+        return None
+    return tuple(dict.fromkeys(steps))
+
+
+class _StepReader:
+    def __init__(self) -> None:
+        self._characters = 0
+        # The text that earlier commands of the call put into files, which a later one may run.
+        self._written: dict[str, str] = {}
+
+    def of_tool(self, intent: Intent, tool_input: object) -> Iterator[WritingStep]:
+        """An edit tool, a patch, or a tool that may write anything, such as an MCP tool."""
+        is_other_tool = intent.writes == "anything" and not intent.commands
+        if intent.edits or is_other_tool:
+            text = self._hashed("\n".join(_strings(tool_input)))
+            kind, reach = (Kind.SCRIPT, Reach.SEARCHED) if is_other_tool else (Kind.EDIT, Reach.NAMED)
+            yield WritingStep(kind, reach, text, _targets(intent.edits))
+
+    def of_commands(self, commands: Sequence[Command]) -> Iterator[WritingStep]:
+        writing = [command for command in commands if not programs.only_reads(command)]
+        if len(writing) > _MAX_STEPS:
+            raise _TooLong
+        for command in writing:
+            if any(change.path for change in command.changes):
+                yield self._of_known_targets(command)
+            match programs.writes_besides(command):
+                case "anything":
+                    yield from self._of_program(command)
+                case "untracked":
+                    yield WritingStep(Kind.PROGRAM, Reach.UNTRACKED)
+
+    def _of_known_targets(self, command: Command) -> WritingStep:
+        """A redirection, or a program such as ``sed -i``, ``tee`` or ``cp``."""
+        paths = [change.path for change in command.changes if change.path]
+        is_editor = command.program in _STREAM_EDITORS
+        text = "\n".join([*(_arguments(command) if is_editor or command.program == "awk" else ()), *command.input])
+        self._written.update(dict.fromkeys(paths, text))
+        is_whole = is_editor and None not in command.words and programs.writes_besides(command) == "nothing"
+        return WritingStep(Kind.SCRIPT, Reach.NAMED, self._hashed(text), _targets(paths), self_contained=is_whole)
+
+    def _of_program(self, command: Command) -> Iterator[WritingStep]:
+        given = _arguments(command)
+        if any(not change.path for change in command.changes):  # such as `sed -i` on files that only the shell knows
+            yield WritingStep(Kind.SCRIPT, Reach.SEARCHED, self._hashed("\n".join([*given, *command.input])))
+        elif command.program == "patch" or programs.git_verb(command) == "apply":
+            patches = [*command.input, *(self._file_text(command.directory, word) for word in given)]
+            yield WritingStep(Kind.SCRIPT, Reach.SEARCHED, self._hashed("\n".join(patches)))
+        elif script := _inline_script(command):
+            yield from self._of_script(script, command, is_inline=True)
+        elif script := self._file_text(command.directory, _script_file(command)):
+            yield from self._of_script(script, command, is_inline=False)
+        elif command.program in ("git", "synapse-git"):  # a commit's message is in no file
+            yield WritingStep(Kind.PROGRAM, Reach.UNKNOWN, mentions=_mentions(_restored(command)))
+        else:
+            yield WritingStep(Kind.PROGRAM, Reach.UNKNOWN, self._hashed("\n".join(given)), mentions=_mentions(given))
+
+    def _of_script(self, script: str, command: Command, *, is_inline: bool) -> Iterator[WritingStep]:
+        text = self._hashed(script)
+        if is_inline and script_text.only_prints(script):
+            return
+        given = [word for word in _arguments(command) if word != script]
+        paths = script_text.possible_paths("\n".join([script, *given]))
+        named = script_text.named_files(script, paths, command.directory) - {_script_file(command)}
+        can_write = script_text.can_write(script)
+        if can_write and (not named or None in command.words or script_text.searches(script)):
+            reach = Reach.SEARCHED
+        elif not named or not is_inline or script_text.starts_programs(script):
+            reach = Reach.UNKNOWN
+        else:
+            reach = Reach.NAMED
+        is_whole = reach is Reach.NAMED and len(named) == 1 and not given[1:]
+        yield WritingStep(Kind.SCRIPT, reach, text if can_write else b"", (), _mentions(paths), is_whole)
+
+    def _file_text(self, directory: str, word: str) -> str:
+        """'' unless ``word`` names a text file of moderate size."""
+        if not word or not os.path.isabs(path := joined(directory, word)):
+            return ""
+        if path in self._written:
+            return self._written[path]
+        try:
+            if not stat.S_ISREG(os.lstat(path).st_mode):
+                return ""
+            with open_file(path) as file:
+                content = file.read(_MAX_CHARACTERS // 4)
+                return "" if b"\0" in content or file.read(1) else content.decode(errors="surrogateescape")
+        except (OSError, ValueError):
+            return ""
+
+    def _hashed(self, text: str) -> bytes:
+        self._characters += len(text)
+        if self._characters > _MAX_CHARACTERS:
+            raise _TooLong
+        return words.hashed(words.split(text.encode(errors="replace")))
+
+
+def _arguments(command: Command) -> list[str]:
+    return [word for word in command.words[1:] if word]
+
+
+def _inline_script(command: Command) -> str:
+    """The script that an interpreter gets as an argument or on its standard input."""
+    if not _INTERPRETER.fullmatch(command.program):
+        return ""
+    given = arguments(command.words[1:], _INTERPRETER_VALUED, leading=True)
+    reads_input = "m" not in given.options and given.operands[:1] in ([], ["-"], ["/dev/stdin"])
+    return given.value(*_INLINE_OPTIONS) or ("\n".join(command.input) if reads_input else "")
+
+
+def _script_file(command: Command) -> str:
+    """The file that an interpreter or a shell runs, or a program that is started by a relative path."""
+    if _INTERPRETER.fullmatch(command.program) or command.program in SHELLS:
+        given = arguments(command.words[1:], _INTERPRETER_VALUED * (command.program not in SHELLS), leading=True)
+        return "" if "m" in given.options else next(iter(given.operands), "") or ""
+    program = command.words[0] or "" if command.words else ""
+    return program if "/" in program and "bin/" not in program else ""
+
+
+def _restored(command: Command) -> list[str]:
+    """The arguments of a command of Git's that writes the files which it is given."""
+    return _arguments(command) if programs.git_verb(command) in ("checkout", "restore", "stash", "rm", "mv") else []
+
+
+def _targets(paths: Sequence[str]) -> tuple[bytes, ...]:
+    return tuple(map(os.fsencode, resolved(paths)))
+
+
+def _mentions(paths: Iterable[str]) -> bytes:
+    """See `WritingStep.mentions`."""
+    usable = (path for path in paths if "\0" not in path and "\n" not in path)
+    normal = (os.path.realpath(path) if path.startswith("/") else os.path.normpath(path) for path in usable)
+    ends = (re.sub(r"^(/|\.\./)+", "", path).encode(errors="replace") for path in normal)
+    return words.hashed(dict.fromkeys(ends))
+
+
+def _strings(value: object) -> Iterator[str]:
+    if isinstance(value, str):
+        yield value
+    elif isinstance(value, dict | list):
+        for inner in value.values() if isinstance(value, dict) else value:
+            yield from _strings(inner)

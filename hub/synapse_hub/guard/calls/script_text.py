@@ -1,0 +1,78 @@
+"""What can be told from the text of a script, in any language, without running it."""
+
+from __future__ import annotations
+
+import os
+import re
+from itertools import islice
+
+_QUOTES = re.compile(r"[\"'`\n]")
+_PATH = re.compile(r"[^\s()\[\]{}<>=;:,*?|\\]{1,255}")
+_EXTENSION = re.compile(r"[^/]\.[A-Za-z]\w{0,7}$")
+_OPENED = re.compile(r"(?:open|Path|FileSync|File\.(?:read|write))\(\s*['\"`]([^'\"`\n{}$]{1,255})['\"`]\s*[,)]")
+_WRITING = re.compile(
+    r"write|dump\(|save|appendFile|put_contents|inplace|to_csv|to_json|file\s?="
+    r"|unlink|os\.re(move|place)|rename|shutil|rmSync|copyFile|truncate|touch"
+    r"|, ?['\"](?:[wax]b?|r\+|>>?)['\"]"  # the mode of an open file
+    r"|\s>>?\s?[\w$/.\"']{1,255}[./]\w|\bsed\b|\btee\b",  # in a shell script
+    re.IGNORECASE,
+)
+# A search for files, or a path that is put together from a stem and an extension.
+_SEARCHING = re.compile(r"glob|\bwalk|iterdir|listdir|scandir|readdir|ls-files|['\"`}]\.[A-Za-z]\w{0,7}['\"`]")
+_STARTING = re.compile(r"subprocess|child_process|\bsystem\b|\bpopen\b|\bspawn|\bexec(File)?(Sync)?\(")
+_STRING = re.compile(r"'[^'\n]{0,500}'|\"[^\"\n]{0,500}\"")
+_CALL = re.compile(r"(\w{1,40})\s{0,2}\(")
+_PRINTING = frozenset({"print", "log"})
+_CONVERTING = frozenset({"repr", "str", "len", "dir", "type", "list", "sorted", "dumps", "stringify", "loads", "parse"})
+_READING = frozenset({"open", "Path", "read", "read_text", "readFileSync", "load", "require", "getsource", "signature"})
+_SEARCHING_TEXT = frozenset({"count", "find", "index", "includes", "split", "splitlines", "findall", "search"})
+_HARMLESS = _PRINTING | _CONVERTING | _READING | _SEARCHING_TEXT
+# Limits on the paths that are kept of one script, and on those that are looked up on the disk.
+_MAX_PATHS = 5000
+_MAX_LOOKUPS = 200
+
+
+def can_write(script: str) -> bool:
+    """Does it write files by itself? If not, its text is in no file, whatever the modules do that it calls."""
+    return bool(_WRITING.search(script))
+
+
+def only_prints(script: str) -> bool:
+    """Such as ``import click; print(click.__file__)``."""
+    called = set(_CALL.findall(_STRING.sub("", script)))
+    return _HARMLESS.issuperset(called) and not _PRINTING.isdisjoint(called) and not can_write(script)
+
+
+def searches(script: str) -> bool:
+    """May it write files whose names it does not have?"""
+    return bool(_SEARCHING.search(script))
+
+
+def starts_programs(script: str) -> bool:
+    return bool(_STARTING.search(script))
+
+
+def possible_paths(script: str) -> list[str]:
+    """Each text between quotes that can be a path, and each word in one that has an extension."""
+    paths: dict[str, None] = {}
+    for quoted in dict.fromkeys(part.strip("\\ ") for part in _QUOTES.split(script) if len(part) < 2000):
+        if _PATH.fullmatch(quoted.replace(" ", "_")):
+            paths[quoted] = None
+        if " " in quoted:
+            paths.update(dict.fromkeys(word for word in quoted.split() if _is_file_name(word)))
+    return [*islice(paths, _MAX_PATHS)]
+
+
+def named_files(script: str, paths: list[str], directory: str) -> set[str]:
+    """Those of its `possible_paths` that are files, or that it is about to make."""
+    named = {path for path in _OPENED.findall(script) if not os.path.isdir(os.path.join(directory, path))}
+    likely_first = sorted(paths, key=lambda path: not _is_file_name(path))
+    for path in likely_first[:_MAX_LOOKUPS]:
+        full = os.path.join(directory, path)
+        if os.path.isfile(full) or ("/" in path and _is_file_name(path) and os.path.isdir(os.path.dirname(full))):
+            named.add(path)
+    return named
+
+
+def _is_file_name(word: str) -> bool:
+    return bool(_PATH.fullmatch(word) and _EXTENSION.search(word))

@@ -1,0 +1,27 @@
+"""A text as the hashes of its words, so that a script can be compared with the lines that it writes. Pure.
+
+Case, punctuation, escapes and layout are dropped, since they differ between the two. A command may hold secrets, so its
+text is never stored. The hashes are stored, so they must stay the same from one release to the next.
+"""
+
+from __future__ import annotations
+
+import re
+import struct
+from collections.abc import Iterable
+from zlib import crc32
+
+WORD_BYTES = 4
+_ESCAPE = re.compile(rb"\\+[0-9A-Za-z]")
+# A name counts by its parts, since a script may replace only one of them.
+_WORD = re.compile(rb"[A-Z]?[a-z\x80-\xff]+|[A-Z]+(?![a-z])|[0-9]+")
+
+
+def split(text: bytes) -> list[bytes]:
+    return [word.lower() for word in _WORD.findall(_ESCAPE.sub(b" ", text))]
+
+
+def hashed(words: Iterable[bytes]) -> bytes:
+    """`WORD_BYTES` for each word, in order. A run of words is in a text if its hashes are in the text's hashes."""
+    hashes = [*map(crc32, words)]
+    return struct.pack(f"<{len(hashes)}I", *hashes)

@@ -1,0 +1,186 @@
+"""Who wrote which line, judged by the texts of real command lines. No hub takes part."""
+
+import os
+import random
+import time
+
+import pytest
+
+from synapse_git.history import line_matching
+from synapse_git.history.attribution import Call, Changed, Inquiry
+from synapse_git.history.step_writes import StepWrites
+from synapse_hub.guard.calls.call_steps import steps_of
+from synapse_hub.guard.calls.intent import read_intent
+from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment
+
+BEFORE = "import os\n\nvar limit = readLimit(3)\nvar name = 'shop'\n\ndef main():\n    return None\n"
+WITH_LINE = BEFORE + "retry_limit = max(5, limit)\n"
+LINE = "retry_limit = max(5, limit)"
+
+
+class Scene:
+    """Open calls of the agents a, b, …, and the file ``app.py``."""
+
+    def __init__(self, directory, *commands):
+        self.path = str(directory / "app.py")
+        self.text = BEFORE
+        self.writes = StepWrites()
+        self.calls = []
+        for agent, command in zip("abcd", commands, strict=False):
+            intent = read_intent(AgentEvent("claude", Moment.BEFORE, agent, str(directory), command=command))
+            named = tuple(map(os.fsencode, intent.named))
+            self.calls.append(Call(agent, agent, 1.0, "", named, intent.writes, steps=steps_of(intent, None)))
+
+    def save(self, text):
+        """Returns the lines that this adds, by writer: a letter, several for an uncertain one, or '' for the person."""
+        changed = Changed(self.path, True, time.time(), time.time(), 0.0)
+        inquiry = Inquiry(changed, self.calls, [], lambda call, number: self.writes.earlier(changed, call, number))
+        old, added = line_matching.split(self.text.encode()), {}
+        for finding, texts in inquiry.shares(old, line_matching.split(text.encode())):
+            self.writes.note(changed, finding)
+            new = (line.decode().strip() for hunk in line_matching.hunks(old, texts) for line in hunk.new)
+            added["".join(finding.agents)] = [*filter(None, new)]
+            old = texts
+        assert b"".join(old).decode() == text
+        self.text = text
+        return added
+
+
+@pytest.fixture
+def scene(tmp_path):
+    for name, text in {"app.py": BEFORE, "other.py": "", "edit.py": f"open('app.py', 'a').write({LINE!r})"}.items():
+        (tmp_path / name).write_text(text)
+    return lambda *commands: Scene(tmp_path, *commands)
+
+
+def python(body):
+    return f"python - <<'PY'\n{body}\nPY\npytest -q"
+
+
+def appending(text, path="app.py"):
+    return python(f"open({path!r}, 'a').write({text!r})")
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        appending(f"{LINE}\n"),
+        f"""node -e "require('fs').appendFileSync('./app.py', '{LINE}\\n')" && npm test""",
+        f"python - <<PY\nopen('app.py', 'a').write('{LINE}')  # $(date)\nPY",
+        python(f"for p in Path('.').rglob('*.py'): p.write_text(p.read_text() + {LINE!r})"),
+        python(f"for n in ['app']: open(f'{{n}}.py', 'a').write({LINE!r}); open('other.py', 'w')"),
+        f"cat >>app.py <<'E'\n{LINE}\nE",
+        f"echo '{LINE}' | tee -a app.py",
+        f"sed -i '$a {LINE}' app.py",
+        f"git apply <<'E'\n--- a/app.py\n+++ b/app.py\n@@\n     return None\n+{LINE}\nE",
+        "python edit.py",
+        f"cat >new.py <<'E'\nopen('app.py', 'a').write('{LINE}')\nE\npython new.py; rm new.py",
+    ],
+)
+def test_a_line_is_of_the_call_that_has_it_in_a_step_that_writes(scene, command):
+    assert scene("make all", command, appending("unrelated = True\n")).save(WITH_LINE) == {"b": [LINE]}
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        f"grep -n '{LINE}' app.py; pytest",
+        appending(LINE, "other.py"),
+        f"echo '{LINE}' >>other.py",
+        python(f"print({LINE!r} in open('app.py').read())"),
+        "python -c 'import app; print(app.__file__)'; pytest",
+    ],
+)
+def test_a_step_that_cannot_write_the_file_is_no_evidence(scene, command):
+    assert scene(command).save(WITH_LINE) == {"": [LINE]}
+    assert scene(command, "npm run generate").save(WITH_LINE) == {"b": [LINE]}
+
+
+def test_a_commit_message_is_no_evidence(scene):
+    assert scene(f"git commit -m '{LINE}' app.py", "cp other.py app.py").save(WITH_LINE) == {"b": [LINE]}
+
+
+@pytest.mark.parametrize(
+    ("command", "old", "new"),
+    [
+        (r"sed -i -E 's/\bvar\b/const/' app.py", "var", "const"),
+        (r"grep -l Limit $FILES | xargs perl -pi -e 's/Limit/Quota/'", "readLimit", "readQuota"),
+        (
+            python("p = Path('app.py'); p.write_text(re.sub(r'\\((\\d)\\)', r'(\\1, lazy=1)', p.read_text()))"),
+            "3",
+            "3, lazy=1",
+        ),
+    ],
+)
+def test_the_words_that_changed_count_and_those_that_stayed_do_not(scene, command, old, new):
+    rival = python("s = open('app.py').read().replace('var limit = readLimit(3)', 'x'); open('app.py', 'w').write(s)")
+    assert [*scene(rival, command).save(BEFORE.replace(old, new))] == ["b"]
+
+
+def test_a_removal_is_of_the_call_that_quotes_the_line(scene):
+    removing = python("p = Path('app.py'); p.write_text(p.read_text().replace('import os\\n', ''))")
+    assert scene(appending("x = 1"), removing).save(BEFORE.replace("import os\n", "")) == {"b": []}
+
+
+def test_equal_evidence_is_uncertain(scene):
+    assert scene(appending(LINE), appending(LINE)).save(WITH_LINE) == {"ab": [LINE]}
+    assert scene("make", "./build").save(WITH_LINE) == {"ab": [LINE]}
+
+
+def test_a_short_line_that_another_script_has_too_stays_with_its_neighbours(scene):
+    block = "def stop(server):\n    server.close(wait=False)\n    return False\n"
+    other = "def check(order):\n    return False\n"
+    assert [*scene(appending(other), appending(block)).save(BEFORE + block)] == ["b"]
+    assert [*scene(appending(other), "make").save(BEFORE + block)] == ["b"]
+
+
+def test_a_script_that_has_written_the_file_is_not_suspected_again(scene):
+    both = scene(appending(f"{LINE}\nconst x = var\n"), "npx eslint --fix .")
+    assert both.save(WITH_LINE) == {"a": [LINE]}
+    assert [*both.save(WITH_LINE.replace("var", "const"))] == ["b"]
+    alone = scene(appending(LINE))
+    alone.save(WITH_LINE)
+    assert alone.save(f"# todo\n{WITH_LINE}") == {"": ["# todo"]}
+
+
+def test_the_person_saves_at_the_same_moment_as_a_script(scene):
+    assert scene(appending(LINE)).save(f"# todo\n{WITH_LINE}") == {"": ["# todo"], "a": [LINE]}
+
+
+def test_computed_lines_stay_with_the_script_that_quotes_the_rest(scene):
+    moving = python(f"s = open('other.py').read() + open('app.py').read() + {LINE!r}; open('app.py', 'w').write(s)")
+    assert [*scene(moving, "make").save(f"from_elsewhere = 1\n{WITH_LINE}")] == ["a"]
+
+
+def test_a_reformatted_line_is_still_the_scripts(scene):
+    wrapped = BEFORE + "retry_limit = max(\n    5,\n    limit,\n)\n"
+    assert [*scene(f"{appending(LINE)}; ruff format .", "ruff format .").save(wrapped)] == ["a"]
+
+
+def test_a_call_with_too_much_text_is_judged_by_time(scene):
+    huge = scene(appending("x = 1\n" * 200_000))
+    assert huge.calls[0].steps is None
+    assert huge.save(WITH_LINE) == {"a": [LINE]}
+
+
+@pytest.mark.parametrize("seed", range(40))
+def test_random_insertions_of_three_scripts_in_one_save(scene, seed):
+    """The oracle is the list of who inserted what. Each line is unique, but all share a small vocabulary."""
+    chance = random.Random(seed)
+    vocabulary = ["order", "total", "price", "self", "return", "if", "for", "item"]
+    lines, commands, expected = BEFORE.splitlines(keepends=True), [], {}
+    for agent in "abc":
+        blocks = [
+            [
+                f"{' '.join(chance.sample(vocabulary, 3))} {chance.getrandbits(40)}\n"
+                for _ in range(chance.randint(1, 4))
+            ]
+            for _ in range(chance.randint(1, 3))
+        ]
+        for block in blocks:
+            at = chance.randint(0, len(lines))
+            lines[at:at] = block
+        commands.append(python("\n".join(f"write('app.py', {''.join(block)!r})" for block in blocks)))
+        expected[agent] = sorted(line.strip() for block in blocks for line in block)
+    added = scene(*commands).save("".join(lines))
+    assert {agent: sorted(new) for agent, new in added.items()} == expected

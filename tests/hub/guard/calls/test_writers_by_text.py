@@ -1,0 +1,84 @@
+"""Calls of several agents are open at once, and each line gets its writer from their texts."""
+
+from pathlib import Path
+
+import pytest
+
+from synapse_git.history import location
+from tests.simulated_agent.agent import SimulatedAgent
+
+LINES = "".join(f"item_{word} = load({number})\n" for number, word in enumerate("abcdefghijklmnopqrstuvwxyz"))
+
+
+@pytest.fixture
+def agents(box, repo):
+    box.write("src/items.py", LINES)
+    box.done("git", "add", ".")
+    box.done("git", "commit", "-qm", "items")
+    return [SimulatedAgent.started(box, repo, name) for name in ("one", "two")]
+
+
+def script(old, new, path="src/items.py"):
+    """As language models write them, with the tests in the same call."""
+    body = f"from pathlib import Path\np = Path({path!r})\np.write_text(p.read_text().replace({old!r}, {new!r}))"
+    return f"python3 - <<'PY'\n{body}\nPY"
+
+
+def begin(agent, command):
+    call = agent.begin("Bash", {"command": f"{command}\npytest -q"})
+    assert call.ok, call
+    return call
+
+
+def added(box):
+    """The added lines, by writer."""
+    writers = box.synapse("diff", "--json").json()["writers"]
+    lines = {writer["writer"]: writer["patch"].splitlines() for writer in writers}
+    return {
+        name: [line[1:] for line in patch if line[:1] == "+" and line[:3] != "+++"] for name, patch in lines.items()
+    }
+
+
+def test_two_scripts_and_the_person_write_one_file_while_both_calls_are_open(box, agents):
+    commands = script("load(3)", "load(3, cache=True)"), script("load(20)\n", "load(20)\nretries = count('\\n')\n")
+    calls = [begin(agent, command) for agent, command in zip(agents, commands, strict=True)]
+    for agent, command in zip(agents, commands, strict=True):
+        agent.shell(command)
+        box.synapse("diff")
+    box.done("sh", "-c", "echo '# note to self' >>src/items.py")
+    for agent, call in zip(agents, calls, strict=True):
+        agent.end(call)
+    assert added(box) == {
+        "claude-1": ["item_d = load(3, cache=True)"],
+        "claude-2": ["retries = count('\\n')"],
+        "you": ["# note to self"],
+    }
+    claims = box.synapse("status", "--json").json()["claims"]
+    assert [claim["paths"] for claim in claims] == [["src/items.py"]]
+
+
+@pytest.mark.parametrize("line_end", ["\n", "\r\n"])
+def test_one_save_with_the_lines_of_two_scripts_is_divided(box, agents, line_end):
+    box.done("git", "config", "core.autocrlf", "true" if line_end == "\r\n" else "false")
+    first, second = "load(3)\nfirst = 1\n", "load(3)\nsecond = 2\n"
+    calls = begin(agents[0], script("load(3)\n", first)), begin(agents[1], script("load(3)\n", second))
+    box.write("src/items.py", LINES.replace("load(3)\n", "load(3)\nsecond = 2\nfirst = 1\n").replace("\n", line_end))
+    for agent, call in zip(agents, calls, strict=True):
+        agent.end(call)
+    assert added(box) == {"claude-1": ["first = 1"], "claude-2": ["second = 2"]}
+    box.done("synapse-git", "undo", "claude-2")
+    assert added(box) == {"claude-1": ["first = 1"]}
+
+
+def test_the_texts_outlast_the_hub_and_are_not_stored_as_text(box, repo, agents):
+    secret = "token_zq81hunter2x"
+    commands = script("load(3)", "load(3, cache=True)") + f"\n./deploy --token {secret}", script("load(9)", "load(9)")
+    calls = [begin(agent, command) for agent, command in zip(agents, commands, strict=True)]
+    box.done("synapse-git", "hub", "stop")
+    folder = location.folder(box.env, str(repo / ".git"))
+    stored = [path for path in Path(folder).rglob("*") if path.is_file()]
+    assert stored and not any(b"hunter" in path.read_bytes() for path in stored)
+    box.write("src/items.py", LINES.replace("load(3)", "load(3, cache=True)"))
+    box.done("synapse-git", "hub", "start")
+    agents[1].end(calls[1])
+    assert added(box) == {"claude-1": ["item_d = load(3, cache=True)"]}
