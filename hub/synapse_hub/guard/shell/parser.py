@@ -17,7 +17,16 @@ from typing import NamedTuple
 from tree_sitter import Node
 
 from synapse_git.base.constants import MAX_COMMAND_CHARACTERS, MAX_COMMAND_STEPS, MAX_SHELL_DEPTH
-from synapse_hub.guard.shell import expansion, file_changes, find, listings, syntax, text_filters, wrappers
+from synapse_hub.guard.shell import (
+    expansion,
+    file_changes,
+    find,
+    listings,
+    private_copies,
+    syntax,
+    text_filters,
+    wrappers,
+)
 from synapse_hub.guard.shell.command import Command, FileChange, TooComplex, Word, joined, program_of
 from synapse_hub.guard.shell.disk import Disk, OutOfTime
 from synapse_hub.guard.shell.limits import Budget, Limit
@@ -454,7 +463,10 @@ class _Shell:
         words, moves, more = wrappers.unwrapped(typed)
         env = env | more
         for move in moves:
-            directory = self._disk.path(directory, move)
+            if move is wrappers.Move.INTO_PRIVATE_COPY:
+                directory = private_copies.enter(directory, self._disk)
+            else:
+                directory = self._disk.path(directory, move)
         if not words:
             return _SILENT
         if words[0] in ("cd", "pushd", "popd"):

@@ -10,7 +10,7 @@ import os
 import re
 from typing import Literal
 
-from synapse_hub.guard.shell import file_changes
+from synapse_hub.guard.shell import file_changes, private_copies
 from synapse_hub.guard.shell.command import Command, Word
 from synapse_hub.guard.shell.options import arguments
 from synapse_hub.guard.shell.wrappers import SHELLS, script_of
@@ -63,7 +63,7 @@ _READING_VERBS = {
 # Of these programs, only the subcommands with one of these words write.
 _WRITING_VERBS = {
     **dict.fromkeys(("gh", "glab"), _names("checkout co clone download sync merge fork develop")),
-    "synapse-git": _names("recover with undo commit land install uninstall apply run export"),
+    "synapse-git": _names("recover with undo commit split land install uninstall apply run export"),
 }
 # Test runners and checkers write caches and reports, but no tracked file.
 _CHECKERS = _names(
@@ -94,7 +94,7 @@ def writes_besides(command: Command) -> Writes:
     """What it may write besides its `Command.changes`."""
     if any(not change.path for change in command.changes):
         return "anything"
-    if not command.words or _writes_only_changes(command):
+    if not command.words or _writes_only_changes(command) or private_copies.stays_inside(command):
         return "nothing"
     return "untracked" if _only_checks(command.words) or git_verb(command) == "push" else "anything"
 

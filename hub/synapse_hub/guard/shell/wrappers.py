@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import shlex
 from collections import deque
+from enum import Enum, auto
 from itertools import takewhile
 from typing import NamedTuple
 
@@ -63,11 +64,17 @@ _WRAPPERS = {
 _AFTER_DASHES = ("mise exec", "mise x", "dotenv", "dotenvx run", "op run", "doppler run", "synapse-git with")
 
 
+class Move(Enum):
+    """A change of directory that no word names."""
+
+    INTO_PRIVATE_COPY = auto()
+
+
 class Unwrapped(NamedTuple):
     """``words``: from the real program on; ``moves``: the directories that wrappers change to, in order."""
 
     words: list[Word]
-    moves: list[Word]
+    moves: list[Word | Move]
     env: dict[str, Word]
 
 
@@ -80,12 +87,16 @@ class Script(NamedTuple):
 
 
 def unwrapped(words: list[Word]) -> Unwrapped:
-    moves: list[Word] = []
+    moves: list[Word | Move] = []
     env: dict[str, Word] = {}
     depth = 0
-    while name := _wrapper_name(words):
+    while (alone := _alone(words)) or (name := _wrapper_name(words)):
         depth += 1
         Limit.WRAPPERS.check(depth)
+        if alone:
+            words = alone.words
+            moves += alone.moves
+            continue
         rest = words[len(name.split()) :]
         if name in _AFTER_DASHES:
             words = rest[rest.index("--") + 1 :]
@@ -104,6 +115,29 @@ def unwrapped(words: list[Word]) -> Unwrapped:
         for variable, _, env_value in (assignment.partition("=") for assignment in assignments):
             env[variable] = None if env_value == UNKNOWN_VALUE else env_value
     return Unwrapped([None if word and UNKNOWN_VALUE in word else word for word in words], moves, env)
+
+
+def _alone(words: list[Word]) -> Unwrapped | None:
+    """The command of ``synapse-git alone``, however the program is called. None for any other command."""
+    if "alone" not in words:
+        return None
+    program, rest = program_of(words), words[1:]
+    moves: list[Word | Move] = []
+    if program == "git":
+        of_git = arguments(rest, "C c", leading=True)
+        if of_git.operands[:1] != ["synapse"]:
+            return None
+        moves, rest = [of_git.values.get("C", ".")], of_git.operands[1:]
+    elif program.startswith("python") and rest[:2] == ["-m", "synapse_git"]:
+        rest = rest[2:]
+    elif program not in ("synapse-git", "git-synapse"):
+        return None
+    before = arguments(rest, "C agent", leading=True)
+    after = arguments(before.operands[1:], "C agent of", leading=True)
+    if before.operands[:1] != ["alone"] or not after.operands:
+        return None
+    directory = (before.values | after.values).get("C", ".")
+    return Unwrapped(after.operands, [*moves, directory, Move.INTO_PRIVATE_COPY], {})
 
 
 def _wrapper_name(words: list[Word]) -> str:
