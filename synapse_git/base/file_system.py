@@ -9,9 +9,13 @@ import signal
 import sys
 from contextlib import suppress
 
+from synapse_git.base import files
+
 _AT_FDCWD = -100
 # RENAME_EXCHANGE on Linux, and RENAME_SWAP on macOS.
 _EXCHANGE = 2
+_FICLONE = 0x40049409
+_CHUNK_BYTES = 1 << 20
 
 
 def exchange(first: str, second: str) -> bool:
@@ -22,6 +26,26 @@ def exchange(first: str, second: str) -> bool:
     if hasattr(library, "renameat2"):
         return not library.renameat2(_AT_FDCWD, names[0], _AT_FDCWD, names[1], _EXCHANGE)
     return hasattr(library, "renamex_np") and not library.renamex_np(*names, _EXCHANGE)
+
+
+def clone(source: str, target: str) -> None:
+    """Copy a file to a new one. They share their blocks where the file system can. Raises: OSError."""
+    if sys.platform == "darwin" and _clone_on_macos(source, target):
+        return
+    with open(source, "rb", buffering=0) as old, open(target, "xb", opener=files.private) as new:
+        if sys.platform == "linux":
+            with suppress(OSError):
+                fcntl.ioctl(new, _FICLONE, old.fileno())
+                return
+        while chunk := old.read(_CHUNK_BYTES):
+            new.write(chunk)
+
+
+def _clone_on_macos(source: str, target: str) -> bool:
+    import ctypes  # slow to load
+
+    library = ctypes.CDLL(None)
+    return hasattr(library, "clonefile") and not library.clonefile(os.fsencode(source), os.fsencode(target), 0)
 
 
 def rename_if_free(source: str, target: str) -> bool:

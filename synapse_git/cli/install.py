@@ -23,6 +23,7 @@ from synapse_git.cli.common.command import command
 from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
 from synapse_git.history import location
+from synapse_git.isolation import places as private_copies
 from synapse_git.landing import state as landing_state
 from synapse_git.repo import checkout, checkout_ids
 from synapse_git.repo.checkout import Checkout
@@ -111,6 +112,8 @@ def uninstall(context: Context) -> None:
     if kept:
         why = why or "copies of unfinished work are in it: synapse-git recover. Remove it if you need none"
         told += f"\nkept: {', '.join(map(repo_paths.show, kept))}\n{why}"
+    if in_use := private_copies.remove_all(context.env, here.common_dir):
+        told += f"\nCommands still run in these copies of `alone`, which stay: {output.listed(in_use)}"
     history = location.folder(context.env, here.outer.common_dir)
     history = history if location.exists(history) else ""
     if history:

@@ -22,7 +22,8 @@ from synapse_git.base.errors import CheckoutError
 
 # Never ask a file-system monitor, never take a lock that a user's own command may need, never page or prompt.
 # The monitor is empty, since Git 2.34 takes "false" for the name of a program.
-_SETTINGS = ("-c", "core.fsmonitor=", "--no-optional-locks")
+_SETTINGS = ("-c", "core.fsmonitor=")
+_NO_LOCKS = "--no-optional-locks"
 # Where a user's own settings lie says nothing about which repository is meant, and hooks read them there too.
 _FILES = ("GIT_CONFIG_GLOBAL", "GIT_CONFIG_SYSTEM", "GIT_CONFIG_NOSYSTEM")
 KEYS = r"^(core\.(ignorecase|precomposeunicode|hookspath)|synapse\..*|remote\..*\.url|merge\..*\.driver)$"
@@ -90,7 +91,9 @@ def program(env: Mapping[str, str]) -> str:
     raise CheckoutError("git is not on PATH. Install Git 2.34 or newer, or repair PATH")
 
 
-def _prepared(arguments: Sequence[str], env: Mapping[str, str]) -> tuple[list[str], Mapping[str, str]]:
+def _prepared(
+    arguments: Sequence[str], env: Mapping[str, str], *, owns_index: bool = False
+) -> tuple[list[str], Mapping[str, str]]:
     """The command line and the environment of a Git process. Raises: CheckoutError."""
     if _is_confined.get():
         from synapse_git.repo import git_confinement  # commands start sooner without it
@@ -98,7 +101,7 @@ def _prepared(arguments: Sequence[str], env: Mapping[str, str]) -> tuple[list[st
         given = env
         arguments, env = git_confinement.confined(arguments, given, lambda words: run(words, given, ok=(0, 1)))
         env = {**env, "PATH": trusted_programs.search_path(env)}
-    return [program(env), *_SETTINGS, *arguments], env
+    return [program(env), *_SETTINGS, *([] if owns_index else [_NO_LOCKS]), *arguments], env
 
 
 class Question:
@@ -111,10 +114,14 @@ class Question:
         *,
         reads: Question | None = None,
         stdin: IO[bytes] | None = None,
+        owns_index: bool = False,
     ) -> None:
-        """Its input is the file ``stdin``, or the output of ``reads``, whose `finish` then gives none."""
+        """Its input is the file ``stdin``, or the output of ``reads``, whose `finish` then gives none.
+
+        ``owns_index``: nobody else uses the index that ``env`` names, so Git may lock it to update its caches.
+        """
         self._arguments = arguments
-        words, env = _prepared(arguments, env)
+        words, env = _prepared(arguments, env, owns_index=owns_index)
         self._child: subprocess.Popen[bytes] = subprocess.Popen(
             words,
             env=env,

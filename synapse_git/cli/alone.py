@@ -1,0 +1,122 @@
+"""``alone``: run a command on HEAD plus one writer's changes, in a private copy."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack
+
+import click
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import CheckoutError, UsageError
+from synapse_git.base.interruptions import interruptible
+from synapse_git.changes import commit as committing
+from synapse_git.changes.work import Work, by, names_of
+from synapse_git.cli.common import output, work_access
+from synapse_git.cli.common.command import command, text
+from synapse_git.cli.common.context import Context
+from synapse_git.history.writers import YOU
+from synapse_git.isolation import launch, places, private_copy, running
+from synapse_git.isolation.private_copy import Layer, PrivateCopy
+
+_NOT_EXECUTABLE = 126
+_NOT_FOUND = 127
+
+
+@command(context_settings={"allow_interspersed_args": False})
+@click.argument("words", nargs=-1, required=True, metavar="-- COMMAND…")
+@click.option(
+    "--of",
+    "writers",
+    multiple=True,
+    metavar="WRITER",
+    type=text,
+    shell_complete=work_access.complete_writers,
+    help="An agent's name, or `you`. Repeat it for several. The default is whoever runs the command.",
+)
+@click.option("--clean", is_flag=True, help="Run it on HEAD, without anybody's changes.")
+def alone(context: Context, words: tuple[str, ...], writers: tuple[str, ...], clean: bool) -> int:
+    """Run a command on HEAD plus your changes, without the others'.
+
+    It runs in a private copy of the checkout, in the same subdirectory. The copy has the dependencies and files such
+    as .env, and editable installs lead into it. What the command writes stays in the copy, so run formatters in the
+    checkout. The exit status is the command's.
+
+    \b
+      synapse-git alone -- npm test               # your own changes
+      synapse-git alone -- sh -c 'make && ./run'  # several commands
+      synapse-git alone --clean -- pytest         # did this fail before?
+      synapse-git alone --of claude-1 -- pytest   # an agent's changes
+    """
+    if clean and writers:
+        raise UsageError("--clean takes nobody's changes. Leave out --clean or --of")
+    if not words[0]:
+        raise UsageError("the command is empty")
+    here = context.checkout
+    root = os.path.realpath(here.root)
+    with ExitStack() as stack:
+        with interruptible(), work_access.open_work(context) as work, ExitStack() as submodules:
+            for writer in writers:
+                work_access.check_known(context, work, writer)
+            names = [] if clean else [*dict.fromkeys(writers)] or [_caller(context, work)]
+            layers = private_copy.layers(work, by(*names), context.env, submodules)
+            try:
+                folder = stack.enter_context(places.reserved(context.env, here.common_dir, root, names))
+            except OSError as error:
+                raise CheckoutError(f"no private copy can be made: {error}. To use another disk, set TMPDIR") from error
+            copy = PrivateCopy(folder, root, context.env, output.message)
+            copy.refresh(layers)
+            prepared = launch.prepare(copy, words, context.directory, context.env)
+            notes = [*_notes(context, layers, names), *copy.warnings, *prepared.warnings]
+        for note in notes:
+            output.message(f"note: {note}")
+        status = _run(prepared, quiet=context.json)
+        changed = copy.changed_files()
+    if changed:
+        output.message(
+            f"note: the command changed {output.listed(changed)} in the private copy only. These changes stay in "
+            f"{repo_paths.show(copy.root)} until the next run, and your checkout does not have them"
+        )
+    if context.json:
+        document = {"status": status, "writers": names, "copy": repo_paths.to_wire(copy.root), "notes": notes}
+        output.structure(document | {"changed": repo_paths.paths_to_wire(changed)})
+    places.remove_old(context.env)
+    return status
+
+
+def _caller(context: Context, work: Work) -> str:
+    """Somebody who only goes by a name, without an agent's hooks, has written as the person."""
+    if agent := work_access.acting_agent(context):
+        return agent
+    has_changes = any(any(map(by(context.agent), file.owners)) for file in work.files())
+    return context.agent if has_changes else YOU
+
+
+def _notes(context: Context, layers: Sequence[Layer], names: Sequence[str]) -> Iterator[str]:
+    """Where the copy is not exactly what the caller may expect. Raises: CheckoutError."""
+    chosen = by(*names)
+    if names and not any(layer.parts for layer in layers):
+        yield f"there are no uncommitted changes by {' and '.join(map(texts.said, names))}, so this runs on HEAD"
+    for layer in layers:
+        for part in (part for part in layer.parts if part.file.others(chosen)):
+            path = repo_paths.show(layer.prefix + part.file.path)
+            is_whole = part.file.divisible_lines is None
+            others = part.file.others(chosen) if is_whole else part.file.prerequisites(chosen)
+            whose = " and ".join(work_access.called(context, name) for name in names_of(others))
+            if is_whole:
+                yield f"{path} cannot be divided, so the copy also has the changes by {whose}"
+            elif others:
+                yield f"in {path}, these changes build on those of {whose}, which the copy does not have"
+            elif objection := committing.objection(layer.work.tree, part, chosen):
+                yield f"{path} may be divided wrongly: {objection}"
+
+
+def _run(prepared: launch.Launch, *, quiet: bool) -> int:
+    try:
+        return running.run(prepared, quiet=quiet)
+    except OSError as error:
+        program = prepared.words[0]
+        hint = ". For a shell line: synapse-git alone -- sh -c LINE" if " " in program or "=" in program else ""
+        output.message(f"synapse-git: cannot run {texts.said(program)} in the private copy: {error.strerror}{hint}")
+        return _NOT_FOUND if isinstance(error, FileNotFoundError) else _NOT_EXECUTABLE

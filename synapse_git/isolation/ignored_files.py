@@ -1,0 +1,102 @@
+"""Which of a checkout's ignored files are its environment. The rest, such as build output, stays where it is."""
+
+from __future__ import annotations
+
+import os
+import stat
+from collections.abc import Container, Iterable, Iterator
+from contextlib import suppress
+from typing import NamedTuple
+
+from synapse_git.base import files, repo_paths
+from synapse_git.history import selection
+from synapse_git.history.selection import Patterns, Selection
+from synapse_git.isolation import virtualenvs
+from synapse_git.repo import git
+
+INCLUDE_FILE = ".worktreeinclude"
+
+_DEPENDENCIES = "node_modules bower_components vendor Pods .bundle .yarn .pnp.* *.egg-info"
+_USUAL_VIRTUALENVS = (".venv", "venv")
+_MAX_SMALL_FILE_BYTES = 1 << 20
+_SNIFFED_BYTES = 512
+
+
+class Environment(NamedTuple):
+    """Paths relative to the root, as the system spells them. ``ignored``: all that Git ignores, by its top.
+
+    ``included``: the files that `INCLUDE_FILE` lists.
+    """
+
+    ignored: frozenset[str]
+    virtualenvs: list[str]
+    dependencies: list[str]
+    small_files: list[str]
+    included: list[str]
+
+    @property
+    def carried(self) -> list[str]:
+        return [*self.virtualenvs, *self.dependencies, *self.small_files, *self.included]
+
+
+def environment(root: str) -> Environment:
+    """Raises: CheckoutError."""
+    listed = _untracked(root, "--exclude-standard", "--directory")
+    # A virtualenv may ignore itself by a file of its own, and Git then lists what is in it.
+    candidates = {*_USUAL_VIRTUALENVS, *listed, *map(os.path.dirname, listed)} - {""}
+    venvs = sorted(path for path in candidates if virtualenvs.is_virtualenv(f"{root}/{path}"))
+    # Git also lists a directory that is not ignored itself, if all that is in it is.
+    parents = {above for path in listed for above in repo_paths.upwards(os.path.dirname(path))}
+    ignored = [path for path in listed if path not in parents and not is_within(path, venvs)]
+    is_dependency = Patterns.of(_DEPENDENCIES.split()).cover
+    dependencies = [*filter(is_dependency, ignored)]
+    others = [path for path in ignored if not is_dependency(path) and not os.path.lexists(f"{root}/{path}/.git")]
+    everything = frozenset({*ignored, *venvs})
+    whole = {*venvs, *dependencies}
+    included = [path for path in _included(root) if is_within(path, everything) and not is_within(path, whole)]
+    small_files = sorted({*_small_files(root, others)}.difference(included))
+    return Environment(everything, venvs, dependencies, small_files, included)
+
+
+def is_within(path: str, tops: Container[str]) -> bool:
+    """Is ``path`` one of ``tops``, or below one?"""
+    return any(above in tops for above in repo_paths.upwards(path))
+
+
+def _included(root: str) -> list[str]:
+    return _untracked(root, f"--exclude-from={INCLUDE_FILE}") if os.path.isfile(f"{root}/{INCLUDE_FILE}") else []
+
+
+def _small_files(root: str, ignored: Iterable[str]) -> Iterator[str]:
+    """Of an ignored directory, only the settings that lie directly in it."""
+    rules = Selection.read(root)
+    for path in ignored:
+        full = f"{root}/{path}"
+        if _is_output(path) or rules.rebuildable.cover(path):
+            continue
+        with suppress(OSError):
+            if not os.path.isdir(full):
+                yield from [path] if _is_small_file(full) else []
+            elif not rules.looks_rebuildable(root, path):
+                settings = (f"{path}/{name}" for name in os.listdir(full) if selection.is_settings(name))
+                yield from (file for file in settings if _is_small_file(f"{root}/{file}"))
+
+
+def _is_output(path: str) -> bool:
+    return selection.is_compiled(path) or selection.is_generated(path) or selection.is_temporary(path)
+
+
+def _is_small_file(full: str) -> bool:
+    """Not a compiled program, and not a file that a sandbox denies."""
+    try:
+        status = os.stat(full)
+        start = files.read(full, _SNIFFED_BYTES)
+    except OSError:
+        return False
+    return status.st_size <= _MAX_SMALL_FILE_BYTES and not (status.st_mode & stat.S_IXUSR and b"\0" in start)
+
+
+def _untracked(root: str, *rules: str) -> list[str]:
+    """Those that match the ignore rules which the options ``rules`` name."""
+    listed = git.output(root, "ls-files", "-z", "--others", "--ignored", *rules)
+    return [path.rstrip("/") for path in listed.split("\0")[:-1]]

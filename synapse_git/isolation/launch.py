@@ -1,0 +1,117 @@
+"""The command line and the variables of a command in a private copy, with what led into the original relocated."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from typing import NamedTuple
+
+from synapse_git.base import hub_process, repo_paths, texts
+from synapse_git.base.errors import CheckoutError
+from synapse_git.isolation import editable_installs, mirror, virtualenvs
+from synapse_git.isolation.private_copy import PrivateCopy
+from synapse_git.isolation.relocation import Relocation
+
+# These would lead Git, or `cd -`, back to the original.
+_DROPPED = re.compile(r"OLDPWD|GIT_(DIR|WORK_TREE|COMMON_DIR|INDEX_FILE|OBJECT_DIRECTORY|PREFIX)")
+# These are the user's, also where the home directory is a checkout.
+_UNCHANGED = re.compile(r"HOME|TMPDIR|(XDG|SYNAPSE)_.*")
+_POETRY_CACHES = (".cache/pypoetry", "Library/Caches/pypoetry")
+
+
+class Launch(NamedTuple):
+    """``warnings``: what still leads into the original."""
+
+    words: list[str]
+    directory: str
+    env: dict[str, str]
+    warnings: list[str]
+
+
+def prepare(copy: PrivateCopy, words: Sequence[str], directory: str, env: Mapping[str, str]) -> Launch:
+    """``directory``: in the original. Raises: CheckoutError."""
+    sources = copy.sources
+    env = {name: value for name, value in env.items() if not _DROPPED.fullmatch(name)}
+    try:
+        env |= _poetry_virtualenv(copy, env, sources)
+        prefixes = _python_prefixes(words[0], env)
+        relocation = copy.relocation.with_moves(_thin_virtualenvs(copy, prefixes, sources))
+        there = os.path.normpath(f"{copy.root}/{os.path.relpath(os.path.realpath(directory), copy.original)}")
+        if there != copy.root:
+            mirror.make_directory(mirror.make_parents(copy.root, os.path.relpath(there, copy.root)))
+        installations = [prefix for prefix in prefixes if not virtualenvs.is_virtualenv(prefix)]
+        imported, warnings = _installed_without_virtualenv(installations, sources)
+    except OSError as error:
+        raise CheckoutError(f"the environment of the private copy cannot be made: {error}") from error
+    moved = {name: value if _UNCHANGED.fullmatch(name) else relocation.text(value) for name, value in env.items()}
+    if "PATH" in env:
+        moved["PATH"] = ":".join(_if_there(relocation, entry) for entry in env["PATH"].split(":"))
+    if search_path := [*(env["PYTHONPATH"].split(":") if env.get("PYTHONPATH") else ()), *imported]:
+        moved["PYTHONPATH"] = ":".join(map(sources.path, search_path))
+    if named := [word for word in words[1:] if copy.relocation.text(word) != word]:
+        warnings.append(f"the command names the original checkout: {texts.said(named[0], most=80)}. Use relative paths")
+    return Launch([_if_there(relocation, words[0]), *words[1:]], there, moved | {"PWD": there}, warnings)
+
+
+def _if_there(relocation: Relocation, path: str) -> str:
+    """A program that only the original has, such as an ignored toolchain, stays in use."""
+    moved = relocation.path(path)
+    return moved if os.path.exists(moved) else path
+
+
+def _python_prefixes(program: str, env: Mapping[str, str]) -> list[str]:
+    """The virtualenvs and installations of Python that the command may use."""
+    folders = [folder for folder in env.get("PATH", "").split(":") if folder.startswith("/")]
+    names = ("python", "python3", *([] if "/" in program else [program]))
+    firsts = (next((folder for folder in folders if os.path.exists(f"{folder}/{name}")), "") for name in names)
+    typed = os.path.dirname(program) if program.startswith("/") else ""
+    prefixes = [os.path.dirname(folder.rstrip("/")) for folder in (*firsts, typed)]
+    prefixes += [env.get(name, "") for name in ("VIRTUAL_ENV", "UV_PROJECT_ENVIRONMENT")]
+    prefixes.append(f"{hub_process.home(env)}/.local")
+    return [*dict.fromkeys(os.path.normpath(prefix) for prefix in prefixes if prefix.startswith("/"))]
+
+
+def _thin_virtualenvs(copy: PrivateCopy, prefixes: Sequence[str], sources: Relocation) -> dict[str, str]:
+    """Make one for each virtualenv outside the checkout. Returns all that there are, by their originals."""
+    thin = {os.path.realpath(original): path for original, path in copy.virtualenvs.items()}
+    for prefix in filter(virtualenvs.is_virtualenv, prefixes):
+        real = os.path.realpath(prefix)
+        if real not in thin:
+            thin[real] = f"{copy.state_folder}/venv{len(thin)}"
+            virtualenvs.make_thin(prefix, thin[real], sources)
+        thin[prefix] = thin[real]
+    return thin
+
+
+def _installed_without_virtualenv(prefixes: Sequence[str], sources: Relocation) -> tuple[list[str], list[str]]:
+    """Editable installs in conda's, the user's or the system's packages: what PYTHONPATH must have, and warnings."""
+    directories, warnings = [], []
+    for site in (site for prefix in prefixes for site in editable_installs.site_packages(prefix)):
+        startup = editable_installs.startup_files(site)
+        directories += [path for path in startup.directories if sources.path(path) != path]
+        if paths := [path for path in startup.paths_in_code if sources.path(path) != path]:
+            warnings.append(
+                f"an editable install in {repo_paths.show(site)} may import {repo_paths.show(paths[0])} "
+                "from the original checkout. Use a virtualenv"
+            )
+    return directories, warnings
+
+
+def _poetry_virtualenv(copy: PrivateCopy, env: Mapping[str, str], sources: Relocation) -> dict[str, str]:
+    """Poetry finds its virtualenv by the project's path, and would make an empty one for the copy."""
+    if copy.virtualenvs or env.get("VIRTUAL_ENV") or not os.path.exists(f"{copy.original}/poetry.lock"):
+        return {}
+    for virtualenv in _of_poetry(env):
+        if any(sources.path(path) != path for path in editable_installs.paths_in(virtualenv)):
+            return {"VIRTUAL_ENV": virtualenv}
+    return {}
+
+
+def _of_poetry(env: Mapping[str, str]) -> Iterator[str]:
+    caches = [f"{hub_process.home(env)}/{cache}" for cache in _POETRY_CACHES]
+    caches = [env.get("POETRY_CACHE_DIR", ""), f"{env.get('XDG_CACHE_HOME', '')}/pypoetry", *caches]
+    for folder in (env.get("POETRY_VIRTUALENVS_PATH", ""), *(f"{cache}/virtualenvs" for cache in caches if cache)):
+        with suppress(OSError):
+            yield from [f"{folder}/{name}" for name in sorted(os.listdir(folder), reverse=True)]

@@ -1,0 +1,64 @@
+"""The ``.git`` of a private copy. It borrows the original's objects, and has its refs but no remotes and no hooks.
+
+It is written anew for each run, so whatever a command does with Git there has no lasting effect.
+"""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+
+from synapse_git.changes import index
+from synapse_git.history.working_tree import WorkingTree
+from synapse_git.isolation import mirror
+from synapse_git.repo import git, refs
+
+_SETTINGS = r"^(user\.|filter\.|core\.(autocrlf|eol|filemode|symlinks|ignorecase|precomposeunicode|excludesfile)$)"
+_SHARED_FILES = ("shallow", "info/exclude", "info/attributes")
+
+
+def write(original: WorkingTree, root: str, head: str, index_file: str) -> None:
+    """``head``: the commit, '' for none. ``index_file``: an index of it. Raises: CheckoutError, OSError."""
+    git_dir, common_dir = f"{root}/.git", original.common_dir
+    branch = refs.branch(original.git_dir) if head == refs.head(original.git_dir) else ""
+    listed = git.output(
+        original.root, "for-each-ref", "--format=%(objectname) %(refname)", "refs/heads", "refs/tags", "refs/remotes"
+    )
+    contents = {
+        "HEAD": f"ref: refs/heads/{branch}\n" if branch else f"{head}\n",
+        "config": _configuration(original),
+        "packed-refs": listed and f"{listed}\n",
+        "objects/info/alternates": f"{common_dir}/objects\n",
+        **({f"refs/heads/{branch}": f"{head}\n"} if branch and head else {}),
+    }
+    mirror.remove(git_dir)
+    os.makedirs(f"{git_dir}/refs")
+    for path, text in contents.items():
+        mirror.put_file(mirror.make_parents(git_dir, path), os.fsencode(text), 0o644)
+    for path in _SHARED_FILES:
+        with suppress(FileNotFoundError):
+            mirror.copy_file(f"{common_dir}/{path}", mirror.make_parents(git_dir, path))
+    mirror.copy_file(index_file, f"{git_dir}/index")
+
+
+def _configuration(original: WorkingTree) -> str:
+    listed = git.run(
+        ["-C", original.root, "config", "-z", "--get-regexp", _SETTINGS], git.scrubbed(os.environ), ok=(0, 1)
+    )
+    settings = git.parsed(listed)
+    if (object_format := index.object_format(original)) != "sha1":
+        settings |= {"core.repositoryformatversion": "1", "extensions.objectformat": object_format}
+    lines = []
+    for key, value in settings.items():
+        section, _, rest = key.partition(".")
+        subsection, _, name = rest.rpartition(".")
+        lines += [
+            f"[{section} {_quoted(subsection)}]" if subsection else f"[{section}]",
+            f"\t{name} = {_quoted(value)}",
+        ]
+    return "".join(f"{line}\n" for line in lines)
+
+
+def _quoted(text: str) -> str:
+    escaped = text.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n")
+    return f'"{escaped}"'

@@ -1,0 +1,129 @@
+"""The private copy in which `alone` runs a command: a checkout with its submodules and its environment."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, closing, suppress
+from typing import NamedTuple
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import CheckoutError
+from synapse_git.base.read_access import ReadAccess
+from synapse_git.changes import commit, index
+from synapse_git.changes.commit import Part
+from synapse_git.changes.separation import Chosen
+from synapse_git.changes.work import Work
+from synapse_git.history.git_objects import GITLINK, GitObjects
+from synapse_git.history.working_tree import WorkingTree
+from synapse_git.isolation import ignored_files, mirror, own_changes, relocation
+from synapse_git.isolation.copied_tree import CopiedTree
+from synapse_git.isolation.environment import Carrier
+from synapse_git.isolation.own_changes import Change
+from synapse_git.repo import checkout, refs
+
+
+class Layer(NamedTuple):
+    """What the copy has of one repository. ``prefix``: '' or the path of a submodule, with a slash."""
+
+    work: Work
+    prefix: str
+    head: str
+    parts: Sequence[Part]
+    changes: Sequence[Change]
+
+
+def layers(work: Work, chosen: Chosen, env: Mapping[str, str], stack: ExitStack) -> list[Layer]:
+    """The checkout and then its submodules, which stay open as long as ``stack``. Raises: CheckoutError."""
+    access = ReadAccess(env, work.tree.common_dir)
+    numbers = {known.root: known.id for known in work.store.worktrees()}
+
+    def descend(inner: Work, prefix: str, recorded: str) -> Iterator[Layer]:
+        tree = inner.tree
+        parts = commit.parts(inner.files(), chosen)
+        for part in parts:
+            access.check(tree.root, part.file.path)
+        head = refs.head(tree.git_dir) if parts or not recorded else recorded
+        yield Layer(inner, prefix, head, parts, own_changes.changes(parts, chosen))
+        moved = {part.file.path for part in parts}
+        for path in tree.submodules():
+            root, entry = tree.full(path), tree.objects.entry(head, path)
+            if os.path.islink(root) or not (path in moved or (entry and entry.mode == GITLINK)):
+                continue
+            git_dir = checkout.at(root)
+            objects = stack.enter_context(closing(GitObjects(checkout.shared(git_dir))))
+            submodule = Work(work.store, numbers.get(root, 0), WorkingTree(root, git_dir, objects))
+            in_head = entry.id if entry and path not in moved else ""
+            yield from descend(submodule, f"{prefix}{index.argument(path)}/", in_head)
+
+    return [*descend(work, "", "")]
+
+
+class PrivateCopy:
+    """The copy of the checkout ``original`` in ``folder``, which the caller has reserved.
+
+    ``warnings``: what still leads into the original. ``sources``: where the original's sources are in the copy.
+    ``virtualenvs``: the original's, each with its thin one.
+    """
+
+    def __init__(self, folder: str, original: str, env: Mapping[str, str], progress: Callable[[str], None]) -> None:
+        self.original = original
+        self.root = f"{folder}/{os.path.basename(original) or 'root'}"
+        self.state_folder = f"{folder}/.synapse-git"
+        self.relocation = self.sources = relocation.between(original, self.root, env)
+        self.warnings: list[str] = []
+        self.virtualenvs: dict[str, str] = {}
+        self._progress = progress
+        self._trees: dict[str, CopiedTree] = {}
+
+    def refresh(self, wanted: Sequence[Layer]) -> None:
+        """A copy that a command has damaged is made anew. Raises: CheckoutError."""
+        if mirror.is_directory(self.root) and mirror.is_directory(self.state_folder):
+            with suppress(CheckoutError, OSError):
+                return self._refresh(wanted)
+        self._progress("Making a private copy. Later runs refresh only what differs…")
+        try:
+            for path in (self.state_folder, self.root):
+                mirror.remove(path)
+                os.mkdir(path)
+            return self._refresh(wanted)
+        except OSError as error:
+            raise CheckoutError(
+                f"the private copy in {repo_paths.show(self.root)} cannot be made: {error}. "
+                "To use another disk, set TMPDIR"
+            ) from error
+
+    def changed_files(self) -> list[str]:
+        """The tracked files that were written since `refresh`. Of a copy that is gone, none."""
+        changed: list[str] = []
+        for prefix, tree in self._trees.items():
+            with suppress(CheckoutError, OSError):
+                changed += [prefix + path for path in tree.changed_since_refresh()]
+        return changed
+
+    def _refresh(self, wanted: Sequence[Layer]) -> None:
+        self.warnings.clear()
+        for layer in wanted:
+            original, root = layer.work.tree.root, f"{self.root}/{layer.prefix}".rstrip("/")
+            if layer.prefix:
+                mirror.make_directory(mirror.make_parents(self.root, layer.prefix.rstrip("/")))
+            environment = ignored_files.environment(original)
+            inner = [other.prefix for other in wanted if other is not layer and other.prefix.startswith(layer.prefix)]
+            submodules = [prefix.removeprefix(layer.prefix).rstrip("/") for prefix in inner]
+            name = hashlib.sha256(os.fsencode(layer.prefix)).hexdigest()[:16]
+            self._trees[layer.prefix] = tree = CopiedTree(layer.work.tree, root, f"{self.state_folder}/{name}")
+            tree.refresh(layer.head, layer.changes, [*environment.carried, *submodules])
+            carrier = Carrier(original, root, environment, self.relocation, self._progress)
+            self.warnings += [*carrier.carry(), *self._links_back(tree, layer)]
+            self.sources = self.sources.with_moves(carrier.sources.moves)
+            self.virtualenvs |= {f"{original}/{path}": f"{root}/{path}" for path in environment.virtualenvs}
+
+    def _links_back(self, tree: CopiedTree, layer: Layer) -> Iterator[str]:
+        paths = dict.fromkeys([*tree.links, *(change.path for change in layer.changes)])
+        links = (path for path in paths if os.path.islink(f"{tree.root}/{path}"))
+        if back := [
+            path for path in links if repo_paths.covers(self.original, os.path.realpath(f"{tree.root}/{path}"))
+        ]:
+            shown = texts.few([repo_paths.show(layer.prefix + path) for path in back])
+            yield f"these links lead into the original checkout: {shown}"
