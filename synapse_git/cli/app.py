@@ -30,6 +30,7 @@ _INTERRUPTED = 130
 
 SECTIONS = {
     "Every day": ("install", "agents", "status", "diff", "commit", "undo", "allow", "recover", "land", "doctor"),
+    "One writer's work": ("alone",),
     "Claims by hand": ("claim", "release", "check", "renew", "handoff", "update", "checkpoint", "heartbeat", "with"),
     "Messages": ("send", "inbox"),
     "Repositories": ("log", "web", "conflicts", "uninstall"),
