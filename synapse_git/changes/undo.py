@@ -12,7 +12,7 @@ import msgspec
 from msgspec.structs import replace
 
 from synapse_git.base import repo_paths
-from synapse_git.changes import ignored_files, index, last_turn, line_ends, undo_steps, worktree_files
+from synapse_git.changes import ignored_files, index, line_ends, undo_steps, undo_turns, worktree_files
 from synapse_git.changes.ignored_files import Updated
 from synapse_git.changes.undo_steps import Left, Plan, Step, Strip
 from synapse_git.changes.unstaging import Unstaging
@@ -152,7 +152,7 @@ def _plan(work: Work, request: Request, turn: ignored_files.Turn | None, strip: 
         return undo_steps.plan_all(work, work.files(pathspecs), name, strip, force=request.force), []
     plan = Plan([], [])
     if turn is None or turn.has_work:
-        plan = last_turn.plan_last_turn(work, name, pathspecs, strip, force=request.force)
+        plan = undo_turns.plan_last_turn(work, name, pathspecs, strip, force=request.force)
     if turn is None:
         return plan, []
     ignored = ignored_files.plan(work, name, turn, pathspecs)
