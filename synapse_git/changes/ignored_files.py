@@ -1,29 +1,19 @@
-"""The ignored files that an agent's last turn destroyed or overwrote. `undo --last` restores them, or names them."""
+"""The ignored files that an agent's turns destroyed or overwrote. Their undo restores them, or names them."""
 
 from __future__ import annotations
 
 import os
-from collections import defaultdict
 from collections.abc import Collection
+from itertools import takewhile
 from typing import NamedTuple
 
 import msgspec
 
 from synapse_git.changes.undo_steps import Left, Step, load
-from synapse_git.changes.work import Work, by, matches, names_of
-from synapse_git.history import turns
+from synapse_git.changes.undo_turns import ChosenTurns
+from synapse_git.changes.work import Work, matches
 from synapse_git.history.records import Entry
-
-
-class Turn(NamedTuple):
-    """``start``: in Unix seconds. ``has_work``: it also changed files that Git does not ignore.
-
-    ``ignored``: by path, the entries since the agent first took something out of that file, oldest first.
-    """
-
-    start: float
-    has_work: bool
-    ignored: dict[str, list[Entry]]
+from synapse_git.history.store import Stored
 
 
 class Updated(msgspec.Struct, frozen=True):
@@ -39,41 +29,38 @@ class Plan(NamedTuple):
     updated: list[Updated]
 
 
-def last_turn(work: Work, name: str) -> Turn | None:
-    """The last turn in which the agent changed work, or destroyed an ignored file. Raises: CheckoutError."""
-    chosen = by(name)
-    for start in reversed(turns.starts(work.store, name)):
-        has_work, ignored, created = False, defaultdict[str, list[Entry]](list), set[str]()
-        for stored in work.store.entries_since(work.worktree, start):
-            entry, path = stored.entry, stored.path
-            is_own = chosen(entry.writer) and not entry.undone
-            has_work = has_work or (is_own and not entry.ignored)
-            if path in ignored:
-                ignored[path].append(entry)
-            elif not is_own:
-                created.discard(path)
-            elif entry.ignored and not (entry.before and entry.before.mode):
-                created.add(path)
-            elif entry.ignored and path not in created and not entry.is_disposable:
-                ignored[path].append(entry)
-        if has_work or any(
-            _destroys(entry) for entries in ignored.values() for entry in entries if chosen(entry.writer)
-        ):
-            return Turn(start, has_work, ignored)
-    return None
+def _overwritten(work: Work, chosen: ChosenTurns, pathspecs: Collection[str]) -> dict[str, list[Stored]]:
+    """By path, the entries since the turns first took something out of a file that they had not created."""
+    firsts: dict[str, int] = {}
+    created: dict[str, int] = {}
+    for stored in work.store.entries_naming(chosen.agent, chosen.start, chosen.end):
+        entry, path = stored.entry, stored.path
+        is_own = entry.writer.may_be(chosen.agent) and entry.writer.how != "git" and not entry.undone
+        if stored.worktree != work.worktree or not (is_own and entry.ignored and matches(path, pathspecs)):
+            continue
+        previous = work.store.entry_before(stored) if path in created else None
+        if not (entry.before and entry.before.mode) or (previous and previous.id == created[path]):
+            created[path] = stored.id
+        elif not entry.is_disposable:
+            firsts.setdefault(path, stored.id)
+
+    def since_first(path: str) -> list[Stored]:
+        return [*takewhile(lambda stored: stored.id >= firsts[path], work.store.entries_of(work.worktree, path))][::-1]
+
+    return {path: since_first(path) for path in sorted(firsts)}
 
 
-def plan(work: Work, name: str, turn: Turn, pathspecs: Collection[str]) -> Plan:
-    """A file goes back to how it was before the turn, unless somebody else has written it since."""
-    result, chosen = Plan([], [], []), by(name)
-    for path, entries in sorted(turn.ignored.items()):
+def plan(work: Work, chosen: ChosenTurns, pathspecs: Collection[str]) -> Plan:
+    """A file goes back to how it was before the turns, unless it was written since. Raises: CheckoutError."""
+    result = Plan([], [], [])
+    for path, history in _overwritten(work, chosen, pathspecs).items():
+        entries = [stored.entry for stored in history]
         earlier, state = entries[0].before, work.store.file(work.worktree, path)
-        if earlier is None or not matches(path, pathspecs):
+        if earlier is None:
             continue
         if state and state.copy.blob and (state.copy.mode, state.copy.blob) == (earlier.mode, earlier.blob):
             continue
-        writers = [entry.writer for entry in entries if not entry.undone]
-        is_alone = all(chosen(writer) and len(names_of([writer])) == 1 for writer in writers)
+        is_alone = all(chosen.includes(stored) or _is_back(stored, history) for stored in history)
         is_known = state.ignored if state else not os.path.lexists(work.tree.full(path))
         if not (is_alone and is_known and any(map(_destroys, entries))):
             result.updated.append(Updated(path, earlier.at if work.store.blobs.is_intact(earlier.blob) else 0.0))
@@ -83,6 +70,13 @@ def plan(work: Work, name: str, turn: Turn, pathspecs: Collection[str]) -> Plan:
             detail = "the turn destroyed this ignored file, and the history has no copy of its last content"
             result.left.append(Left(path, "failed", detail=detail))
     return result
+
+
+def _is_back(stored: Stored, history: list[Stored]) -> bool:
+    """Is it an undo, or a change that a later undo has taken back?"""
+    undos = (later.entry for later in history if later.id > stored.id and later.entry.undone)
+    earlier = {earlier.entry.before.blob for earlier in history if earlier.id <= stored.id and earlier.entry.before}
+    return bool(stored.entry.undone) or any(undo.after.blob in earlier for undo in undos)
 
 
 def _destroys(entry: Entry) -> bool:

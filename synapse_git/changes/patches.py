@@ -1,11 +1,14 @@
-"""One writer's changes as a patch. Git makes it from two small trees in a temporary object directory."""
+"""Patches of one writer's changes, or between any versions. Git makes them from small trees in a temporary place."""
 
 from __future__ import annotations
 
 import os
+import re
 import stat
-from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections import defaultdict, deque
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from typing import BinaryIO, NamedTuple
 
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import CheckoutError
@@ -13,7 +16,7 @@ from synapse_git.changes import index
 from synapse_git.changes.pack import Pack
 from synapse_git.changes.scratch import scratch_directory
 from synapse_git.changes.separation import Chosen
-from synapse_git.changes.work import FileWork, Work
+from synapse_git.changes.work import Blob, FileWork, Work
 from synapse_git.history.git_objects import GITLINK, TreeEntry
 from synapse_git.history.working_tree import WorkingTree
 from synapse_git.repo import checkout, git, refs
@@ -22,6 +25,25 @@ TO_APPLY = ("--patch", "--binary")
 """Options for a patch that `git apply` takes."""
 TO_READ = ("--patch",)
 """The same without the content of binary files."""
+TO_COUNT = ("--raw", "--numstat", "-z")
+"""For `parsed_stats`."""
+
+Sides = Mapping[str, tuple[Blob, Blob]]
+"""The old and the new version of each file, by path."""
+
+_STATUSES = {b"A": "added", b"D": "deleted", b"R": "renamed"}
+
+
+class FileStat(NamedTuple):
+    """``status``: ``added``, ``deleted``, ``renamed`` or ``modified``. A binary file has no lines."""
+
+    path: str
+    status: str
+    added: int
+    removed: int
+
+    def document(self) -> dict[str, object]:
+        return self._asdict() | {"path": repo_paths.to_wire(self.path)}
 
 
 def patch(work: Work, files: Iterable[FileWork], chosen: Chosen, options: Sequence[str] = TO_APPLY) -> bytes:
@@ -32,14 +54,69 @@ def patch(work: Work, files: Iterable[FileWork], chosen: Chosen, options: Sequen
     own = [file for file in files if any(map(chosen, file.owners))]
     if not own:
         return b""
+    with _scratch(work.tree) as scratch:
+        places = (file.place_for(chosen) for file in own)
+        old = {file.path: file.base for file in places if file.base}
+        return scratch.diff([(old, _entries(scratch, own, chosen))], options)
+
+
+def onto(
+    work: Work,
+    old: Mapping[str, TreeEntry],
+    committed: Mapping[str, TreeEntry],
+    files: Sequence[FileWork],
+    options: Sequence[str],
+) -> bytes:
+    """From ``old`` to ``committed`` with everybody's changes to ``files``. Raises: CheckoutError."""
+    changed = {file.path for file in files}
+    with _scratch(work.tree) as scratch:
+        new = {path: entry for path, entry in committed.items() if path not in changed}
+        return scratch.diff([(old, new | _entries(scratch, files, lambda _: True))], options)
+
+
+def between(tree: WorkingTree, sides: Sides, options: Sequence[str]) -> bytes:
+    """Raises: CheckoutError."""
+    if not sides:
+        return b""
+    with _scratch(tree) as scratch:
+        return scratch.diff([scratch.entries(sides)], options)
+
+
+def stats(tree: WorkingTree, several: Sequence[Sides]) -> list[list[FileStat]]:
+    """For each of ``several``, from one run of Git. Raises: CheckoutError."""
+    if not any(several):
+        return [[] for _ in several]
+    with _scratch(tree) as scratch:
+        listings = iter(parsed_stats(scratch.diff([scratch.entries(sides) for sides in several if sides], TO_COUNT)))
+    return [next(listings) if sides else [] for sides in several]
+
+
+def parsed_stats(output: bytes) -> list[list[FileStat]]:
+    """Git's output for `TO_COUNT`, for each pair of trees that differ. It has the statuses, then the numbers."""
+    listings: list[list[FileStat]] = []
+    statuses: deque[str] = deque()
+    fields = iter(output.split(b"\0")[:-1])
+    for field in fields:
+        if re.match(rb"[-0-9]+\t", field):
+            added, removed, path = field.split(b"\t", 2)
+            path = path or [next(fields), next(fields)][1]
+            counts = (int(count) if count.isdigit() else 0 for count in (added, removed))
+            listings[-1].append(FileStat(repo_paths.from_bytes(path), statuses.popleft(), *counts))
+            continue
+        if not statuses:
+            listings.append([])
+        letter = field.rpartition(b" ")[2][:1]
+        statuses.append(_STATUSES.get(letter, "modified"))
+        for _ in range(2 if letter == b"R" else 1):
+            next(fields)
+    return listings
+
+
+@contextmanager
+def _scratch(tree: WorkingTree) -> Iterator[_Scratch]:
     try:
-        with scratch_directory(work.tree) as folder:
-            scratch = _Scratch(work.tree, folder)
-            places = (file.place_for(chosen) for file in own)
-            old = scratch.tree({file.path: file.base for file in places if file.base})
-            new = scratch.tree(_entries(scratch, own, chosen))
-            scratch.pack.write(folder)
-            return scratch.git("diff-tree", "-r", "--find-renames", *options, old, new)
+        with scratch_directory(tree) as folder:
+            yield _Scratch(tree, folder)
     except OSError as error:
         raise CheckoutError(f"the patch cannot be made: {error}") from error
 
@@ -71,14 +148,37 @@ class _Scratch:
         self._folder = folder
         self.pack = Pack(index.object_format(tree))
 
-    def git(self, *arguments: str) -> bytes:
+    def diff(
+        self, pairs: Sequence[tuple[Mapping[str, TreeEntry], Mapping[str, TreeEntry]]], options: Sequence[str]
+    ) -> bytes:
+        """Call it once. With several pairs, Git starts each one's output with a line that names the two trees."""
+        trees = [(self.tree(old), self.tree(new)) for old, new in pairs]
+        self.pack.write(self._folder)
+        command = ("diff-tree", "-r", "--find-renames", *options)
+        if len(trees) == 1:
+            return self.git(*command, *trees[0])
+        with open(f"{self._folder}/pairs", "w+b") as listed:
+            listed.writelines(f"{old} {new}\n".encode() for old, new in trees)
+            listed.seek(0)
+            return self.git(*command, "--stdin", stdin=listed)
+
+    def entries(self, sides: Sides) -> tuple[dict[str, TreeEntry], dict[str, TreeEntry]]:
+        def side(blobs: Iterable[Blob]) -> dict[str, TreeEntry]:
+            present = ((path, blob) for path, blob in zip(sides, blobs, strict=True) if blob.mode)
+            return {path: TreeEntry(blob.mode, self.pack.add("blob", blob.content or b"")) for path, blob in present}
+
+        return side(old for old, _ in sides.values()), side(new for _, new in sides.values())
+
+    def git(self, *arguments: str, stdin: BinaryIO | None = None) -> bytes:
         objects = f"{self.checkout.common_dir}/objects".replace("\\", "\\\\").replace('"', '\\"')
         env = {
             "GIT_OBJECT_DIRECTORY": self._folder,
             "GIT_ALTERNATE_OBJECT_DIRECTORIES": f'"{objects}"',
             "GIT_INDEX_FILE": f"{self._folder}/no-index",  # reading a large one would take longer than the diff
         }
-        return git.run(["-C", self.checkout.root, *arguments], git.scrubbed(os.environ) | env)
+        return git.Question(
+            ["-C", self.checkout.root, *arguments], git.scrubbed(os.environ) | env, stdin=stdin
+        ).result()
 
     def tree(self, entries: Mapping[str, TreeEntry]) -> str:
         """The id of a tree with just these files."""

@@ -6,28 +6,41 @@ import os
 import time
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from itertools import islice
 from typing import Literal, NamedTuple
 
 import msgspec
 from msgspec.structs import replace
 
 from synapse_git.base import repo_paths
-from synapse_git.changes import ignored_files, index, line_ends, undo_steps, undo_turns, worktree_files
+from synapse_git.changes import (
+    ignored_files,
+    index,
+    line_ends,
+    patches,
+    turn_review,
+    undo_steps,
+    undo_turns,
+    worktree_files,
+)
 from synapse_git.changes.ignored_files import Updated
-from synapse_git.changes.undo_steps import Left, Plan, Step, Strip
+from synapse_git.changes.undo_steps import Left, Plan, Step
+from synapse_git.changes.undo_turns import ChosenTurns
 from synapse_git.changes.unstaging import Unstaging
-from synapse_git.changes.work import Blob, FileWork, Work, by
+from synapse_git.changes.work import Blob, FileWork, Work, by, names_of
 from synapse_git.history import line_owners, replacing, safe_copies
 from synapse_git.history.file_owners import Ownership
 from synapse_git.history.git_objects import GITLINK, TreeEntry
-from synapse_git.history.reading import Reading
+from synapse_git.history.reading import Reading, has_content
 from synapse_git.history.recorder import CauseOf, Recorder
 from synapse_git.history.records import Copy, Entry, FileState, Stamp
 from synapse_git.history.replacing import Changed, Replacer, Snapshot
 from synapse_git.history.working_tree import git_mode
 from synapse_git.history.writers import PERSON, YOU, Cause, Writer
+from synapse_git.repo import refs
 
 _LOCK_PATIENCE_S = 3.0
+_MAX_SEARCHED_TURNS = 20
 
 Result = Literal["deleted", "clean", "modified", "restored"]
 
@@ -35,7 +48,8 @@ Result = Literal["deleted", "clean", "modified", "restored"]
 class Request(NamedTuple):
     """``writer``: whose changes; ``actor``: the agent that asks, '' for the person; ``pathspecs``: empty for all.
 
-    ``last``: only those of its last turn. ``force``: also where others have built on them, or no copy is kept.
+    ``last``, ``turn``, ``since``: only those of its last turn, of that turn, or of it and all later ones.
+    ``force``: also where others have built on them, or no copy is kept. ``dry_run``: change nothing.
     """
 
     writer: str
@@ -43,6 +57,9 @@ class Request(NamedTuple):
     pathspecs: Sequence[str] = ()
     last: bool = False
     force: bool = False
+    turn: int = 0
+    since: int = 0
+    dry_run: bool = False
 
     @property
     def acting(self) -> Writer:
@@ -52,12 +69,13 @@ class Request(NamedTuple):
 class Done(msgspec.Struct, frozen=True):
     """``result``: the file is gone, is as HEAD has it, still has changes, or is an ignored one that is back.
 
-    ``kept``: `recover` can reverse it.
+    ``kept``: `recover` can reverse it. ``writers``: whose changes it still has.
     """
 
     path: str
     result: Result
     kept: bool = True
+    writers: Sequence[str] = ()
 
 
 class Unstaged(msgspec.Struct, frozen=True):
@@ -67,13 +85,27 @@ class Unstaged(msgspec.Struct, frozen=True):
     at: float
 
 
+class Preview(NamedTuple):
+    """``patch``: from the files as they are. It leaves out ignored files, and those without a copy."""
+
+    done: list[Done]
+    patch: bytes
+
+
 class Outcome(NamedTuple):
-    """``ignored``: the ignored files that the last turn changed, and that stay as they are."""
+    """``ignored``: the ignored files that the turns changed, and that stay as they are.
+
+    ``turns``: the numbers of the chosen ones. ``earlier_turn``: if those had nothing to undo, the last one before
+    them that has; else 0. ``preview``: for a dry run, what it would do. ``done`` is empty then.
+    """
 
     done: list[Done]
     left: list[Left]
     ignored: Sequence[Updated] = ()
     unstaged: Sequence[Unstaged] = ()
+    turns: Sequence[int] = ()
+    earlier_turn: int = 0
+    preview: Preview | None = None
 
 
 class _Write(NamedTuple):
@@ -91,23 +123,33 @@ def undo(recorder: Recorder, request: Request, cause_of: CauseOf) -> Outcome:
     work = Work.of(recorder)
     # An agent discards what it has inherited only by name.
     named = bool(request.pathspecs) and repo_paths.ROOT not in request.pathspecs
-    strip = undo_steps.stripper(request.writer, inherited=named or not request.actor)
+    inherited = named or not request.actor
+    chosen = _chosen_turns(work, request)
+    strip = chosen.strip if chosen else undo_steps.stripper(request.writer, inherited=inherited)
     with index.locked(work.tree, _LOCK_PATIENCE_S):
         _copy_large_files(recorder, work, request, cause_of)
         _repair_copies(work, request)
-        turn = ignored_files.last_turn(work, request.writer) if request.last else None
-        plan, updated = _plan(work, request, turn, strip)
+        if chosen:
+            plan, updated = _plan_turns(work, request, chosen, inherited=inherited)
+        else:
+            changed = work.files(request.pathspecs)
+            plan, updated = undo_steps.plan_all(work, changed, request.writer, strip, force=request.force), []
+        outcome = Outcome([], [], updated, turns=[turn.number for turn in chosen.turns] if chosen else ())
+        if chosen and not any((*plan, updated)):
+            outcome = outcome._replace(earlier_turn=_earlier_turn(work, request, chosen))
         with index.private_copy(work.tree) as real:
             staged = real.entries([step.path for step in plan.steps])
         steps = [step for step in plan.steps if _is_possible(step, staged.get(step.path), request, plan.left)]
         files = {step.path: file for step in steps if (file := work.file(step.path))}
         relabelled = [step for step in steps if _only_relabels(step, files.get(step.path))]
         changing = [step for step in steps if not _only_relabels(step, files.get(step.path))]
-        since = turn.start if turn else 0.0
+        since = chosen.start if chosen else 0.0
         firsts = {step.path: _first_in_a_row(work, step.path, request, since) for step in changing}
         earlier = {path: first.before if first else None for path, first in firsts.items()}
         changing = [_with_earlier_line_ends(work, step, firsts[step.path], request) for step in changing]
         writes = _prepare(work, changing, files, earlier, plan.left)
+        if request.dry_run:
+            return outcome._replace(left=_sorted(plan.left), preview=_preview(work, writes))
         copies = {write.step.path: write.copy for write in writes}
         unstaging = Unstaging(work, files, staged, strip, request.acting)
         unstaging.begin([write.step for write in writes])
@@ -117,12 +159,46 @@ def undo(recorder: Recorder, request: Request, cause_of: CauseOf) -> Outcome:
             _set_owners(work, step)
         unstaging.end([step.path for step in written])
     paths = sorted(step.path for step in written)
-    return Outcome(
-        [Done(path, _result(work, path), _is_kept(copies[path])) for path in paths],
-        sorted(plan.left, key=lambda one: (one.path, one.line)),
-        updated,
-        [Unstaged(path, unstaging.kept_at[path]) for path in paths if path in unstaging.kept_at],
+    return outcome._replace(
+        done=[Done(path, _result(work, path), _is_kept(copies[path]), _writers(work, path)) for path in paths],
+        left=_sorted(plan.left),
+        unstaged=[Unstaged(path, unstaging.kept_at[path]) for path in paths if path in unstaging.kept_at],
     )
+
+
+def _chosen_turns(work: Work, request: Request) -> ChosenTurns | None:
+    if not (request.last or request.turn or request.since):
+        return None
+    first = turn_review.find(work.store, request.writer, request.turn or request.since or None)
+    return ChosenTurns(work.store, request.writer, first, onwards=bool(request.since))
+
+
+def _earlier_turn(work: Work, request: Request, chosen: ChosenTurns) -> int:
+    with_changes = turn_review.earlier_with_changes(work.store, request.writer, chosen.turns[0])
+    for turn in islice(with_changes, _MAX_SEARCHED_TURNS):
+        plan, _ = _plan_turns(work, request, ChosenTurns(work.store, request.writer, turn), inherited=True)
+        if any(plan):
+            return turn.number
+    return 0
+
+
+def _sorted(left: Sequence[Left]) -> list[Left]:
+    return sorted(left, key=lambda place: (place.path, place.line))
+
+
+def _preview(work: Work, writes: Sequence[_Write]) -> Preview:
+    """Ignored files may hold secrets, so they are only named."""
+    done, sides, head = [], {}, refs.head(work.tree.git_dir)
+    ignored = work.tree.ignored([write.step.path for write in writes if write.step.state is None])
+    for step, _, copy, target, _ in sorted(writes, key=lambda write: write.step.path):
+        base = index.file_at(work.tree, head, step.path)
+        is_ignored = step.state.ignored if step.state else step.path in ignored and not base
+        is_clean = base and base.mode == target.mode and (step.target is None or has_content(base, target.content))
+        result: Result = "restored" if is_ignored else "clean" if is_clean else "modified"
+        done.append(Done(step.path, result if target.mode else "deleted", _is_kept(copy)))
+        if not is_ignored and not work.is_hidden(step.path) and (standing := undo_steps.load(work, copy)):
+            sides[step.path] = standing, target
+    return Preview(done, patches.between(work.tree, sides, patches.TO_READ))
 
 
 def _copy_large_files(recorder: Recorder, work: Work, request: Request, cause_of: CauseOf) -> None:
@@ -146,16 +222,9 @@ def _repair_copies(work: Work, request: Request) -> None:
                 blobs.put(work.tree.as_stored({file.path: content}).get(file.path, content))
 
 
-def _plan(work: Work, request: Request, turn: ignored_files.Turn | None, strip: Strip) -> tuple[Plan, list[Updated]]:
-    name, pathspecs = request.writer, request.pathspecs
-    if not request.last:
-        return undo_steps.plan_all(work, work.files(pathspecs), name, strip, force=request.force), []
-    plan = Plan([], [])
-    if turn is None or turn.has_work:
-        plan = undo_turns.plan_last_turn(work, name, pathspecs, strip, force=request.force)
-    if turn is None:
-        return plan, []
-    ignored = ignored_files.plan(work, name, turn, pathspecs)
+def _plan_turns(work: Work, request: Request, chosen: ChosenTurns, *, inherited: bool) -> tuple[Plan, list[Updated]]:
+    plan = undo_turns.plan_turns(work, chosen, request.pathspecs, inherited=inherited, force=request.force)
+    ignored = ignored_files.plan(work, chosen, request.pathspecs)
     planned = {step.path for step in plan.steps}  # a file may have been ignored for a part of the turn
     plan.steps.extend(step for step in ignored.steps if step.path not in planned)
     plan.left.extend(ignored.left)
@@ -185,6 +254,11 @@ def _result(work: Work, path: str) -> Result:
         return "deleted"
     state = work.store.file(work.worktree, path)
     return "clean" if state is None else "restored" if state.ignored else "modified"
+
+
+def _writers(work: Work, path: str) -> list[str]:
+    state = work.store.file(work.worktree, path)
+    return names_of(state.ownership.owners) if state and not state.ignored else []
 
 
 # ---- the files ----
@@ -240,7 +314,7 @@ def _copy(work: Work, step: Step) -> tuple[Snapshot, Copy]:
     """What stands there, and its copy. Raises: OSError."""
     full, state = work.tree.full(step.path), step.state
     standing = Snapshot() if work.tree.is_beyond_link(step.path) else replacing.snapshot(full)
-    # The last turn may have left a file as HEAD has it, and the history keeps no copy of those.
+    # A turn may have left a file as HEAD has it, and the history keeps no copy of those.
     copy = state.copy if state else Copy(standing.mode, standing.size, standing.blob, time.time())
     if not work.is_as_recorded(step.path, state) or (_is_kept(copy) and copy.blob != standing.blob):
         raise Changed
@@ -326,7 +400,7 @@ def _record(
             newest = store.latest_entries_of(recorder.id, step.path, limit=1)
             own = next((one for one in newest if one.entry.call == call), None)
             entry = own.entry if own else Entry(time.time(), call=call, reason=reason)
-            # The last turn may have left the file as HEAD has it, and then there is no state.
+            # A turn may have left the file as HEAD has it, and then there is no state.
             undone = step.state or FileState(copies[step.path], Stamp(), Ownership(), entry.at)
             entry = replace(entry, writer=request.acting, before=copies[step.path], removal=True, undone=undone)
             store.put_entry(recorder.id, step.path, entry, replaces=own.id if own else None)

@@ -19,20 +19,36 @@ from synapse_git.history.working_tree import git_mode
 from synapse_git.history.writers import NOBODY, Writer, Writers
 
 Strip = Callable[[Writers], Writers]
-Why = Literal["built_on", "shared", "inherited", "no_copy", "submodule", "conflict", "failed", "filtered", "unverified"]
+Why = Literal[
+    "built_on",
+    "shared",
+    "inherited",
+    "no_copy",
+    "submodule",
+    "conflict",
+    "failed",
+    "filtered",
+    "unverified",
+    "committed",
+    "written_again",
+]
 
 ONE_PIECE = "Git converts it with a filter, so it cannot be divided. Undo the writers who changed it later first"
 _HIDES = "it has content that its clean filter keeps out of Git. To discard that too, add --force"
 
 
 class Left(msgspec.Struct, frozen=True):
-    """Changes that stay, from ``line`` on or, with 0, in the whole file. ``writers``: the others who are involved."""
+    """Changes that stay, from ``line`` on or, with 0, in the whole file. ``writers``: the others who are involved.
+
+    ``turns``: the agent's own later turns that have built on the changes.
+    """
 
     path: str
     why: Why
     writers: Sequence[str] = ()
     line: int = 0
     detail: str = ""
+    turns: Sequence[int] = ()
 
 
 class Step(NamedTuple):

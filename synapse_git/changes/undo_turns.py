@@ -1,149 +1,223 @@
-"""Plan the undo of an agent's last turn. Line owners have no times, so the turn's entries are replayed."""
+"""Plan the undo of some of an agent's turns. Line owners have no times, so the entries since then are replayed."""
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Collection, Sequence
-from itertools import groupby
+from itertools import dropwhile, groupby, takewhile
 
-from synapse_git.base.errors import CheckoutError
-from synapse_git.changes import cross_check, separation, worktree_files
+from synapse_git.changes import cross_check, file_versions, index, separation, turn_review
+from synapse_git.changes.file_versions import MISSING, Change, FileVersions, Version, Write
 from synapse_git.changes.undo_steps import (
     ONE_PIECE,
     Left,
     Plan,
     Step,
-    Strip,
     leave_unconverted,
-    load,
     sparing_hidden_content,
     unverified,
 )
-from synapse_git.changes.work import Blob, Work, by, matches, names_of
+from synapse_git.changes.work import Blob, Work, is_called, matches, names_of
 from synapse_git.history import line_matching, line_owners, turns
-from synapse_git.history.git_objects import TreeEntry
 from synapse_git.history.line_owners import Line
-from synapse_git.history.records import Entry
-from synapse_git.history.writers import NOBODY, Writer
+from synapse_git.history.store import Store, Stored
+from synapse_git.history.turns import Turn
+from synapse_git.history.writers import NOBODY, PERSON, Writer, Writers
 from synapse_git.repo import refs
 
-_MAX_HEAD_MOVES = 200
-_MISSING = Blob(0, b"")
+
+class ChosenTurns:
+    """The turn ``first`` of ``agent``, and with ``onwards`` all later ones. In a replay, each turn is a writer."""
+
+    def __init__(self, store: Store, agent: str, first: Turn, *, onwards: bool = False) -> None:
+        later = [turn for turn in turns.of(store, agent) if turn.number > first.number]
+        self.agent = agent
+        self.turns = [first, *later] if onwards else [first]
+        self.start, self.end = first.start, self.turns[-1].end
+        # Did another session have the name then?
+        self.is_inherited = bool(later) and later[-1].session != first.session
+        self._by_writer = {Writer((f"turn {turn.number}",)): turn for turn in (first, *later)}
+        self._chosen = frozenset(writer for writer, turn in self._by_writer.items() if turn.start < self.end)
+
+    def includes(self, stored: Stored | None) -> bool:
+        return bool(stored and turn_review.is_by(self.agent, stored.entry) and self.start <= stored.entry.at < self.end)
+
+    def writer_of(self, stored: Stored | None) -> Writer:
+        """An undo counts as the person's, and so does a change that is not on record."""
+        if stored is None or stored.entry.undone:
+            return PERSON
+        entry = stored.entry
+        during = (writer for writer, turn in self._by_writer.items() if turn.start <= entry.at < turn.end)
+        return next(during, entry.writer) if turn_review.is_by(self.agent, entry) else entry.writer
+
+    def strip(self, owners: Writers) -> Writers:
+        return owners - self._chosen
+
+    def built_on(self, path: str, builders: Writers, line: int = 0) -> Left:
+        later = sorted(turn.number for writer, turn in self._by_writer.items() if writer in builders)
+        return Left(path, "built_on", self.names_of(builders), line, turns=later)
+
+    def names_of(self, writers: Writers) -> list[str]:
+        return names_of(Writer((self.agent,)) if writer in self._by_writer else writer for writer in writers)
 
 
-def plan_last_turn(work: Work, name: str, pathspecs: Collection[str], strip: Strip, *, force: bool) -> Plan:
-    """Take out what the agent ``name`` changed in the last turn in which it wrote. Raises: CheckoutError."""
-    found = {
-        path: entries
-        for path, entries in _entries_since_turn(work, name).items()
-        if matches(path, pathspecs) and not work.is_hidden(path)
-    }
+def plan_turns(work: Work, chosen: ChosenTurns, pathspecs: Collection[str], *, inherited: bool, force: bool) -> Plan:
+    """Take out what the turns changed in files that Git does not ignore.
+
+    ``inherited``: also the changes of an ended session. Raises: CheckoutError.
+    """
     plan = Plan([], [])
-    for path in leave_unconverted(plan, work, found):
-        del found[path]
-    head = refs.head(work.tree.git_dir)
-    bases = {path: entry for path in found if (entry := worktree_files.file_at(work.tree, head, path))}
-    at_head = worktree_files.checked_out(work.tree, bases)
-    moves = refs.head_log(work.tree.git_dir, _MAX_HEAD_MOVES)
-    filtered = {file.path for file in work.files(pathspecs) if file.path in found and file.is_filtered}
-    for path, entries in sorted(found.items()):
-        committed = _has_moved(work, path, bases.get(path), moves, entries[0].at)
-        file = _File(work, path, at_head.get(path, _MISSING), committed=committed, is_filtered=path in filtered)
-        file.plan(plan, entries, name, strip, force=force)
+    firsts: dict[str, int] = {}
+    sharing: dict[str, list[str]] = {}
+    for stored in work.store.entries_naming(chosen.agent, chosen.start, chosen.end):
+        entry, path = stored.entry, stored.path
+        if stored.worktree != work.worktree or entry.ignored or not matches(path, pathspecs) or work.is_hidden(path):
+            continue
+        if chosen.includes(stored):
+            firsts.setdefault(path, stored.id)
+        elif entry.writer.how != "git" and not entry.undone and entry.writer.may_be(chosen.agent):
+            sharing[path] = [name for name in entry.writer.agents if not is_called(name, chosen.agent)]
+    plan.left.extend(Left(path, "shared", names) for path, names in sharing.items())
+    for path in leave_unconverted(plan, work, firsts):
+        del firsts[path]
+    versions = FileVersions(work.store, work.tree)
+    filtered = {file.path for file in work.files(pathspecs) if file.path in firsts and file.is_filtered}
+    files = [_File(work, versions, chosen, path, firsts[path], is_filtered=path in filtered) for path in sorted(firsts)]
+    versions.check_out(version for file in files for version in file.versions)
+    for file in files:
+        if chosen.is_inherited and not inherited and file.has_inherited_lines:
+            plan.left.append(Left(file.path, "inherited"))
+        else:
+            file.plan(plan, force=force)
     # Git's version stands in for each one that was clean, since the history has no copy of those.
-    once_clean = {path for path, entries in found.items() if any(one.before is None or one.clean for one in entries)}
-    from_head = [step.path for step in plan.steps if step.path in once_clean and step.path in bases]
+    once_clean = {file.path for file in files if file.was_clean}
+    from_head = [step.path for step in plan.steps if step.path in once_clean]
     return plan if force else sparing_hidden_content(work, plan, from_head)
 
 
-def _entries_since_turn(work: Work, name: str) -> dict[str, list[Entry]]:
-    """By path, oldest first, from the agent's first change in that turn on."""
-    starts = turns.starts(work.store, name)
-    if not starts:
-        raise CheckoutError(
-            f"no turn of {name} is on record: its program does not report prompts, or its hooks are older than that "
-            "(synapse-git agents install). Name the files instead of --last"
-        )
-
-    def is_own(entry: Entry) -> bool:
-        return by(name)(entry.writer) and not entry.undone
-
-    for start in reversed(starts):
-        found = defaultdict[str, list[Entry]](list)
-        for stored in work.store.entries_since(work.worktree, start):
-            if not stored.entry.ignored and (stored.path in found or is_own(stored.entry)):
-                found[stored.path].append(stored.entry)
-        if found:
-            return found
-    return {}
-
-
-def _has_moved(work: Work, path: str, base: TreeEntry | None, moves: Sequence[refs.LogEntry], since: float) -> bool:
-    """May HEAD have had another version of the file since then? The reflog counts whole seconds."""
-    for move in moves:
-        if worktree_files.file_at(work.tree, move.commit, path) != base:
-            return True
-        if move.at + 1 < since:
-            return False
-    return not moves or len(moves) == _MAX_HEAD_MOVES
-
-
 class _File:
-    """``committed``: HEAD's version has changed since the turn began, so some of the turn may be committed."""
+    """One file, from the entry with the id ``first_id`` on."""
 
-    def __init__(self, work: Work, path: str, at_head: Blob, *, committed: bool, is_filtered: bool) -> None:
+    def __init__(
+        self, work: Work, versions: FileVersions, chosen: ChosenTurns, path: str, first_id: int, *, is_filtered: bool
+    ) -> None:
+        self.path = path
         self._work = work
-        self._path = path
-        self._at_head = at_head
-        self._committed = committed
+        self._versions = versions
+        self._chosen = chosen
         self._is_filtered = is_filtered
-        self._state = work.store.file(work.worktree, path)
+        self._state = state = work.store.file(work.worktree, path)
+        entries = [*takewhile(lambda stored: stored.id >= first_id, work.store.entries_of(work.worktree, path))][::-1]
+        self._changes = [versions.change(stored) for stored in entries]
+        self._head = Version.of_git(path, index.file_at(work.tree, refs.head(work.tree.git_dir), path))
+        self._head_then = versions.at_head(entries[0])
+        self._now = Version.of_copy(path, state.copy) if state else self._head
+        # Then some of the turns may be committed.
+        self._head_has_moved = any(versions.at_head(stored) != self._head for stored in entries)
 
-    def plan(self, plan: Plan, entries: Sequence[Entry], name: str, strip: Strip, *, force: bool) -> None:
-        state, path = self._state, self._path
-        if (state and state.ignored) or (self._committed and not state):
+    @property
+    def versions(self) -> list[Version]:
+        return [self._head, self._head_then, *(version for change in self._changes for version in change[:2])]
+
+    @property
+    def was_clean(self) -> bool:
+        return any(change.before.in_git or change.after.in_git for change in self._changes)
+
+    @property
+    def has_inherited_lines(self) -> bool:
+        return bool(self._state and any(owner.inherited for owner in self._state.ownership.owners))
+
+    def plan(self, plan: Plan, *, force: bool) -> None:
+        if self._state and self._state.ignored:
             return
-        if self._committed:  # what came before the file was last clean is committed or gone
-            entries = entries[max((at for at, one in enumerate(entries) if one.before is None), default=0) :]
-        first = load(self._work, entries[0].before) if entries[0].before else self._at_head
-        afters = [self._at_head if one.clean else load(self._work, one.after) for one in entries]
-        now = load(self._work, state.copy) if state else self._at_head
+        planned = Plan([], [])
+        if changes := self._uncommitted_changes():
+            self._plan(planned, changes, force=force)
+        if self._head_has_moved and self._is_in(self._head, since=self._head_then):
+            planned.left.append(Left(self.path, "committed"))
+        if (
+            not planned.steps
+            and not planned.left
+            and self._state
+            and self._is_in(self._now, since=self._changes[0].before)
+        ):
+            planned.left.append(Left(self.path, "written_again"))
+        plan.steps.extend(planned.steps)
+        plan.left.extend(planned.left)
+
+    def _uncommitted_changes(self) -> list[Change]:
+        """From the first chosen one to the file as it is now; empty if none of the chosen ones can be uncommitted."""
+        changes = self._changes
+        if self._head_has_moved:  # what came before the file was last clean is committed or gone
+            from_clean = (at for at, change in enumerate(changes) if change.stored and change.stored.entry.is_from_head)
+            changes = changes[max(from_clean, default=0) :] if self._state else []
+        changes = [*dropwhile(lambda change: not self._chosen.includes(change.stored), changes)]
+        return self._versions.without_gaps([*changes, Change(self._now, self._now)])[:-1]
+
+    def _plan(self, plan: Plan, changes: Sequence[Change], *, force: bool) -> None:
+        path, chosen, load = self.path, self._chosen, self._versions.load
+        first, now = load(changes[0].before), load(self._now)
         if first is None or now is None:
             plan.left.append(Left(path, "no_copy"))
             return
-        if first == now:
+        every = (Write(chosen.writer_of(change.stored), load(change.after)) for change in changes)
+        writes = file_versions.without_detours(first, every)
+        writers = frozenset(write.writer for write in writes)
+        others = chosen.strip(writers)
+        if others == writers:
             return
-        heir = Writer((name,))
-        others = strip(frozenset(one.writer for one in entries if not one.undone))
-        lines = _replayed(first, entries, afters) if afters[-1] == now and not self._is_filtered else None
-        if not others and (not self._committed or lines is None):
-            plan.steps.append(Step(path, state, first, raw=True, lines=lines, heir=heir))
+        heir = Writer((chosen.agent,))
+        lines = None if self._is_filtered else file_versions.replayed(first, writes)
+        if not others and (not self._head_has_moved or lines is None):
+            plan.steps.append(Step(path, self._state, first, raw=True, lines=lines, heir=heir))
             return
         if self._is_filtered:
-            plan.left.append(Left(path, "filtered", names_of(others), detail=ONE_PIECE))
+            plan.left.append(Left(path, "filtered", chosen.names_of(others), detail=ONE_PIECE))
             return
-        lines = self._uncommitted(lines) if lines is not None and self._committed else lines
-        is_renamed = not first.mode and (file := self._work.file(path)) is not None and file.origin is not None
-        if lines is None or not now.mode or is_renamed:
-            plan.left.append(Left(path, "built_on", names_of(others)))
+        lines = self._uncommitted(lines) if lines is not None and self._head_has_moved else lines
+        if lines is None or not now.mode or (not first.mode and self._needs_its_creation(others, force=force)):
+            plan.left.append(chosen.built_on(path, others))
             return
-        remainder = separation.without(lines, strip, force=force)
-        plan.left.extend(Left(path, "built_on", names_of(one.builders), one.line) for one in remainder.left)
+        remainder = separation.without(lines, chosen.strip, force=force)
+        plan.left.extend(chosen.built_on(path, place.builders, place.line) for place in remainder.left)
         content = b"".join(line_owners.current(remainder.lines))
-        is_mode_known = first.mode and not self._committed and self._work.records_modes
-        mode = _others_mode(first, entries, afters, strip) if is_mode_known else now.mode
+        is_mode_known = first.mode and not self._head_has_moved and self._work.records_modes
+        mode = _others_mode(first, writes, others) if is_mode_known else now.mode
         if Blob(mode, content) == now:
             return
         division = cross_check.Division(lines, remainder.kept, content)
         if not force and (objection := cross_check.objection(self._work.tree, division)):
             plan.left.append(unverified(path, objection))
             return
-        target = Blob(mode, content) if content or first.mode else _MISSING
-        plan.steps.append(Step(path, state, target, raw=True, lines=lines, heir=heir))
+        target = Blob(mode, content) if content or first.mode else MISSING
+        plan.steps.append(Step(path, self._state, target, raw=True, lines=lines, heir=heir))
+
+    def _needs_its_creation(self, others: Writers, *, force: bool) -> bool:
+        """For a file that the turns created: was it renamed, or has a later turn gone on with it?"""
+        file = self._work.file(self.path)
+        is_continued = not force and not self._head.mode and self._chosen.agent in self._chosen.names_of(others)
+        return is_continued or (file is not None and file.origin is not None)
+
+    def _is_in(self, version: Version, *, since: Version) -> bool:
+        """Has ``version`` gained or lost, against ``since``, any line that the turns added or removed?"""
+        own = [change for change in self._changes if self._chosen.includes(change.stored)]
+        is_same = self._versions.is_same
+        if is_same(version, since) or is_same(own[0].before, own[-1].after):
+            return False
+        net = Counter[bytes]()
+        for change in own:
+            net.update(self._lines(change.after))
+            net.subtract(self._lines(change.before))
+        old, new = self._lines(since), self._lines(version)
+        return is_same(version, own[-1].after) or bool((new - old) & +net or (old - new) & -net)
+
+    def _lines(self, version: Version) -> Counter[bytes]:
+        content = (self._versions.load(version) or MISSING).content or b""
+        return Counter(filter(line_matching.is_significant, content.splitlines()))
 
     def _uncommitted(self, lines: Sequence[Line]) -> list[Line] | None:
         """``lines`` without the marks of changes that HEAD has by now."""
-        file = self._work.file(self._path)
+        file = self._work.file(self.path)
         recorded = file.owned.lines if file else None
         if recorded is None or len(line_owners.current(recorded)) != len(line_owners.current(lines)):
             return None
@@ -161,33 +235,12 @@ class _File:
         return result
 
 
-def _others_mode(first: Blob, entries: Sequence[Entry], afters: Sequence[Blob | None], strip: Strip) -> int:
+def _others_mode(first: Blob, writes: Sequence[Write], others: Writers) -> int:
     """The mode that another writer set last, or else that of ``first``."""
     mode = previous = first.mode
-    for entry, after in zip(entries, afters, strict=True):
-        if after and after.mode:
-            if after.mode != previous and strip(frozenset({entry.writer})):
-                mode = after.mode
-            previous = after.mode
+    for writer, result in writes:
+        if result and result.mode:
+            if result.mode != previous and writer in others:
+                mode = result.mode
+            previous = result.mode
     return mode
-
-
-def _replayed(first: Blob, entries: Sequence[Entry], afters: Sequence[Blob | None]) -> list[Line] | None:
-    """The owners of what has changed since ``first``; None unless every version is a text that was kept."""
-    texts = [_text(one) for one in (first, *afters)]
-    start, *later = [one for one in texts if one is not None] or [b""]
-    if None in texts:
-        return None
-    lines = line_owners.from_head(line_matching.split(start))
-    seen = {start: lines}
-    for entry, content in zip(entries, later, strict=True):
-        if content not in seen:  # an earlier content, as after `undo` and `recover`, has its earlier owners
-            written = line_owners.write(lines, entry.writer, line_matching.split(content), exact=True)
-            seen[content] = line_owners.settle(written.lines, frozenset({entry.writer}))
-        lines = seen[content]
-    return lines
-
-
-def _text(blob: Blob | None) -> bytes | None:
-    is_text = blob and blob.content is not None and blob.mode >> 12 in (0, 0o10) and b"\0" not in blob.content
-    return blob.content if blob and is_text else None

@@ -1,4 +1,4 @@
-"""``diff``: each writer's uncommitted changes."""
+"""``diff``: each writer's uncommitted changes. One turn or a whole branch is shown by `diff_review`."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ import click
 from synapse_git.base import repo_paths, texts
 from synapse_git.changes import patches
 from synapse_git.changes.work import Counts, FileWork, Work, by, names_of
-from synapse_git.cli.common import output, pager, work_access
+from synapse_git.cli.common import output, pager, turn_access, work_access
 from synapse_git.cli.common.command import complete_files, text
 from synapse_git.cli.common.context import Context
 
@@ -21,40 +21,63 @@ from synapse_git.cli.common.context import Context
 @click.argument("writer", required=False, type=text, shell_complete=work_access.complete_writers)
 @click.argument("paths", nargs=-1, metavar="[-- PATH...]", shell_complete=complete_files)
 @click.option("--stat", is_flag=True, help="Only list the files, with the numbers of changed lines.")
-def diff(context: Context, writer: str | None, paths: tuple[str, ...], stat: bool) -> None:
+@click.option("--last", is_flag=True, help="What the agent changed in its last turn, committed or not.")
+@click.option("--turn", metavar="N", type=turn_access.NUMBER, help="The same for turn N; see `turns`.")
+@click.option("--branch", is_flag=True, help="All that the agent's branch has and main lacks, committed or not.")
+def diff(
+    context: Context, writer: str | None, paths: tuple[str, ...], stat: bool, last: bool, turn: int | None, branch: bool
+) -> None:
     """Show one writer's uncommitted changes, or everybody's, grouped.
 
-    WRITER is an agent's name, or `you` for the person. The output is a patch against HEAD that `git apply` takes. It
-    includes new files, and no ignored ones.
+    WRITER is an agent's name, or `you` for the person. An agent's changes are found in any worktree. The output is a
+    patch against HEAD that `git apply` takes. It includes new files, and no ignored ones.
 
     \b
-      synapse-git diff --stat           # who has changed what
-      synapse-git diff claude-1 -- src  # one agent's changes in src
+      synapse-git diff --stat             # who has changed what
+      synapse-git diff claude-1 -- src    # one agent's changes in src
+      synapse-git diff claude-1 --last    # those since your last prompt
+      synapse-git diff claude-1 --branch  # all that would land
     """
+    turn_access.check_choice(writer, {"--last": last, "--turn": turn, "--branch": branch})
     with work_access.open_work(context) as work:
-        if writer and _is_path(context, work, writer):
+        if writer and not branch and _is_path(context, work, writer):
             paths = (writer, *paths)
             writer = None
-        files = work.files(work_access.pathspecs(context, work, paths))
-        if writer:
-            files = [file for file in files if any(map(by(writer), file.owners))]
-            if not files:
-                work_access.check_known(context, work, writer)
-        unreadable = work_access.unreadable(context, work, files)
-        files = [file for file in files if file.path not in unreadable]
-        names = [writer] if writer and files else names_of({owner for file in files for owner in file.owners})
-        if context.json:
-            left_out = {"unreadable": repo_paths.paths_to_wire(sorted(unreadable))} if unreadable else {}
-            output.structure({"writers": [_document(work, files, name, stat=stat) for name in names], **left_out})
-            return
-        shown = _text(context, work, files, names, stat=stat, headings=not writer)
-        pager.show(shown, work.tree.root, context.env)
-        if unreadable:
-            output.message(f"Left out, for lack of permission to read: {output.listed(sorted(unreadable))}")
-        elif not shown and sys.stdout.isatty():
-            output.message(f"No uncommitted changes{f' by {texts.said(writer)}' if writer else ''}.")
-        typed = f"synapse-git diff {texts.shell(writer)}" if writer else "synapse-git diff"
-        work_access.mention_submodules(work, [writer] if writer else [], typed)
+        if last or turn or branch:
+            from synapse_git.cli import diff_review  # slow to load
+
+            if branch:
+                diff_review.show_branch(context, work, writer, paths, stat=stat)
+            else:
+                diff_review.show_turn(context, work, writer, turn, paths, stat=stat)
+        else:
+            _show_uncommitted(context, work, writer, paths, stat=stat)
+
+
+def _show_uncommitted(context: Context, work: Work, writer: str | None, paths: Sequence[str], *, stat: bool) -> None:
+    typed = f"synapse-git diff {texts.shell(writer)}" if writer else "synapse-git diff"
+    work = work_access.where_lines_are(context, work, [writer] if writer else [], typed)
+    files = work.files(work_access.pathspecs(context, work, paths))
+    if writer:
+        files = [file for file in files if any(map(by(writer), file.owners))]
+        if not files:
+            work_access.check_known(context, work, writer)
+    unreadable = work_access.unreadable(context, work, files)
+    files = [file for file in files if file.path not in unreadable]
+    names = [writer] if writer and files else names_of({owner for file in files for owner in file.owners})
+    if context.json:
+        left_out = {"unreadable": repo_paths.paths_to_wire(sorted(unreadable))} if unreadable else {}
+        writers = [_document(work, files, name, stat=stat) for name in names]
+        output.structure({"writers": writers, **left_out, **work_access.worktree_document(context, work)})
+        return
+    shown = _text(context, work, files, names, stat=stat, headings=not writer)
+    pager.show(shown, work.tree.root, context.env)
+    work_access.mention_unreadable(unreadable)
+    if not unreadable and not shown and sys.stdout.isatty():
+        output.message(f"No uncommitted changes{f' by {work_access.called(context, writer)}' if writer else ''}.")
+    work_access.mention_submodules(work, [writer] if writer else [], typed)
+    if writer or not shown:
+        work_access.mention_worktrees(work, [writer] if writer else [], typed)
 
 
 def _is_path(context: Context, work: Work, word: str) -> bool:
@@ -65,15 +88,8 @@ def _is_path(context: Context, work: Work, word: str) -> bool:
 def _text(
     context: Context, work: Work, files: Sequence[FileWork], names: Sequence[str], *, stat: bool, headings: bool
 ) -> bytes:
-    on_terminal = sys.stdout.isatty()
-    color = bool(names) and pager.uses_color(work.tree.root, context.env)
-    if stat:
-        import shutil  # slow to load
-
-        options = [f"--stat={shutil.get_terminal_size().columns}", "--compact-summary"]
-    else:
-        options = [*(patches.TO_READ if on_terminal else patches.TO_APPLY)]
-    options += ["--color"] if color else []
+    options = pager.patch_options(work.tree.root, context.env, stat=stat) if names else []
+    color = "--color" in options
     sections = []
     for name in names:
         heading = f"# {texts.said(name)}" + ("" if stat else f": {summary(_counts(work, files, name))}")

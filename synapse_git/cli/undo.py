@@ -2,78 +2,131 @@
 
 from __future__ import annotations
 
+import math
 import os
-import time
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from typing import Any
+from itertools import islice
+from typing import Any, NamedTuple
 
 import click
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, HubUnreachable, UsageError
-from synapse_git.changes import index
-from synapse_git.changes.work import Work
-from synapse_git.cli.common import work_access
+from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, HubUnreachable
+from synapse_git.changes import index, turn_review, whereabouts
+from synapse_git.changes.work import Work, matches
+from synapse_git.cli import undo_report
+from synapse_git.cli.common import output, pager, turn_access, work_access
 from synapse_git.cli.common.command import complete_files, text
 from synapse_git.cli.common.context import Context
 from synapse_git.history import replacing
-from synapse_git.history.writers import YOU
 
 _PATIENCE_S = 600.0
 _CLEAN_UP_PATIENCE_S = 10.0
-_SHOWN = 30
-_MAX_TYPED_PATHS = 10
-_RESULTS = {
-    "deleted": "deleted",
-    "clean": "as in HEAD again",
-    "modified": "other changes remain",
-    "restored": "restored (ignored by Git)",
-}
+# These stay by design, and are no failure beside what was undone.
+_EXPECTED = ("shared", "committed")
 
 
 @click.command(cls=work_access.WriterCommand)
 @click.argument("writer", type=text, shell_complete=work_access.complete_writers)
 @click.argument("paths", nargs=-1, metavar="[-- PATH...]", shell_complete=complete_files)
 @click.option("--last", is_flag=True, help="Only what the agent changed in its last turn.")
+@click.option("--turn", metavar="N", type=turn_access.NUMBER, help="Only what it changed in turn N; see `turns`.")
+@click.option("--since", metavar="N", type=turn_access.NUMBER, help="What it changed in turn N and all later ones.")
+@click.option("--dry-run", is_flag=True, help="Show the patch, and change nothing.")
 @click.option("--force", is_flag=True, help="Also where others have built on the lines, or no copy can be kept.")
-def undo(context: Context, writer: str, paths: tuple[str, ...], last: bool, force: bool) -> int:
+def undo(context: Context, writer: str, paths: tuple[str, ...], **options: Any) -> int:
     """Take one writer's uncommitted changes out of the files and the index, and leave the others'.
 
-    WRITER is an agent's name, or `you` for the person. Places where somebody has built on those changes are left and
-    listed, and the exit status is 1 then. The agent is told. `recover` reverses an undo. An agent may undo only its own
-    changes.
+    WRITER is an agent's name, or `you` for the person. An agent's changes are found in any worktree. Places where
+    somebody has built on them are left and listed, and the exit status is 1 then. The agent is told. `recover` reverses
+    an undo. An agent may undo only its own changes.
 
     \b
-      synapse-git undo claude-1         # all of them
-      synapse-git undo claude-1 --last  # those since your last prompt
+      synapse-git undo claude-1                      # all of them
+      synapse-git undo claude-1 --last               # those since your last prompt
+      synapse-git undo claude-1 --since 3 --dry-run  # see the way back to before turn 3
     """
-    if last and writer == YOU:
-        raise UsageError("only agents have turns. Name the files instead of --last: synapse-git undo you -- PATH")
+    choice = {f"--{name}": options[name] for name in ("last", "turn", "since")}
+    turn_access.check_choice(writer, choice)
     work_access.check_own(context, writer, "undo")
+    given = {name: value for name, value in options.items() if value}
+    typed = " ".join([f"synapse-git undo {texts.shell(writer)}", *map(_typed_option, given.items())])
     with work_access.open_work(context) as work:
-        pathspecs = work_access.pathspecs(context, work, paths)
         if not work.store.writable:  # the hub writes no files for a sandbox
             raise CheckoutError(f"undo cannot be used from a sandbox. {texts.OUTSIDE_SANDBOX}")
-        work_access.check_known(context, work, writer)
-        if not last:  # a turn may have left no trace of a file
-            work_access.check_paths(work, pathspecs)
+        if any(choice.values()):
+            target = _of_turns(context, work, writer, paths, options, typed)
+        else:
+            target = _of_all(context, work, writer, paths, typed)
+        work = target.work
         body = {
             "root": repo_paths.to_wire(repo_paths.from_bytes(os.fsencode(work.tree.root))),
             "writer": writer,
             "agent": work_access.acting_agent(context),
-            "paths": repo_paths.paths_to_wire(pathspecs),
-            "last": last,
-            "force": force,
+            "paths": repo_paths.paths_to_wire(target.pathspecs),
         }
-        answer = _ask_hub(context, work, body)
-        done, left = answer["undone"], answer["left"]
-        # A hub of an earlier release sends neither.
-        extra = {key: answer[key] for key in ("ignored", "unstaged") if answer.get(key)}
-        told = [_text(context, work.tree.root, writer, done, left, last=last), *_not_undone(work.tree.root, extra)]
-        context.answer({"writer": writer, "undone": done, "left": left} | extra, "\n".join(told))
-        work_access.mention_submodules(work, [writer], f"synapse-git undo {texts.shell(writer)}{' --last' * last}")
-    return EXIT_REFUSED if any(one["why"] != "shared" for one in left) else 0
+        answer = _ask_hub(context, work, body | given)
+        if context.json:
+            # A hub of an earlier release sends none of these.
+            extra = {key: answer[key] for key in ("ignored", "unstaged", "turns", "earlier_turn") if answer.get(key)}
+            extra |= {"dry_run": True, "patch": answer["patch"]} if options["dry_run"] else {}
+            document = {"writer": writer, "undone": answer["undone"], "left": answer["left"]}
+            output.structure(document | extra | work_access.worktree_document(context, work))
+        else:
+            _print(context, work, writer, answer)
+        for root in target.other_roots:
+            output.message(f"It has also changed files in another checkout: {typed} -C {work_access.typed_path(root)}")
+        if not any(choice.values()):
+            work_access.mention_submodules(work, [writer], typed)
+            work_access.mention_worktrees(work, [writer], typed)
+    tolerated = _EXPECTED if answer["undone"] else ("shared",)
+    return EXIT_REFUSED if any(place["why"] not in tolerated for place in answer["left"]) else 0
+
+
+class _Target(NamedTuple):
+    """``other_roots``: the other checkouts in which the chosen turns have written."""
+
+    work: Work
+    pathspecs: Sequence[str]
+    other_roots: Sequence[str] = ()
+
+
+def _of_all(context: Context, work: Work, writer: str, paths: Sequence[str], typed: str) -> _Target:
+    work = work_access.where_lines_are(context, work, [writer], typed)
+    pathspecs = work_access.pathspecs(context, work, paths)
+    work_access.check_known(context, work, writer)
+    work_access.check_paths(work, pathspecs)
+    return _Target(work, pathspecs)
+
+
+def _of_turns(
+    context: Context, work: Work, agent: str, paths: Sequence[str], options: Mapping[str, Any], typed: str
+) -> _Target:
+    first = turn_review.find(work.store, agent, options["turn"] or options["since"])
+    entries = turn_review.entries_of(work.store, agent, first.start, math.inf if options["since"] else first.end)
+    written = {stored.worktree for stored in entries}
+    roots = sorted(worktree.root for worktree in work.store.worktrees() if worktree.id in written)
+    present = [root for root in roots if os.path.lexists(f"{root}/.git")]
+    what = f"the changes of {turn_access.called(agent, first.number)}"
+    if roots and not present:
+        fix = f"To see them: {turn_access.typed('diff', agent, first.number)}"
+        raise CheckoutError(f"{what} were made in {work_access.typed_path(roots[0])}, which is gone. {fix}")
+    worktrees = [root for root in present if whereabouts.is_worktree_of(work.tree.common_dir, root)]
+    if not roots:  # the turn to ask for instead is where the agent works
+        places = (place.root for place in whereabouts.last_places(work.store, agent))
+        worktrees = [*islice((root for root in places if whereabouts.is_worktree_of(work.tree.common_dir, root)), 1)]
+    work = work_access.one_of(context, work, worktrees, what, typed)
+    changed = sorted({stored.path for stored in entries if stored.worktree == work.worktree})
+    pathspecs = work_access.pathspecs(context, work, paths, among=changed)
+    # A turn may have left no trace of a file.
+    work_access.check_paths(work, [spec for spec in pathspecs if not any(matches(path, [spec]) for path in changed)])
+    return _Target(work, pathspecs, [root for root in present if root != work.tree.root])
+
+
+def _typed_option(option: tuple[str, object]) -> str:
+    name, value = option
+    return f"--{name.replace('_', '-')}" + ("" if value is True else f" {value}")
 
 
 def _ask_hub(context: Context, work: Work, body: Mapping[str, object]) -> dict[str, Any]:
@@ -88,76 +141,11 @@ def _ask_hub(context: Context, work: Work, body: Mapping[str, object]) -> dict[s
         raise
 
 
-def _not_undone(root: str, extra: Mapping[str, Sequence[Mapping[str, Any]]]) -> list[str]:
-    headings = {
-        "ignored": "Not undone, since other programs or people may have written these ignored files too:",
-        "unstaged": "The index had lines that were not in the file. Its version is kept:",
-    }
-    lines = []
-    for key, rows in extra.items():
-        lines += [headings[key], *_limited([f"  {_path(row)}: {_way_back(root, row)}" for row in rows])]
-    return lines
-
-
-def _way_back(root: str, row: Mapping[str, Any]) -> str:
-    if not row["at"]:
-        return "the history has no earlier copy"
-    moment = time.strftime("%Y-%m-%dT%H:%M:%S", time.localtime(row["at"]))
-    return f"synapse-git recover {_typed(root, [repo_paths.from_wire(row['path'])])} --at {moment}"
-
-
-def _text(
-    context: Context,
-    root: str,
-    writer: str,
-    done: Sequence[Mapping[str, Any]],
-    left: Sequence[Mapping[str, Any]],
-    *,
-    last: bool,
-) -> str:
-    name = texts.said(writer)
-    if not done and not left:
-        return f"Nothing to undo: no uncommitted changes by {name}{' in its last turn' * last}."
-    lines = []
-    if done:
-        lines.append(f"Undid {'the last turn of' if last else 'the changes by'} {name}:")
-        lines += _limited([f"  {_path(one)}: {_RESULTS[one['result']]}" for one in done])
-    if left:
-        lines.append("Left as it is:")
-        lines += _limited([f"  {_place(one)}: {_why(context, one)}" for one in left])
-    if any(one["why"] == "built_on" and one["line"] for one in left):
-        lines.append("Undo those writers first, or add --force to take the lines from under theirs.")
-    if kept := [repo_paths.from_wire(one["path"]) for one in done if one["kept"]]:
-        lines.append(f"Reverse it: synapse-git recover {_typed(root, kept)}")
-    return "\n".join(lines)
-
-
-def _why(context: Context, left: Mapping[str, Any]) -> str:
-    others = " and ".join(work_access.called(context, name) for name in left["writers"]) or "somebody"
-    return {
-        "built_on": f"{others} built on it",
-        "shared": f"some of it is also by {others}",
-        "inherited": "an ended session wrote some of it. To undo that too, name the file",
-        "no_copy": "the history has no copy of it (too large, or excluded). To undo it for good, add --force",
-        "submodule": "it is a submodule. To reset it: git submodule update",
-        "conflict": "it has an unresolved conflict",
-    }.get(left["why"], texts.said(left["detail"]))
-
-
-def _path(one: Mapping[str, Any]) -> str:
-    return repo_paths.show(repo_paths.from_wire(one["path"]))
-
-
-def _place(left: Mapping[str, Any]) -> str:
-    return f"{_path(left)}:{left['line']}" if left["line"] else _path(left)
-
-
-def _limited(rows: Sequence[str]) -> list[str]:
-    return [*rows[:_SHOWN], *([f"  and {len(rows) - _SHOWN} more"] if len(rows) > _SHOWN else [])]
-
-
-def _typed(root: str, paths: Sequence[str]) -> str:
-    """The sorted ``paths`` for a command in the current directory; if they are many, the directory above them."""
-    if len(paths) > _MAX_TYPED_PATHS:
-        paths = [next(one for one in repo_paths.upwards(paths[0]) if repo_paths.covers(one, paths[-1]))]
-    return " ".join(work_access.typed_path(f"{root}/{path}") for path in paths)
+def _print(context: Context, work: Work, writer: str, answer: Mapping[str, Any]) -> None:
+    """For a dry run, standard output has only the patch."""
+    report = "\n".join(undo_report.lines(context, work, writer, answer))
+    if "patch" in answer:
+        pager.show(repo_paths.to_bytes(repo_paths.from_wire(answer["patch"])), work.tree.root, context.env)
+        output.message(report)
+    else:
+        output.result(report)

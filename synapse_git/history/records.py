@@ -101,6 +101,11 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
         return self.generated or (self.before is not None and self.before.is_mount_point)
 
     @property
+    def is_from_head(self) -> bool:
+        """Was the file as HEAD had it?"""
+        return self.before is None and not self.late
+
+    @property
     def was_by_git(self) -> bool:
         """Had only a merge, pick or rebase written the file before?"""
         return bool(self.owners) and all(owner.how == "git" for owner in self.owners)

@@ -4,22 +4,20 @@ from __future__ import annotations
 
 import os
 import time
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import HISTORY_MAX_BYTES, HISTORY_MAX_FILE_BYTES, HISTORY_RETENTION_SECONDS
-from synapse_git.history import damage, selection
+from synapse_git.history import damage, selection, thinning, turns
 from synapse_git.history.file_owners import Ownership
 from synapse_git.history.records import Entry, FileState
 from synapse_git.history.store import FileSet, HistoryError, Store, Stored
+from synapse_git.history.thinning import Dropped, is_plain_version
 from synapse_git.history.writers import NOBODY, Writers
 
-# Of versions older than the first number, one of each file is kept in each span of the second. In seconds.
-_THINNING = ((86_400.0, 21_600.0), (3600.0, 600.0))
-_MAX_RECENT_VERSIONS = 100
 # Entries deleted in one transaction. Hooks wait for it.
 _DELETE_BATCH = 500
 # Longer than a waiting writer sleeps between its tries.
@@ -55,10 +53,10 @@ def thin(store: Store, now: float | None = None, max_bytes: int = _THINNED_BYTES
     """Drop what has expired, and thin out old versions. The content before a loss stays for the whole time."""
     now = now or time.time()
     oldest = now - HISTORY_RETENTION_SECONDS
-    _delete_in_batches(store, store.ids_of_entries_before(oldest))
+    _delete_in_batches(store, [*map(Dropped, store.ids_of_entries_before(oldest))])
     store.expire_all_but_entries(oldest)
     _drop_removed_worktrees(store)
-    _delete_in_batches(store, list(_superfluous(store.all_entries(), now)))
+    _delete_in_batches(store, list(thinning.superfluous(store.all_entries(), turns.by_agent(store), now)))
     sizes = store.blobs.sizes()
     needed = _needed(store)
     while sum(sizes.get(blob, 0) for blob in needed) > max_bytes and _drop_oldest_versions(store):
@@ -74,7 +72,7 @@ def expendable_copies(store: Store) -> dict[str, float]:
     used_at: dict[str, float] = {}
     for stored in store.all_entries():
         blobs = _blobs(stored.entry)
-        if _is_plain_version(stored):
+        if is_plain_version(stored):
             used_at |= {blob: max(stored.entry.at, used_at.get(blob, 0.0)) for blob in blobs}
         else:
             protecting |= blobs
@@ -83,8 +81,8 @@ def expendable_copies(store: Store) -> dict[str, float]:
 
 def drop_versions_with(store: Store, blobs: Collection[str], *, before: float) -> None:
     """Drop the versions that have one of these contents, are older than that Unix time, and precede no loss."""
-    old = (stored for stored in store.all_entries() if _is_plain_version(stored) and stored.entry.at < before)
-    _delete_in_batches(store, [stored.id for stored in old if not _blobs(stored.entry).isdisjoint(blobs)])
+    old = (stored for stored in store.all_entries() if is_plain_version(stored) and stored.entry.at < before)
+    _drop_for_room(store, [stored for stored in old if not _blobs(stored.entry).isdisjoint(blobs)])
 
 
 def collect_copies(store: Store, now: float) -> None:
@@ -146,9 +144,9 @@ def _erase_remnants(store: Store) -> None:
 
 def _drop_oldest_versions(store: Store) -> bool:
     """Drop half of the versions that precede no loss, those of ignored files first. False if there are none."""
-    plain = list(filter(_is_plain_version, store.all_entries()))
+    plain = list(filter(is_plain_version, store.all_entries()))
     plain.sort(key=lambda one: (not one.entry.ignored, one.id))
-    _delete_in_batches(store, [one.id for one in plain[: (len(plain) + 1) // 2]])
+    _drop_for_room(store, plain[: (len(plain) + 1) // 2])
     return bool(plain)
 
 
@@ -158,11 +156,6 @@ def _states(store: Store) -> Iterator[tuple[int, str, FileState]]:
             yield worktree.id, path, state
 
 
-def _is_plain_version(stored: Stored) -> bool:
-    """Did it take nothing away that somebody may want back?"""
-    return not stored.status or stored.entry.is_disposable
-
-
 def _drop_removed_worktrees(store: Store) -> None:
     """Those of which everything has expired. Every call reads the list of worktrees."""
     for worktree in store.worktrees():
@@ -170,23 +163,20 @@ def _drop_removed_worktrees(store: Store) -> None:
             store.delete_worktree_if_unused(worktree.id)
 
 
-def _superfluous(entries: Iterable[Stored], now: float) -> Iterator[int]:
-    kept: dict[tuple[object, ...], int] = {}
-    for one in entries:
-        if not _is_plain_version(one):
-            continue
-        span_s = next((span_s for age_s, span_s in _THINNING if now - one.entry.at > age_s), 0.0)
-        key = one.worktree, one.path, span_s, span_s and one.entry.at // span_s, one.entry.clean
-        kept[key] = kept.get(key, 0) + 1
-        if kept[key] > (1 if span_s else _MAX_RECENT_VERSIONS):
-            yield one.id
+def _drop_for_room(store: Store, entries: Sequence[Stored]) -> None:
+    thinning.note_dropped(store, entries)
+    _delete_in_batches(store, [Dropped(stored.id) for stored in entries])
 
 
-def _delete_in_batches(store: Store, entries: Sequence[int]) -> None:
+def _delete_in_batches(store: Store, entries: Sequence[Dropped]) -> None:
     for start in range(0, len(entries), _DELETE_BATCH):
         if start:
             time.sleep(_BATCH_PAUSE_S)
-        store.delete_entries(entries[start : start + _DELETE_BATCH])
+        batch = entries[start : start + _DELETE_BATCH]
+        with store.transaction():
+            for successor in {successor.id: successor for _, successor in batch if successor}.values():
+                store.put_entry(successor.worktree, successor.path, successor.entry, replaces=successor.id)
+            store.delete_entries([dropped.id for dropped in batch])
 
 
 def _needed(store: Store) -> set[str]:

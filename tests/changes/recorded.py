@@ -62,8 +62,8 @@ class Recorded:
         by = PERSON if writer == YOU else Writer(names, "sure" if len(names) == 1 else "probably")
         self.with_recorder(lambda recorder: recorder.record(paths, lambda _: Cause(by, exact=paths is not None)))
 
-    def begin_turn(self, agent):
-        self.with_recorder(lambda recorder: turns.record(recorder.store, agent, time.time()))
+    def begin_turn(self, agent, **given):
+        self.with_recorder(lambda recorder: turns.record(recorder.store, agent, time.time(), **given))
 
     def undo(self, writer, *pathspecs, **options):
         request = undo.Request(writer, pathspecs=pathspecs, **options)

@@ -61,8 +61,8 @@ def test_ignored_and_hidden_files_stay_out_of_all_three_commands(box):
     assert "secret" not in repo.synapse("diff")
     repo.synapse("commit", "-m", "x", "--of", "ana")
     assert "secret" not in repo.git("show")
-    for outcome in (repo.undo("ana"), repo.undo("ana", last=True)):
-        assert (outcome.done, outcome.left) == ([], [])
+    for outcome, left in ((repo.undo("ana"), []), (repo.undo("ana", last=True), [("a", "committed")])):
+        assert (outcome.done, [(place.path, place.why) for place in outcome.left]) == ([], left)
     assert repo.git("ls-files", "-v", "assumed", "skipped") == "h assumed\nS skipped\n"
 
 

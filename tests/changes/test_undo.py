@@ -117,7 +117,7 @@ def test_line_endings_filters_and_permissions_stay(box):
     assert repo.status() == []
 
 
-def test_last_goes_back_to_the_start_of_the_last_turn_that_wrote(box):
+def test_last_goes_back_to_the_start_of_the_last_turn(box):
     repo = Recorded(box, {"a": numbered()})
     repo.begin_turn("ana")
     repo.edit("ana", "a", "line 2\n", "first try\n")
@@ -129,14 +129,14 @@ def test_last_goes_back_to_the_start_of_the_last_turn_that_wrote(box):
     repo.edit("ana", "a", "line 5\n", "")
     repo.run("ana", "rm old; echo new >new")
     second_turn = repo.picture()
-    repo.begin_turn("ana")
 
     outcome = repo.undo("ana", last=True)
 
     assert repo.picture() == first_turn | {"a": (first_turn["a"][0].replace(b"line 9", b"by hand"), False)}
     own = repo.synapse("diff", "ana")
     assert "+first try" in own and "+a file of the first turn" in own and "by hand" not in own
-    assert repo.undo("ana", last=True) == ([], [], [], [])
+    again = repo.undo("ana", last=True)
+    assert (again.done, again.left, again.earlier_turn) == ([], [], 1)
     repo.synapse("recover", *(one.path for one in outcome.done))
     assert repo.picture() == second_turn
 

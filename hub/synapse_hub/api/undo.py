@@ -30,28 +30,37 @@ class UndoBody(Body, frozen=True, kw_only=True):
     paths: tuple[WirePath, ...] = ()
     last: bool = False
     force: bool = False
+    turn: int = 0
+    since: int = 0
+    dry_run: bool = False
 
 
 async def ask(host: Host, services: Services, request: Request) -> Response:
-    """``POST /v2/undo``: `{undone, left, ignored, unstaged}`."""
+    """``POST /v2/undo``: `{undone, left, ignored, unstaged, turns, earlier_turn}`, and `patch` for a dry run."""
     body = await requests.read(request, UndoBody)
     root = os.fsdecode(repo_paths.to_bytes(repo_paths.from_wire(body.root)))
     if not os.path.isabs(root) or "\0" in root or not body.writer:
         raise Rejected("INVALID_REQUEST", "root must be an absolute path, and writer a name")
     if body.agent and not is_called(body.writer, body.agent):
         raise Rejected("NOT_OWNER", "an agent may undo only its own changes")
+    if min(body.turn, body.since) < 0 or sum(map(bool, (body.last, body.turn, body.since))) > 1:
+        raise Rejected("INVALID_REQUEST", "give at most one of last, turn and since. Turns are numbered from 1")
     paths = [repo_paths.normalise(repo_paths.from_wire(path)) for path in body.paths]
-    asked = undo.Request(body.writer, body.agent, paths, body.last, body.force)
+    asked = undo.Request(body.writer, body.agent, paths, body.last, body.force, body.turn, body.since, body.dry_run)
     try:
         outcome = await in_own_thread(host.hooks.undo, root, asked)
     except SynapseError as error:
         raise Rejected("INVALID_REQUEST", str(error)) from error
-    document = {
-        "undone": [*map(_row, outcome.done)],
+    document: dict[str, object] = {
+        "undone": [*map(_row, (outcome.preview or outcome).done)],
         "left": [*map(_row, outcome.left)],
         "ignored": [*map(_row, outcome.ignored)],
         "unstaged": [*map(_row, outcome.unstaged)],
+        "turns": outcome.turns,
+        "earlier_turn": outcome.earlier_turn or None,
     }
+    if outcome.preview:
+        document["patch"] = repo_paths.to_wire(repo_paths.from_bytes(outcome.preview.patch))
     return responses.document(document, services.hub.state.seq, services.hub.now())
 
 

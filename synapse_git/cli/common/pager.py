@@ -9,6 +9,7 @@ import sys
 from collections.abc import Mapping
 from contextlib import suppress
 
+from synapse_git.changes import patches
 from synapse_git.cli.common import output
 from synapse_git.repo import git
 
@@ -21,6 +22,17 @@ def uses_color(root: str, env: Mapping[str, str]) -> bool:
     if not output.on_terminal(sys.stdout, env) or env.get("NO_COLOR"):
         return False
     return git.output(root, "config", "--get-colorbool", "color.diff", "true") == "true"
+
+
+def patch_options(root: str, env: Mapping[str, str], *, stat: bool) -> list[str]:
+    """Those of `git diff-tree` for what `show` is to show. Raises: CheckoutError."""
+    if stat:
+        import shutil  # slow to load
+
+        options = [f"--stat={shutil.get_terminal_size().columns}", "--compact-summary"]
+    else:
+        options = [*(patches.TO_READ if sys.stdout.isatty() else patches.TO_APPLY)]
+    return [*options, "--color"] if uses_color(root, env) else options
 
 
 def show(content: bytes, root: str, env: Mapping[str, str]) -> None:

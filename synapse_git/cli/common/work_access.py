@@ -1,10 +1,10 @@
-"""What `diff`, `undo` and `commit` share: their operands, whom they act for, and the checkout's uncommitted work."""
+"""What `diff`, `undo` and `commit` share: their operands, whom they act for, and the worktree with the work."""
 
 from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
 from typing import Any
 
@@ -14,21 +14,24 @@ from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError, HubUnreachable, Refused, UsageError
 from synapse_git.base.read_access import ReadAccess
-from synapse_git.changes.work import FileWork, Work, by, is_called, matches, names_of
+from synapse_git.changes import whereabouts
+from synapse_git.changes.work import GIT, FileWork, Work, by, is_called, matches, names_of
 from synapse_git.cli.common import output
 from synapse_git.cli.common.command import Command
 from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
-from synapse_git.history import location, moved_repository
+from synapse_git.history import location, moved_repository, turns
 from synapse_git.history.git_objects import GitObjects
 from synapse_git.history.sandbox_check import check_not_hidden
 from synapse_git.history.store import HistoryError, Store
 from synapse_git.history.working_tree import WorkingTree
 from synapse_git.history.writers import YOU
-from synapse_git.repo import checkout_ids, refs
+from synapse_git.repo import checkout, checkout_ids, refs
+from synapse_git.repo.checkout import Checkout
 
 # The hub may have to scan a large checkout.
 _SYNC_PATIENCE_S = 60.0
+_MAX_WORKTREES = 5
 _MAGIC = {"/": "top", "!": "exclude", "^": "exclude"}
 
 
@@ -48,8 +51,12 @@ def complete_writers(ctx: click.Context, param: click.Parameter, incomplete: str
     return [name for name in names if name.startswith(incomplete)]
 
 
-def pathspecs(context: Context, work: Work, given: Sequence[str]) -> list[str]:
-    """Relative to the root. With exclusions, the changed files that remain. Raises: UsageError, CheckoutError."""
+def pathspecs(context: Context, work: Work, given: Sequence[str], among: Sequence[str] | None = None) -> list[str]:
+    """Relative to the root. With exclusions, the files that remain of ``among``, or else of the changed ones.
+
+    If ``work`` is another worktree, a path in this one stands for the same path there.
+    Raises: UsageError, CheckoutError.
+    """
     if "" in given:
         raise UsageError("a path is empty. For all files, name none")
     included: list[str] = []
@@ -57,12 +64,23 @@ def pathspecs(context: Context, work: Work, given: Sequence[str]) -> list[str]:
     for typed in given:
         magic, path = _magic(context, typed)
         directory = work.tree.root if "top" in magic else context.directory
-        (excluded if "exclude" in magic else included).append(context.checkout.relative(path or ".", directory))
+        (excluded if "exclude" in magic else included).append(_relative(context, work, path or ".", directory))
     if not excluded:
         return included
-    if remaining := [file.path for file in work.files(included) if not matches(file.path, excluded)]:
+    changed = [file.path for file in work.files()] if among is None else among
+    if remaining := [path for path in changed if matches(path, included) and not matches(path, excluded)]:
         return remaining
-    raise UsageError("those paths leave no file with uncommitted changes. Nothing was changed")
+    raise UsageError(f"those paths leave no file with {'uncommitted ' * (among is None)}changes. Nothing was changed")
+
+
+def _relative(context: Context, work: Work, path: str, directory: str) -> str:
+    """Relative to the root of the worktree that it is in. One worktree may lie inside the other."""
+    here, tree = context.checkout, work.tree
+    there = Checkout(tree.root, tree.git_dir, tree.common_dir, here.settings)
+    inner, outer = sorted((here, there), key=lambda one: -len(os.path.realpath(one.root)))
+    with suppress(CheckoutError):
+        return inner.relative(path, directory)
+    return outer.relative(path, directory)
 
 
 def _magic(context: Context, typed: str) -> tuple[set[str], str]:
@@ -86,7 +104,7 @@ def check_paths(work: Work, specs: Sequence[str]) -> None:
 
 def called(context: Context, name: str) -> str:
     """A writer's name in a sentence. To an agent, "you" would mean itself."""
-    return "the person" if name == YOU and acting_agent(context) else texts.said(name)
+    return "the user" if name == YOU and acting_agent(context) else texts.said(name)
 
 
 def acting_agent(context: Context) -> str:
@@ -100,12 +118,12 @@ def check_own(context: Context, writer: str, verb: str) -> None:
     """Raises: Refused, if an agent names another writer."""
     agent = acting_agent(context)
     if agent and not is_called(writer, agent):
-        whose = "the person's" if writer == YOU else f"{texts.said(writer)}'s"
+        whose = "the user's" if writer == YOU else f"{texts.said(writer)}'s"
         own = f"synapse-git undo {texts.shell(agent)}" if verb == "undo" else "synapse-git commit -m TEXT"
         raise output.refused(
             "NOT_OWNER",
             f"those changes are {whose}, and an agent may {verb} only its own",
-            f"Ask the person you work for. To {verb} your own: {own}",
+            f"Ask the user. To {verb} your own: {own}",
         )
 
 
@@ -114,6 +132,8 @@ def is_known(context: Context, work: Work, writer: str) -> bool:
     if writer == YOU or any(any(map(by(writer), file.owners)) for file in work.files()):
         return True
     if any(is_called(writer, one.name) for one in agent_names.sessions(context.hub)):
+        return True
+    if turns.of(work.store, writer):
         return True
     recent = work.store.latest_entries(work.worktree, limit=1000)
     return writer == acting_agent(context) or any(by(writer)(one.entry.writer) for one in recent)
@@ -141,6 +161,64 @@ def mention_submodules(work: Work, writers: Sequence[str], typed: str) -> None:
         output.message(f"There are more changes in the submodule {repo_paths.show(path)}: {typed} -C {directory}")
 
 
+def mention_worktrees(work: Work, writers: Sequence[str], typed: str) -> None:
+    """The same for the other worktrees. Without ``writers``, those in which any agent has changes."""
+    chosen = by(*writers) if writers else lambda writer: bool(writer.agents)
+    roots = [
+        root for root in whereabouts.with_lines(work.store, work.tree.common_dir, chosen) if root != work.tree.root
+    ]
+    for root in roots[:_MAX_WORKTREES]:
+        output.message(f"There are changes in another worktree: {typed} -C {typed_path(root)}")
+    if len(roots) > _MAX_WORKTREES:
+        output.message(f"And in {len(roots) - _MAX_WORKTREES} more. To list them: synapse-git status")
+
+
+def where_lines_are(context: Context, work: Work, writers: Sequence[str], typed: str) -> Work:
+    """``work``, unless the agents among ``writers`` have changes only in another worktree.
+
+    The person's changes are not looked for, since `you` stands for every edit by hand. Raises as `one_of`.
+    """
+    agents = [name for name in writers if name not in (YOU, GIT)]
+    roots = whereabouts.with_lines(work.store, work.tree.common_dir, by(*agents)) if agents else []
+    return one_of(context, work, roots, f"the changes of {' and '.join(map(texts.said, agents))}", typed)
+
+
+def one_of(context: Context, work: Work, roots: Sequence[str], what: str, typed: str) -> Work:
+    """The work in which ``what`` is to be found: this one if it is among ``roots``, else the only one of them.
+
+    Raises: UsageError, if there are several others; CheckoutError.
+    """
+    if not roots or work.tree.root in roots:
+        return work
+    if len(roots) > 1:
+        commands = "".join(f"\n  {typed} -C {typed_path(root)}" for root in roots)
+        raise UsageError(f"{what} are in {len(roots)} other worktrees. Choose one:{commands}")
+    if not context.json:
+        output.message(f"In the worktree {typed_path(roots[0])}:")
+    return in_worktree(context, work, roots[0])
+
+
+def in_worktree(context: Context, work: Work, root: str) -> Work:
+    """The work in another worktree of the same repository, up to date. Raises: CheckoutError."""
+    return (
+        work if root == work.tree.root else _refreshed(context, work.store, root, checkout.at(root), work.tree.objects)
+    )
+
+
+def is_elsewhere(context: Context, work: Work) -> bool:
+    return work.tree.root != os.path.realpath(context.checkout.root)
+
+
+def worktree_document(context: Context, work: Work) -> dict[str, Any]:
+    """The JSON key ``worktree``, if the command has acted in another one."""
+    return {"worktree": repo_paths.to_wire(work.tree.root)} if is_elsewhere(context, work) else {}
+
+
+def mention_unreadable(paths: Collection[str]) -> None:
+    if paths:
+        output.message(f"Left out, for lack of permission to read: {output.listed(sorted(paths))}")
+
+
 def unreadable(context: Context, work: Work, files: Iterable[FileWork]) -> set[str]:
     """The paths of those ``files`` that this process may not read. Their content must not be given out."""
     access = ReadAccess(context.env, work.tree.common_dir)
@@ -153,9 +231,13 @@ def open_work(context: Context) -> Iterator[Work]:
     here = context.checkout
     root = os.path.realpath(here.root)
     with closing(_open_store(context)) as store, closing(GitObjects(here.common_dir)) as objects:
-        refresh(context, store, root)
-        known = next((one for one in store.worktrees() if one.root == root), None)
-        yield Work(store, (known or store.worktree(root)).id, WorkingTree(root, here.git_dir, objects))
+        yield _refreshed(context, store, root, here.git_dir, objects)
+
+
+def _refreshed(context: Context, store: Store, root: str, git_dir: str, objects: GitObjects) -> Work:
+    refresh(context, store, root)
+    known = next((one for one in store.worktrees() if one.root == root), None)
+    return Work(store, (known or store.worktree(root)).id, WorkingTree(root, git_dir, objects))
 
 
 def refresh(context: Context, store: Store, root: str) -> None:
@@ -173,7 +255,8 @@ def refresh(context: Context, store: Store, root: str) -> None:
         raise _read_only(store.folder)
     from synapse_git.history.recover import Archive  # slow to load, and not needed while a hub records
 
-    identity = checkout_ids.lookup(context.checkout.git_dir, "worktree")
+    is_here = root == os.path.realpath(context.checkout.root)
+    identity = checkout_ids.lookup(context.checkout.git_dir if is_here else checkout.at(root), "worktree")
     store.worktree(root, identity and f"wt:{identity}")
     Archive(store, context.checkout.common_dir).catch_up()
 

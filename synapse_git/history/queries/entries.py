@@ -65,6 +65,14 @@ class EntryQueries(Connection):
         """Those that were written during a call that is not settled yet."""
         return self._entries_where("provisional")
 
+    def entries_naming(self, agent: str, start: float, end: float) -> list[Stored]:
+        """Oldest first, the changes in all worktrees between these times that may be by ``agent`` or its subagents.
+
+        The writer has no column, so these are all that contain the name. That saves decoding the others.
+        """
+        where = "worktree IN (SELECT id FROM worktrees) AND at >= ? AND at < ? AND instr(entry, ?)"
+        return self._entries_where(where, start, end, agent.encode())[::-1]
+
     # ---- of a worktree ----
 
     def latest_entries(self, worktree: int, limit: int) -> list[Stored]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import math
+import os
 import time
 from collections.abc import Mapping
 from contextlib import suppress
@@ -30,22 +31,22 @@ class AgentTurns:
 
     def prompted(self, agent: str, event: AgentEvent, home: Checkout | None) -> None:
         """A turn begins, unless the prompt is the agent program's own, such as the result of a background task."""
-        self._work(agent, event.prompt, home, is_turn=bool(event.prompt))
+        self._work(agent, event, event.prompt, home, is_turn=bool(event.prompt))
 
     def calls_tool(self, agent: str, event: AgentEvent, home: Checkout | None) -> None:
         """Where no hook reports prompts, the first tool call after a stop begins the turn."""
         known = agent_tasks.of(self._env, agent)
         if not known or not known.working:
             # Codex has its user trust each hook anew, so we add none for prompts.
-            unknown = event.harness == "codex" and not (known and known.task)
-            self._work(agent, _first_prompt(event.transcript) if unknown else "", home, is_turn=True)
+            prompt = _last_prompt(event.transcript) if event.harness == "codex" else ""
+            self._work(agent, event, prompt, home, is_turn=True)
 
     def stopped(self, agent: str, *, if_begun_before: float = math.inf) -> None:
         known = agent_tasks.of(self._env, agent)
         if known and known.working and known.since <= if_begun_before:
             agent_tasks.put(self._env, agent, known._replace(working=False, since=time.time()))
 
-    def _work(self, agent: str, prompt: str, home: Checkout | None, *, is_turn: bool) -> None:
+    def _work(self, agent: str, event: AgentEvent, prompt: str, home: Checkout | None, *, is_turn: bool) -> None:
         known, now = agent_tasks.of(self._env, agent) or AgentTask(), time.time()
         # Outside of a guarded repository the setting is unknown, so no prompt is kept.
         shown = home is not None and guard_settings.read(home).policy.show_task
@@ -53,15 +54,20 @@ class AgentTurns:
         agent_tasks.put(self._env, agent, AgentTask(task if home else known.task, working=True, since=now))
         if home and is_turn:
             with suppress(CheckoutError):  # a broken history must not keep the call from being checked
-                turns.record(self._histories.of(home).store, agent, now)
+                store, root = self._histories.of(home).store, os.fsencode(os.path.realpath(home.outer.root))
+                if not shown:
+                    turns.forget_prompts(store, agent)
+                start = agent_tasks.summary(prompt) if shown else ""
+                turns.record(store, agent, now, prompt=start, session=event.session, root=root)
 
 
-def _first_prompt(transcript: str) -> str:
-    """The person's first message in a transcript of Codex; '' if there is none that can be read."""
+def _last_prompt(transcript: str) -> str:
+    """The person's last message in a transcript of Codex; '' if there is none that can be read."""
     lines: list[bytes] = []
-    with suppress(OSError):
-        lines = files.read(transcript, _MAX_TRANSCRIPT_BYTES).splitlines() if transcript else []
-    for line in lines:
+    with suppress(OSError), files.open_file(transcript) as file:
+        file.seek(max(0, os.fstat(file.fileno()).st_size - _MAX_TRANSCRIPT_BYTES))
+        lines = file.read(_MAX_TRANSCRIPT_BYTES).splitlines()
+    for line in reversed(lines):
         with suppress(ValueError, LookupError, TypeError, RecursionError):
             match json.loads(line)["payload"]:
                 case {"type": "user_message", "message": str(text)}:

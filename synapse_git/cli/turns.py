@@ -1,0 +1,96 @@
+"""``turns``: what each agent was asked, and what it changed."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import closing
+
+import click
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.changes import turn_review
+from synapse_git.changes.turn_review import TurnReview, TurnSummary
+from synapse_git.cli.common import output, turn_access, work_access
+from synapse_git.cli.common.command import command, text
+from synapse_git.cli.common.context import Context
+from synapse_git.history import turns as records
+from synapse_git.repo import guard_settings
+
+_LISTED = 20
+_PROMPT_WIDTH = 36
+_FILES_WIDTH = 34
+
+
+@command()
+@click.argument("agent", required=False, type=text, shell_complete=work_access.complete_writers)
+@click.option("-n", "--limit", metavar="N", type=click.IntRange(1), default=_LISTED, help="The last N; 20 without it.")
+@click.option("--all", "everything", is_flag=True, help="All that the history has.")
+def turns(context: Context, agent: str | None, limit: int, everything: bool) -> None:
+    """List an agent's turns, or all agents': each prompt, and the files and lines that it changed.
+
+    A turn is all that an agent does between two of your prompts, with its commands and subagents, in any worktree.
+
+    \b
+      synapse-git turns claude-1
+      synapse-git diff claude-1 --turn 2  # see one
+      synapse-git undo claude-1 --turn 2  # take it out
+    """
+    turn_access.check_choice(agent, {"turns": True})
+    show_prompts = guard_settings.read(context.checkout).policy.show_task
+    with work_access.open_work(context) as work, closing(TurnReview(work.store, work.tree)) as review:
+        if agent:
+            recorded = records.of(work.store, agent)
+            if not recorded and not work_access.is_known(context, work, agent):
+                turn_review.find(work.store, agent)
+        else:
+            every = (turn for some in records.by_agent(work.store).values() for turn in some)
+            recorded = sorted(every, key=lambda turn: turn.start)
+        listed = recorded if everything else recorded[-limit:]
+        summaries = review.summaries(listed, writer=agent or "")
+    more = len(recorded) - len(listed)
+    if context.json:
+        documents = [summary.document(show_prompt=show_prompts) for summary in summaries]
+        output.structure({"turns": documents, "earlier": more})
+        return
+    if not summaries:
+        output.result(f"No turn{f' of {texts.said(agent)}' if agent else ''} is on record in this repository.")
+        return
+    if more:
+        output.message(f"To list the {more} earlier turn{'s' * (more != 1)} too, add --all.")
+    _print_table(summaries, with_agent=not agent, with_prompt=show_prompts)
+    if not all(summary.is_complete for summary in summaries):
+        output.result("* The history may have dropped some of this turn's changes.")
+    if last := next((summary.turn for summary in reversed(summaries) if summary.files), None):
+        output.message(f"To see one: {turn_access.typed('diff', agent or last.agent, last.number)}")
+
+
+def _print_table(summaries: Sequence[TurnSummary], *, with_agent: bool, with_prompt: bool) -> None:
+    columns = {
+        "AGENT": [texts.said(summary.turn.agent) for summary in summaries],
+        "TURN": [f"{summary.turn.number}{'' if summary.is_complete else '*'}" for summary in summaries],
+        "TIME": [texts.moment(summary.turn.start) for summary in summaries],
+        "PROMPT": [_shortened(summary.turn.prompt) for summary in summaries],
+        "LINES": [f"+{summary.added} -{summary.removed}" if summary.files else "" for summary in summaries],
+        "FILES": [_files(summary) for summary in summaries],
+    }
+    if not with_agent:
+        del columns["AGENT"]
+    if not with_prompt or not any(columns["PROMPT"]):
+        del columns["PROMPT"]
+    output.table([*columns], [*zip(*columns.values(), strict=True)])
+
+
+def _shortened(prompt: str) -> str:
+    return prompt if len(prompt) <= _PROMPT_WIDTH else prompt[: _PROMPT_WIDTH - 1].rstrip() + "…"
+
+
+def _files(summary: TurnSummary) -> str:
+    """As many as fit."""
+    names = [repo_paths.show(file.path) for file in summary.files]
+    for part in summary.parts:
+        names += map(repo_paths.show, part.not_kept)
+        names += (f"{repo_paths.show(path)} (ignored)" for path in part.ignored)
+        names += (f"{repo_paths.show(path)} (uncertain)" for path in part.uncertain if path not in part.sides)
+    if not names:
+        return "no changes"
+    return next(few for most in (3, 2, 1) if len(few := texts.few(names, most)) <= _FILES_WIDTH or most == 1)

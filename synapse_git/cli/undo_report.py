@@ -1,0 +1,137 @@
+"""What `undo` has done, or would do, in words."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.changes.work import Work
+from synapse_git.cli.common import turn_access, work_access
+from synapse_git.cli.common.context import Context
+from synapse_git.history.writers import YOU
+
+Row = Mapping[str, Any]
+"""One file or place in the hub's answer."""
+
+_SHOWN = 30
+_MAX_TYPED_PATHS = 10
+_RESULTS = {"deleted": "deleted", "clean": "as in HEAD again", "restored": "restored (ignored by Git)"}
+_KEPT_VERSIONS = {
+    "ignored": "Not undone, since these ignored files may also have been written by others or in later turns:",
+    "unstaged": "The index had lines that were not in the file. Its version is kept:",
+}
+
+
+def lines(context: Context, work: Work, writer: str, answer: Mapping[str, Any]) -> list[str]:
+    """``answer``: that of the route ``/v2/undo``."""
+    done, left, turns = answer["undone"], answer["left"], answer.get("turns")
+    is_dry = "patch" in answer
+    what = (
+        turn_access.called(writer, turns[0], turns[-1])
+        if turns
+        else f"the changes by {work_access.called(context, writer)}"
+    )
+    report = []
+    if done:
+        report.append(f"{'Would undo' if is_dry else 'Undid'} {what}:")
+        report += _limited([f"  {_path(file)}: {_result(context, writer, file)}" for file in done])
+    elif not left and not answer.get("ignored"):
+        report += _nothing(context, writer, what, answer)
+    if left:
+        report.append("Would leave:" if is_dry else "Not undone:")
+        report += _limited([f"  {_place(place)}: {_why(context, writer, place)}" for place in left])
+        report += _advice(writer, left, turns)
+    for key, heading in _KEPT_VERSIONS.items():
+        if answer.get(key):
+            report += [
+                heading,
+                *_limited([f"  {_path(file)}: {_way_back(context, work, file)}" for file in answer[key]]),
+            ]
+    if is_dry:
+        report.append("This was a dry run. Nothing was changed.")
+    elif kept := [repo_paths.from_wire(file["path"]) for file in done if file["kept"]]:
+        report.append(f"Reverse it: {_recover(context, work, kept)}")
+    return report
+
+
+def _nothing(context: Context, writer: str, what: str, answer: Mapping[str, Any]) -> list[str]:
+    if not answer.get("turns"):
+        return [f"Nothing to undo: no uncommitted changes by {work_access.called(context, writer)}."]
+    report = [f"Nothing to undo: no change of {what} is in the files. There was none, or it is undone already."]
+    if earlier := answer["earlier_turn"]:
+        report.append(f"The last turn before it that has some: {turn_access.typed('undo', writer, earlier)}")
+    return report
+
+
+def _result(context: Context, writer: str, file: Row) -> str:
+    if file["result"] != "modified":
+        return _RESULTS[file["result"]]
+    names = file.get("writers") or ()
+    staying = [_changes_of(context, others)] if (others := [name for name in names if name != writer]) else []
+    staying += ["its other changes"] if writer in names else []
+    return f"undone; {' and '.join(staying) or 'other changes'} stay"
+
+
+def _changes_of(context: Context, names: Sequence[str]) -> str:
+    """``your changes``, ``claude-2's and your changes``."""
+    called = (work_access.called(context, name) for name in names)
+    return " and ".join("your" if name == YOU else f"{name}'s" for name in called) + " changes"
+
+
+def _why(context: Context, writer: str, place: Row) -> str:
+    later = [f"turn {number}" for number in place.get("turns", ())]
+    names = [work_access.called(context, name) for name in place["writers"] if not (later and name == writer)]
+    others = " and ".join([*later, *names]) or "somebody"
+    return {
+        "built_on": f"{others} built on it",
+        "shared": f"some of it is also by {others}",
+        "inherited": "an ended session wrote some of it. To undo that too, name the file",
+        "no_copy": "the history has no copy of it (too large, or excluded). To undo it for good, add --force",
+        "submodule": "it is a submodule. To reset it: git submodule update",
+        "conflict": "it has an unresolved conflict",
+        "committed": "some or all of the change is committed",
+        "written_again": "its lines were taken out and written again since, as by a stash or a later turn",
+    }.get(place["why"], texts.said(place["detail"]))
+
+
+def _advice(writer: str, left: Sequence[Row], turns: Sequence[int] | None) -> list[str]:
+    built_on = [place for place in left if place["why"] == "built_on"]
+    advice = []
+    if turns and any(place["turns"] for place in built_on):
+        advice.append(f"To undo the later turns too: synapse-git undo {texts.shell(writer)} --since {turns[0]}")
+    if any(place["line"] and place["writers"] != [writer] for place in built_on):
+        advice.append("Undo those writers first. Or add --force, which removes the lines that they built on.")
+    if any(place["why"] == "committed" for place in left):
+        advice.append("undo changes no commits. To take one back, use git revert.")
+    return advice
+
+
+def _way_back(context: Context, work: Work, file: Row) -> str:
+    if not file["at"]:
+        return "the history has no earlier copy"
+    moment = time.strftime("%Y-%m-%dT%H:%M:%S", time.localtime(file["at"]))
+    return f"{_recover(context, work, [repo_paths.from_wire(file['path'])])} --at {moment}"
+
+
+def _recover(context: Context, work: Work, paths: Sequence[str]) -> str:
+    """For the sorted ``paths``, from the current directory; if they are many, for the directory above them."""
+    if len(paths) > _MAX_TYPED_PATHS:
+        paths = [next(above for above in repo_paths.upwards(paths[0]) if repo_paths.covers(above, paths[-1]))]
+    if context.directory_option or work_access.is_elsewhere(context, work):
+        typed = " ".join(texts.shell_path(path or ".") for path in paths)
+        return f"synapse-git recover -C {work_access.typed_path(work.tree.root)} {typed}"
+    return f"synapse-git recover {' '.join(work_access.typed_path(work.tree.full(path)) for path in paths)}"
+
+
+def _path(row: Row) -> str:
+    return repo_paths.show(repo_paths.from_wire(row["path"]))
+
+
+def _place(place: Row) -> str:
+    return f"{_path(place)}:{place['line']}" if place["line"] else _path(place)
+
+
+def _limited(rows: Sequence[str]) -> list[str]:
+    return [*rows[:_SHOWN], *([f"  and {len(rows) - _SHOWN} more"] if len(rows) > _SHOWN else [])]

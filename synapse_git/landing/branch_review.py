@@ -1,0 +1,92 @@
+"""All that a branch has and main lacks, committed or not. Nothing is changed."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Sequence
+from contextlib import closing
+from typing import NamedTuple
+
+from synapse_git.base import repo_paths
+from synapse_git.base.errors import CheckoutError
+from synapse_git.changes import index, patches, whereabouts
+from synapse_git.changes.work import Work
+from synapse_git.history.git_objects import GitObjects, TreeEntry
+from synapse_git.history.store import Store
+from synapse_git.history.working_tree import WorkingTree
+from synapse_git.landing import branches
+from synapse_git.landing.branches import Branch
+from synapse_git.repo import checkout, git, refs
+from synapse_git.repo.checkout import Checkout
+
+
+class Comparison(NamedTuple):
+    """``branch``: without a name if its worktree's HEAD is detached. ``base``: where it left main, '' if nowhere."""
+
+    branch: Branch
+    main: Branch
+    base: str
+
+
+def of_worktree(here: Checkout, root: str) -> Comparison:
+    """For what the worktree at ``root`` has checked out. ``here``: any of the repository's. Raises: CheckoutError."""
+    known, root = branches.read(here), os.path.realpath(root)
+    checked_out = (branch for branch in known.values() if branch.root and os.path.realpath(branch.root) == root)
+    return _compare(here, next(checked_out, None) or Branch("", refs.head(checkout.at(root)), root, ""), known)
+
+
+def of_branch(here: Checkout, name: str) -> Comparison | None:
+    """None if there is no such branch. Raises: CheckoutError."""
+    known = branches.read(here)
+    return _compare(here, known[name], known) if name in known else None
+
+
+def of_agent(store: Store, here: Checkout, agent: str) -> Comparison | None:
+    """For the branch on which the agent has written last. None if that is unknown or gone. Raises: CheckoutError."""
+    for root, branch in whereabouts.last_places(store, agent):
+        if whereabouts.is_worktree_of(here.common_dir, root):
+            return of_worktree(here, root)
+        if not os.path.lexists(f"{root}/.git"):  # otherwise it is a submodule
+            return of_branch(here, branch)
+    return None
+
+
+def _compare(here: Checkout, branch: Branch, known: dict[str, Branch]) -> Comparison:
+    if not known:
+        raise CheckoutError("there is no branch with a commit yet. To see what is uncommitted: synapse-git diff")
+    main = known[branches.main_name(here, known)]
+    base = git.output(here.common_dir, "merge-base", main.commit, branch.commit, ok=(0, 1)) if branch.commit else ""
+    return Comparison(branch, main, base)
+
+
+def patch(
+    store: Store,
+    here: Checkout,
+    comparison: Comparison,
+    options: Sequence[str] = patches.TO_READ,
+    wanted: Callable[[str], bool] = lambda _: True,
+) -> bytes:
+    """Its commits and everybody's uncommitted changes in its worktree, as last recorded.
+
+    ``options``: those of `git diff-tree`. ``wanted``: selects paths. Raises: CheckoutError.
+    """
+    branch, _, base = comparison
+    has_files = bool(branch.root) and os.path.lexists(f"{branch.root}/.git")
+    root = os.path.realpath(branch.root if has_files else here.root)
+    recorded = next((worktree.id for worktree in store.worktrees() if has_files and worktree.root == root), 0)
+    with closing(GitObjects(here.common_dir)) as objects:
+        work = Work(store, recorded, WorkingTree(root, checkout.at(root), objects))
+        files = [file for file in work.files() if wanted(file.path)]
+        paths = {*filter(wanted, _committed_paths(work.tree, base, branch.commit)), *(file.path for file in files)}
+
+        def entries(commit: str) -> dict[str, TreeEntry]:
+            return {path: entry for path in paths if (entry := index.file_at(work.tree, commit, path))}
+
+        return patches.onto(work, entries(base), entries(branch.commit), files, options)
+
+
+def _committed_paths(tree: WorkingTree, base: str, commit: str) -> list[str]:
+    if base:
+        return tree.between(base, commit)
+    listed = index.run(tree.root, ["ls-tree", "-r", "-z", "--name-only", commit], {}) if commit else b""
+    return [repo_paths.from_bytes(path) for path in listed.split(b"\0")[:-1]]
