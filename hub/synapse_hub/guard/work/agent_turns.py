@@ -41,6 +41,12 @@ class AgentTurns:
             prompt = _last_prompt(event.transcript) if event.harness == "codex" else ""
             self._work(agent, event, prompt, home, is_turn=True)
 
+    def answered(self, agent: str, event: AgentEvent, home: Checkout | None) -> None:
+        """The turn ends. One in which Codex has called no tool becomes known only now."""
+        if event.harness == "codex":
+            self.calls_tool(agent, event, home)
+        self.stopped(agent)
+
     def stopped(self, agent: str, *, if_begun_before: float = math.inf) -> None:
         known = agent_tasks.of(self._env, agent)
         if known and known.working and known.since <= if_begun_before:
