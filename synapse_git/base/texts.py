@@ -61,6 +61,12 @@ def count(number: int, noun: str) -> str:
     return f"{number} {noun}{'s' * (number != 1)}"
 
 
+def said_indented(line: str, *, most: int = _REPEATED) -> str:
+    """`said` for a line of a program's output, which keeps its indentation."""
+    text = line.strip(" ")
+    return " " * min(len(line) - len(line.lstrip(" ")), most) + said(text, most=most) if text else ""
+
+
 def shell(word: str) -> str:
     """``word`` as a shell takes it for one word; what cannot be shown is spelled out, as today's shells read it."""
     if word.isprintable():

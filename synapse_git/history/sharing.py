@@ -35,7 +35,7 @@ class Rule(NamedTuple):
     def applies_to(self, path: str) -> bool:
         if self.patterns is not None:
             return self.patterns.cover(path)
-        return bool(_CHANGELOG.fullmatch(path.rpartition("/")[2])) or _manifests().match(path)
+        return is_changelog(path) or _manifests().match(path)
 
 
 class Sharing(NamedTuple):
@@ -85,3 +85,7 @@ def _decide(rules: tuple[Rule, ...], path: str) -> bool:
 @cache
 def _manifests() -> Patterns:
     return Patterns.of(_MANIFESTS.split())
+
+
+def is_changelog(path: str) -> bool:
+    return bool(_CHANGELOG.fullmatch(path.rpartition("/")[2]))
