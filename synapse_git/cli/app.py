@@ -29,7 +29,19 @@ COMPLETE = "_SYNAPSE_GIT_COMPLETE"
 _INTERRUPTED = 130
 
 SECTIONS = {
-    "Every day": ("install", "agents", "status", "diff", "commit", "undo", "allow", "recover", "land", "doctor"),
+    "Every day": (
+        "install",
+        "agents",
+        "status",
+        "turns",
+        "diff",
+        "commit",
+        "undo",
+        "allow",
+        "recover",
+        "land",
+        "doctor",
+    ),
     "One writer's work": ("alone",),
     "Claims by hand": ("claim", "release", "check", "renew", "handoff", "update", "checkpoint", "heartbeat", "with"),
     "Messages": ("send", "inbox"),
