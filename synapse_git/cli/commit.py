@@ -72,7 +72,10 @@ def commit(
     edits = not options
     options += [f"--{name.replace('_', '-')}" for name, given in flags.items() if given]
     committing.check_writable(context.checkout.git_dir, context.checkout.common_dir)
-    with work_access.open_work(context) as work, interruptible():
+    with work_access.open_work(context) as here, interruptible():
+        work = work_access.where_lines_are(context, here, writers, _typed(writers))
+        if work is not here:
+            committing.check_writable(work.tree.git_dir, work.tree.common_dir)
         pathspecs = work_access.pathspecs(context, work, paths)
         names = [*writers] or [_caller(context, work)]
         planned, outcome = _commit(context, work, names, pathspecs, Invocation(options, env, edits, context.json))
@@ -120,6 +123,7 @@ def _plan(context: Context, work: Work, names: Sequence[str], pathspecs: Sequenc
     planned = committing.parts(files, chosen)
     if not planned:
         work_access.mention_submodules(work, names, _typed(names))
+        work_access.mention_worktrees(work, names, _typed(names))
         where = " in those paths" if pathspecs else ""
         detail = f"nothing to commit: there are no uncommitted changes{where} by {_listed(names)}"
         raise _refused(detail, "See whose there are: synapse-git diff --stat")
