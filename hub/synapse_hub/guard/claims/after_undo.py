@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from synapse_git.base import repo_paths, texts
 from synapse_git.changes.undo import Outcome, Request
 from synapse_git.changes.work import by
@@ -27,7 +29,7 @@ class AfterUndo:
         undone = [file.path for file in outcome.done]
         if not undone or request.writer == YOU:
             return
-        self._tell(request, undone)
+        self._tell(request, undone, outcome.turns)
         recorder = self._work.checkout(here).recorder
         states = {path: recorder.store.file(recorder.id, path) for path in undone}
         left = [
@@ -37,13 +39,17 @@ class AfterUndo:
             here, Ending(Occasion.UNDO, request.writer, began, in_tree(undone, here), in_tree(left, here))
         )
 
-    def _tell(self, request: Request, undone: list[str]) -> None:
+    def _tell(self, request: Request, undone: list[str], turns: Sequence[int]) -> None:
         if request.actor == request.writer or not self._sessions.is_live(request.writer):
             return
         files = texts.few([*map(repo_paths.show, undone)], _MAX_NAMED_FILES)
-        what = "the changes of your last turn" if request.last else "your uncommitted changes"
+        what = "your uncommitted changes"
+        if len(turns) == 1:
+            what = f"the changes of {'one of your turns' if request.turn else 'your last turn'}"
+        elif turns:
+            what = f"the changes of your last {len(turns)} turns"
         text = (
-            f"synapse-git: {request.actor or 'The person you work for'} has undone {what} in {files}. That was "
+            f"synapse-git: {request.actor or 'The user'} has undone {what} in {files}. That was "
             "deliberate: do not redo or recover them unless you are asked to. Read those files again before you edit."
         )
         self._sessions.notices.add(self._sessions.listener(request.writer), text)
