@@ -9,14 +9,13 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from itertools import combinations, product
+from itertools import combinations
 from typing import NamedTuple
-
-import pygit2
 
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import CheckoutError
-from synapse_git.merging import numbered_files, trial_merge, worktree_changes
+from synapse_git.merging import hunks, numbered_files, trial_merge, worktree_changes
+from synapse_git.merging.hunks import Hunk
 from synapse_git.merging.trial_merge import Merged, Merger, NewCommit
 from synapse_git.repo import checkout, git, refs
 from synapse_git.repo.checkout import Checkout
@@ -276,37 +275,17 @@ def _lines(
     """The conflicting lines. ``ours`` and ``theirs`` include main's changes; lines are numbered as in the files."""
     if base is None or ours is None or theirs is None:
         return [], []
-    pairs = product(_hunks(base, ours), _hunks(base, theirs))
-    both = [(a, b) for a, b in pairs if a != b and a.first <= b.after and b.first <= a.after]
+    both = hunks.clashes(base, ours, theirs)
     return _renumbered([a for a, _ in both], ours, our_file), _renumbered([b for _, b in both], theirs, their_file)
 
 
-def _renumbered(hunks: Iterable[_Hunk], merged: bytes, own: bytes | None) -> Lines:
-    moves = _hunks(merged, own) if own is not None and own != merged else []
+def _renumbered(changes: Iterable[Hunk], merged: bytes, own: bytes | None) -> Lines:
+    moves = hunks.between(merged, own) if own is not None and own != merged else []
     found = set()
-    for hunk in hunks:
+    for hunk in changes:
         move = sum(len(one.text) - (one.after - one.first) for one in moves if one.after <= hunk.starts)
         found.add((hunk.starts + move + 1, hunk.starts + move + max(len(hunk.text), 1)))
     return sorted(found)
-
-
-class _Hunk(NamedTuple):
-    """Lines from ``first`` up to ``after`` became ``text``, which begins at line ``starts``; all count from 0."""
-
-    first: int
-    after: int
-    starts: int
-    text: list[bytes]
-
-
-def _hunks(old: bytes, new: bytes) -> list[_Hunk]:
-    found = []
-    for hunk in pygit2.Patch.create_from(old, new, context_lines=0).hunks:
-        # Git names the line before, where there are none.
-        first, starts = hunk.old_start - (hunk.old_lines > 0), hunk.new_start - (hunk.new_lines > 0)
-        text = [line.raw_content for line in hunk.lines if line.origin == "+"]
-        found.append(_Hunk(first, first + hunk.old_lines, starts, text))
-    return found
 
 
 def _kind(blobs: Collection[int]) -> str:

@@ -17,8 +17,8 @@ from tests.waiting import until
 # The hub, but a conflict is told as soon as it is found.
 HASTY = """
 from synapse_hub import __main__
-from synapse_hub.guard.calls import briefing
-briefing.CONFLICT_LASTS_S = 0.0
+from synapse_hub.guard.calls import worktree_notices
+worktree_notices.CONFLICT_LASTS_S = 0.0
 __main__.main(["run", "--detach"])
 """
 LINES = "".join(f"line {number}\n" for number in range(1, 31))
@@ -62,12 +62,12 @@ def test_both_are_told_once_of_each_file(hasty: Box) -> None:
     assert ana.start_session().text == ben.start_session().text == ""
     write(ana, "far", 3)
     write(ana, "near", 10)
-    write(ben, "far", 25)
-    write(ben, "near", 10)
+    assert write(ben, "far", 25) == ""
+    at_once = write(ben, "near", 10)
     until(lambda: "ana and ben conflict in near. See: synapse-git conflicts" in box.synapse("status").out)
     shown = hub_client.query(box.env, "/v2/overview").document["worktrees"]
     assert [one["paths"] for worktree in shown for one in worktree["conflicts"]] == [["near"], ["near"]]
-    told = [one.end_edit(one.cwd / "far").text for one in sessions]
+    told = [ana.end_edit(ana.cwd / "far").text, at_once]
     assert "near will conflict when your work is merged: the same is changed on ben in" in told[0]
     assert "synapse-git send --to claude-1 TEXT" in told[1]
     assert not any("far will" in one or "far, near" in one for one in told)

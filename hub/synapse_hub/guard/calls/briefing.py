@@ -1,23 +1,22 @@
-"""What an agent is told without asking: who else works here, coming conflicts, and gaps in the protection."""
+"""What an agent is told without asking: what others have claimed, worktrees, and gaps in the protection."""
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
-from synapse_git.base.repo_paths import from_wire
+from synapse_git.base.constants import AUTOMATIC
 from synapse_git.history import upkeep
 from synapse_git.repo import checkout, guard_settings
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
 from synapse_hub.core.claim import Claim
 from synapse_hub.guard.calls.hook_run import HookRun
+from synapse_hub.guard.calls.worktree_notices import WorktreeNotices
 from synapse_hub.guard.rules.scene import Guard
 
-# How long a conflict has to last before agents are told of it: many are over soon.
-CONFLICT_LASTS_S = 60.0
 # What a session hears of at its start.
 _MOST_OTHERS, _MOST_PATHS = 3, 3
 
@@ -27,19 +26,24 @@ class Briefing:
 
     def __init__(self, guard: Guard) -> None:
         self._services = guard.services
-        self._sessions = guard.sessions
         self._notices = guard.sessions.notices
         self._work = guard.work
+        self._worktrees = WorktreeNotices(guard)
 
     def after_call(self, run: HookRun, edits: Sequence[str], named: Sequence[str]) -> None:
         """``edits``: the absolute paths that an edit has changed; ``named``: those that the call has named."""
         for here, _ in run.checkouts.locate(edits):
             if len(checkout.every(here.common_dir)) > 1:
-                self._edited_elsewhere(run.agent, here, edits)
+                self._worktrees.edited(run.agent, here, edits)
             if here is not run.home:
-                self.conflicts(run.agent, here)
+                self.worktrees(run.agent, here)
         for here, _ in run.checkouts.locate(named):
             self._uncopied(run.agent, here, named)
+
+    def worktrees(self, agent: str, here: Checkout) -> None:
+        """Say once that there is `land`, and which files will conflict."""
+        self._worktrees.mention_land(agent, here)
+        self._worktrees.lasting_conflicts(agent, here)
 
     def problems(self, agent: str, here: Checkout) -> None:
         """Say once what makes the guard protect less than it should."""
@@ -50,11 +54,12 @@ class Briefing:
             if self._notices.first(agent, problem):
                 self._notices.add(agent, f"synapse-git: {problem}")
 
-    def others_at_work(self, agent: str, home: Checkout) -> list[str]:
-        """A session begins: what others work on there."""
+    def others_at_work(self, agent: str, home: Checkout, introduced: Collection[str]) -> list[str]:
+        """A session begins: what others have claimed there, except by the edits of agents that were ``introduced``."""
         others = defaultdict[str, list[Claim]](list)
         for claim in self._services.hub.claims_in(home.tree()):
-            if not agent_names.related(claim.owner, agent):
+            is_known = claim.owner in introduced and claim.task_id.startswith(AUTOMATIC)
+            if not is_known and not agent_names.related(claim.owner, agent):
                 others[claim.owner].append(claim)
         if not others:
             return []
@@ -64,37 +69,6 @@ class Briefing:
         told += [f"  {_holding(claims, now, spelling)}" for claims in list(others.values())[:_MOST_OTHERS]]
         more = len(others) - _MOST_OTHERS
         return told + [f"  and {more} more: synapse-git status"] * (more > 0)
-
-    def conflicts(self, agent: str, here: Checkout) -> None:
-        """Say once of each file that the work in ``here`` conflicts with another worktree, or with the main branch."""
-        state, now, tree = self._services.hub.state, self._services.hub.now(), here.outer.tree()
-        for other, files in self._services.checkouts.conflicts(tree):
-            pair = " ".join(sorted((tree, other)))
-            lasting = [path for path, since in files.items() if since <= now - CONFLICT_LASTS_S]
-            new = [repo_paths.show(path) for path in lasting if self._notices.first(agent, f"{pair} {path}")]
-            if not new:
-                continue
-            text = f"{texts.few(new)} will conflict when your work is merged: "
-            if entry := state.worktrees.get(other):
-                root = from_wire(entry.root)
-                there = [one for one in self._sessions.in_checkout(root) if not agent_names.related(one, agent)]
-                text += f"the same is changed on {checkout.branch(checkout.at(root)) or 'no branch'} in "
-                text += f"{repo_paths.show(root)}. "
-                text += "Whoever merges second has to resolve it. Agree now"
-                text += f": synapse-git send --to {texts.shell(there[0])} TEXT" if there else "."
-            else:
-                text += "the main branch has changed the same. Commit, and merge it now."
-            self._notices.add(agent, text)
-
-    def _edited_elsewhere(self, agent: str, here: Checkout, paths: Sequence[str]) -> None:
-        """Say once who edits the same file in another worktree."""
-        for path in self._work.files(here, paths):
-            for who, branch in self._work.elsewhere(here, path):
-                text = f"{who or 'The person you work for'} edits {repo_paths.show(path)} as well, "
-                text += f"on {branch or 'no branch'} in another worktree. "
-                text += "You may go on; the merge is easier if you agree now."
-                if not agent_names.related(who, agent) and self._notices.first(agent, text):
-                    self._notices.add(agent, text)
 
     def _uncopied(self, agent: str, here: Checkout, paths: Sequence[str]) -> None:
         recorder = self._work.checkout(here).recorder

@@ -7,11 +7,13 @@ import time
 from collections.abc import Collection
 
 from synapse_git.base.bounded import trim
+from synapse_hub.guard.sessions import tokens
 
 _MAX_AGENTS = 1000
 _MAX_NOTICES = 10
 _MAX_REMEMBERED = 10_000
-# The report of a loss and the hub's notice of the same change are at most this far apart.
+_MAX_NOTICE_TOKENS = tokens.MAX_PER_ANSWER // 2
+# Our own report and the hub's notice of the same change are at most this far apart.
 _SAME_CHANGE_S = 60.0
 
 
@@ -24,6 +26,8 @@ class Notices:
         self._said: dict[str, dict[str, None]] = {}
         # By agent: when it was told of a loss in each path, in Unix seconds.
         self._losses: dict[str, dict[str, float]] = {}
+        # By agent: when the last change of each path was made that needs no further notice.
+        self._changes: dict[str, dict[str, float]] = {}
 
     def first(self, agent: str, about: str) -> bool:
         """Is ``agent`` told of that for the first time?"""
@@ -39,7 +43,7 @@ class Notices:
         """It replaces what waits ``about`` the same thing. ``lost``: the paths whose loss it reports."""
         with self._lock:
             waiting = self._waiting.setdefault(agent, {})
-            waiting[about or text] = text
+            waiting[about or text] = tokens.cut(text, _MAX_NOTICE_TOKENS)
             trim(waiting, _MAX_NOTICES)
             trim(self._waiting, _MAX_AGENTS)
             if lost:
@@ -48,9 +52,29 @@ class Notices:
                 trim(losses, _MAX_REMEMBERED)
                 trim(self._losses, _MAX_AGENTS)
 
-    def take(self, agent: str) -> list[str]:
+    def take(self, agent: str, room: int) -> list[str]:
+        """The oldest notices that fit into ``room`` tokens. The others go on waiting."""
         with self._lock:
-            return [text for text in self._waiting.pop(agent, {}).values() if text]
+            waiting, taken = self._waiting.get(agent, {}), list[str]()
+            for about, text in list(waiting.items()):
+                if tokens.count(*taken, text) > room:
+                    break
+                taken.append(waiting.pop(about))
+            return [text for text in taken if text]
+
+    def mark_change_reported(self, agent: str, path: str, at: float) -> None:
+        """``agent`` knows enough of the changes of ``path`` up to the Unix time ``at``."""
+        with self._lock:
+            changes = self._changes.setdefault(agent, {})
+            changes[path] = at
+            trim(changes, _MAX_REMEMBERED)
+            trim(self._changes, _MAX_AGENTS)
+
+    def has_reported_change(self, agent: str, paths: Collection[str], at: float) -> bool:
+        """Does ``agent`` know enough of each of these files, which changed at the Unix time ``at``?"""
+        with self._lock:
+            changes = self._changes.get(agent, {})
+            return all(at < changes.get(path, 0.0) + _SAME_CHANGE_S for path in paths)
 
     def has_reported_loss(self, agent: str, paths: Collection[str], at: float) -> bool:
         """Did ``agent`` get a loss report for each of these files, which changed at the Unix time ``at``?"""
@@ -61,5 +85,5 @@ class Notices:
     def forget(self, agent: str) -> None:
         """The name goes to another session, to which all this means nothing."""
         with self._lock:
-            for by_agent in (self._waiting, self._said, self._losses):
+            for by_agent in (self._waiting, self._said, self._losses, self._changes):
                 by_agent.pop(agent, None)

@@ -13,8 +13,8 @@ from synapse_git.base.files import written_at
 from synapse_git.history.recorder import Recorder
 from synapse_git.history.records import FileState
 from synapse_git.history.store import FileSet
-from synapse_git.history.writers import NOBODY, PERSON, Writer, Writers, names
-from synapse_git.repo import git, refs
+from synapse_git.history.writers import NOBODY, PERSON, Writers
+from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.work.agent_staging import AgentStaging
@@ -120,8 +120,8 @@ class WorkOwners:
         known = self.checkout(here).named
         return [path for path in paths if known.get(path) == agent]
 
-    def elsewhere(self, here: Checkout, path: str) -> Iterator[tuple[str, str]]:
-        """Who has uncommitted work in the same file in other worktrees of the repository, and on which branch."""
+    def elsewhere(self, here: Checkout, path: str) -> Iterator[tuple[Recorder, FileState]]:
+        """The other worktrees of the repository that have recent uncommitted work in the same file, each with that."""
         own = self.checkout(here)
         for one in self.histories.of(here).discover():
             tree = one.recorder.tree
@@ -130,7 +130,7 @@ class WorkOwners:
                 one.sync_files(also=[path])
                 state = one.recorder.store.file(one.recorder.id, path)
                 if state and not state.ignored:
-                    yield self._live_name(state.ownership.owners), refs.branch(tree.git_dir)
+                    yield one.recorder, state
 
     def _owners(self, here: Checkout, one: WatchedCheckout, path: str) -> Writers:
         store, worktree = one.recorder.store, one.recorder.id
@@ -151,9 +151,6 @@ class WorkOwners:
         """``one`` and its submodules, each with the prefix that its paths have in ``one``."""
         for inner in self.histories.of(here).with_submodules(one):
             yield repo_paths.from_bytes(os.fsencode(f"{inner.root}/".removeprefix(f"{one.root}/"))), inner
-
-    def _live_name(self, owners: Collection[Writer]) -> str:
-        return next((name for name in names(owners) if name and self._sessions.is_live(name)), "")
 
 
 def _has_a_copy(recorder: Recorder, path: str, state: FileState, doomed: Collection[str]) -> bool:

@@ -1,0 +1,102 @@
+"""Tell an agent where somebody else has changed a file in which it has uncommitted lines."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterable, Iterator, Sequence
+
+from synapse_git.agents import agent_names, agent_tasks
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.constants import NOTICE_COALESCE_SECONDS
+from synapse_git.history.line_owners import Line
+from synapse_git.history.recorder import Recorder
+from synapse_git.history.records import Entry
+from synapse_git.history.store import Stored
+from synapse_git.history.writers import Writer, Writers, names
+from synapse_hub.guard.sessions.registry import Sessions
+
+# In one period an agent hears of each file once, and of this many files.
+_MAX_FILES = 4
+
+
+class ChangedFiles:
+    """For one agent in one checkout. A period ends with the agent's turn, or after `NOTICE_COALESCE_SECONDS`."""
+
+    def __init__(self, agent: str, sessions: Sessions) -> None:
+        self._agent = agent
+        self._sessions = sessions
+        self._period_began = 0.0
+        self._told: set[str] = set()
+
+    def news(self, recorder: Recorder, entries: Iterable[Stored]) -> list[str]:
+        """The notice on ``entries``, oldest first, if there is one. Raises: CheckoutError."""
+        by_path: dict[str, list[Entry]] = {}
+        for stored in entries:
+            if self._concerns_agent(stored.entry):
+                by_path.setdefault(stored.path, []).append(stored.entry)
+        if not by_path:
+            return []
+        self._begin_period_if_due()
+        is_first, clauses = not self._told, []
+        for path, changes in by_path.items():
+            has_room = path not in self._told and len(self._told) < _MAX_FILES
+            if has_room and (clause := _describe(recorder, path, changes)):
+                clauses.append(clause)
+                self._told.add(path)
+            if path in self._told:
+                self._sessions.notices.mark_change_reported(self._agent, path, changes[-1].at)
+        advice = " You work there too: read it again before you edit it." if is_first else ""
+        return [f"synapse-git: {'; '.join(clauses)}.{advice}"] if clauses else []
+
+    def _concerns_agent(self, entry: Entry) -> bool:
+        """A loss and an undo have notices of their own. A change waits until its writer is settled."""
+        writer = entry.writer
+        if writer.seen or writer.how == "git" or writer.may_be(self._agent) or entry.ignored or entry.undone:
+            return False
+        return self._is_among(entry.owners) and not self._is_among(entry.victims | entry.displaced)
+
+    def _is_among(self, writers: Writers) -> bool:
+        """A session answers for its subagents' files, but not the other way round."""
+        return any(name == self._agent or agent_names.acts_for(self._agent, name) for name in names(writers))
+
+    def _begin_period_if_due(self) -> None:
+        task, now = agent_tasks.of(self._sessions.env, self._agent), time.time()
+        if self._period_began < max(task.since if task else 0.0, now - NOTICE_COALESCE_SECONDS):
+            self._period_began, self._told = now, set()
+
+
+def _describe(recorder: Recorder, path: str, changes: Sequence[Entry]) -> str:
+    """``ana changed a.py (lines 3-5, 9)``; '' if nothing in the file is theirs, as after a touch-up."""
+    state = recorder.store.file(recorder.id, path)
+    if state is None:
+        return ""
+    writers, owned, before = {change.writer for change in changes}, recorder.owned(state), changes[0].before
+    earlier = recorder.store.blobs.get(before.blob) if before and before.blob else None
+    ranges = list(_ranges(owned.lines or (), writers, earlier or b""))
+    if not ranges and owned.whole.isdisjoint(writers):
+        return ""
+    who = " and ".join(sorted({" or ".join(writer.agents) or "the user" for writer in writers}))
+    spans = [f"{first}-{last}" if last > first else str(first) for first, last in ranges]
+    is_one_line = len(ranges) == 1 and ranges[0][0] == ranges[0][1]
+    where = f" ({'line' if is_one_line else 'lines'} {texts.few(spans)})" if spans else ""
+    return f"{texts.said(who)} changed {repo_paths.show(path)}{where}"
+
+
+def _ranges(lines: Sequence[Line], writers: set[Writer], earlier: bytes) -> Iterator[tuple[int, int]]:
+    """The first and last number of each block of the writers' lines that has changed since the content ``earlier``.
+
+    A removal counts as the line that follows it.
+    """
+    known = set(earlier.splitlines())
+    count = first = last = 0
+    is_changed = False
+    for line in (*lines, Line(b"")):
+        count += not line.removed_by
+        if not writers.isdisjoint(line.removed_by or line.added_by):
+            first = first or count + bool(line.removed_by)
+            last = max(first, count)
+            is_changed |= (line.text.rstrip(b"\r\n") in known) == bool(line.removed_by)
+        elif not line.removed_by:
+            if is_changed:
+                yield first, last
+            first, is_changed = 0, False
