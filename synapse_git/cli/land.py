@@ -89,7 +89,19 @@ def land(
             output.result(f"nothing to land: no worktree has commits that {repo_paths.show(main)} lacks")
         for note in notes:
             output.message(f"note: {note}")
+        if everything and outcomes and not dry_run:
+            output.result(_summary(outcomes, main))
     return EXIT_REFUSED if any(outcome.status is Status.FAILED for outcome in outcomes) else 0
+
+
+def _summary(outcomes: Sequence[Outcome], main: str) -> str:
+    """``2 landed, 1 failed (totals), 1 skipped (manual)``."""
+    labels = {Status.ALREADY: f"already in {repo_paths.show(main)}", Status.FAILED: "failed", Status.SKIPPED: "skipped"}
+    parts = [f"{sum(outcome.status is Status.LANDED for outcome in outcomes)} landed"]
+    for status, label in labels.items():
+        if names := [repo_paths.show(outcome.branch) for outcome in outcomes if outcome.status is status]:
+            parts.append(f"{len(names)} {label}" + ("" if status is Status.ALREADY else f" ({texts.few(names, 5)})"))
+    return ", ".join(parts)
 
 
 class _Report:

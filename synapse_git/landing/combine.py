@@ -9,7 +9,9 @@ from __future__ import annotations
 import os
 import shutil
 import tempfile
+from collections.abc import Sequence
 from enum import Enum, auto
+from typing import NamedTuple
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
@@ -63,9 +65,37 @@ class Method(Enum):
     SQUASH = auto()
 
 
-def combine(here: Checkout, steps: Steps, branch: Branch, main: Branch, method: Method) -> str:
-    """Move ``branch`` to a commit that contains ``main``, and return that. Raises: NotLanded, CheckoutError."""
+class Combined(NamedTuple):
+    """``changelogs``: those in which the new entries of both sides were kept."""
+
+    commit: str
+    changelogs: Sequence[str] = ()
+
+
+def combine(here: Checkout, steps: Steps, branch: Branch, main: Branch, method: Method) -> Combined:
+    """Move ``branch`` to a commit that contains ``main``. Raises: NotLanded, CheckoutError."""
     _protect_ignored(here, branch, main)
+    try:
+        return Combined(_run_git(here, steps, branch, main, method))
+    except NotLanded as failure:
+        if failure.reason is not Reason.CONFLICT:
+            raise
+        from synapse_git.landing import changelog_entries  # loads pygit2
+
+        expected = changelog_entries.mergeable(here, branch, main)
+        if expected.keys().isdisjoint(failure.paths):
+            raise
+    with_driver = steps.with_settings(changelog_entries.driver_settings(here, expected, steps.env))
+    commit = _run_git(here, with_driver, branch, main, method)
+    # Merging commit by commit must give what merging the branch as a whole does.
+    if paths := changelog_entries.differing(here, commit, expected):
+        put_back(steps, branch, commit)
+        raise _conflict(main, method, paths)
+    return Combined(commit, sorted(expected))
+
+
+def _run_git(here: Checkout, steps: Steps, branch: Branch, main: Branch, method: Method) -> str:
+    """Returns the branch's new commit. Raises: NotLanded."""
     given = {"base": main.commit, "tip": branch.commit, "ref": branch.ref}
     title = f"Merge branch '{branch.name}'"
     saved = f"{state.folder(here)}/saved-{os.urandom(4).hex()}.patch"
@@ -83,14 +113,18 @@ def combine(here: Checkout, steps: Steps, branch: Branch, main: Branch, method: 
         fix = f"Bring those edits back: git -C {texts.shell(branch.root)} apply --3way {texts.shell(saved)}"
         raise NotLanded(Reason.GIT, detail, fix)
     if paths := sorted(set(os.fsdecode(done.printed).split("\0")[:-1])):
-        verb = "rebase" if method is Method.REBASE else "merge"
-        raise NotLanded(
-            Reason.CONFLICT,
-            f"it conflicts with {main.shown} in {texts.few([*map(repo_paths.show, paths)], 10)}",
-            f"Resolve that on the branch, then land again: git {verb} {texts.shell_operand(main.name)}",
-            paths=paths,
-        )
+        raise _conflict(main, method, paths)
     raise NotLanded(Reason.GIT, f"Git could not combine it with {main.shown}", output=done.errors)
+
+
+def _conflict(main: Branch, method: Method, paths: Sequence[str]) -> NotLanded:
+    verb = "rebase" if method is Method.REBASE else "merge"
+    return NotLanded(
+        Reason.CONFLICT,
+        f"it conflicts with {main.shown} in {texts.few([*map(repo_paths.show, paths)], 10)}",
+        f"Resolve that on the branch, then land again: git {verb} {texts.shell_operand(main.name)}",
+        paths=paths,
+    )
 
 
 def put_back(steps: Steps, branch: Branch, combined: str) -> bool:

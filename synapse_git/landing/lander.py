@@ -137,7 +137,10 @@ class Lander:
         if method is Method.REBASE and apart.has_merges:
             method = Method.MERGE
             outcome.notes.append("it contains merges, whose resolutions a rebase would drop, so it is merged instead")
-        combined = combine.combine(self._here, own_steps, branch, main, method)
+        combined, changelogs = combine.combine(self._here, own_steps, branch, main, method)
+        outcome.notes += [
+            f"kept both its new entries and those of {main.shown} in {repo_paths.show(path)}" for path in changelogs
+        ]
         if method is Method.SQUASH and not branches.changes(self._here, main.commit, combined):
             # Main has it all. Like a rebase, leave the branch at main instead of making an empty commit.
             dropped = combine.put_back(own_steps, branch._replace(commit=main.commit), combined)

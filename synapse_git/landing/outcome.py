@@ -44,7 +44,7 @@ class NotLanded(Exception):
 
     def lines(self) -> list[str]:
         """What follows ``detail`` in a report."""
-        return [*(f"| {line}" for line in self.output), *filter(None, [self.fix])]
+        return [*(f"| {line}".rstrip() for line in self.output), *filter(None, [self.fix])]
 
 
 @dataclass

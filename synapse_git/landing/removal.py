@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import filecmp
 import os
+import re
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
 import psutil
 
-from synapse_git.base import process_table, repo_paths, texts
+from synapse_git.base import files, process_table, processes, repo_paths, texts
 from synapse_git.history import selection
 from synapse_git.landing import branches, uncommitted_files
 from synapse_git.landing.branches import Branch
@@ -19,9 +20,13 @@ from synapse_git.repo import checkout, git, refs
 from synapse_git.repo.checkout import Checkout
 
 _REMOVE = """
+if [ -n "$unlock" ]; then git worktree unlock "$root" || exit; fi
 if [ -n "$root" ]; then git worktree remove $force "$root" || exit; fi
 git update-ref -d "$ref" "$tip" || exit
 git config --remove-section "branch.$name" 2>/dev/null || true"""
+# Claude Code locks its worktree with a reason such as "claude session NAME (pid 123 start 456)".
+_PID = re.compile(rb"\bpid[ :=]+([1-9]\d{0,8})\b", re.IGNORECASE)
+_MAX_LOCK_BYTES = 4096
 
 
 def remove(here: Checkout, steps: Steps, branch: Branch, main: Branch, people: Sequence[str]) -> str:
@@ -33,7 +38,8 @@ def remove(here: Checkout, steps: Steps, branch: Branch, main: Branch, people: S
     # Untracked caches need --force, which would delete the repositories of submodules too.
     force = "" if os.path.lexists(f"{branch.root}/.gitmodules") else "--force"
     given = {"root": branch.root, "ref": branch.ref, "tip": branch.commit, "name": branch.name}
-    done = steps.run(here.common_dir, _REMOVE, **given, force=force)
+    unlock = "yes" if branch.root and _has_stale_lock(branch.root) else ""
+    done = steps.run(here.common_dir, _REMOVE, **given, force=force, unlock=unlock)
     return "" if done.ok else "".join(done.errors[:1]).removeprefix("fatal: ") or "Git refused"
 
 
@@ -42,7 +48,7 @@ def _in_use(here: Checkout, root: str, people: Sequence[str]) -> str:
         return "it is checked out in the repository's first worktree"
     if people:
         return f"{' and '.join(map(texts.said, people))} {'are' if people[1:] else 'is'} in its worktree"
-    if os.path.lexists(f"{checkout.at(root)}/locked"):
+    if os.path.lexists(f"{checkout.at(root)}/locked") and not _has_stale_lock(root):
         return f"its worktree is locked. Unlock it: git worktree unlock {texts.shell(root)}"
     if any(other != root and repo_paths.covers(root, other) for other in checkout.all_of(here.common_dir, os.environ)):
         return "another worktree lies inside its worktree"
@@ -52,6 +58,15 @@ def _in_use(here: Checkout, root: str, people: Sequence[str]) -> str:
             if repo_paths.covers(root, process.cwd()) and "--no-optional-locks" not in process.cmdline():
                 return f"{texts.said(process.name())} (PID {process.pid}) runs in its worktree"
     return ""
+
+
+def _has_stale_lock(root: str) -> bool:
+    """Does the worktree's lock name processes, and have they all ended? Any other lock is somebody's wish."""
+    try:
+        pids = _PID.findall(files.read(f"{checkout.at(root)}/locked", _MAX_LOCK_BYTES))
+    except OSError:
+        return False
+    return bool(pids) and not any(processes.is_running(int(pid), "") for pid in pids)
 
 
 def _has_work(root: str, main_root: str) -> str:

@@ -21,7 +21,9 @@ _LOCATING = ("GIT_DIR", "GIT_WORK_TREE", "GIT_COMMON_DIR", "GIT_INDEX_FILE", "GI
 # No command inherits the lock: a hook may start a daemon.
 _PRELUDE = 'git() { "$program" -c maintenance.auto=false -c submodule.recurse=false "$@" </dev/null; }'
 _TAIL_BYTES = 16_384
-_TAIL_LINES = 20
+# Without blank lines, and with them.
+_TAIL_LINES, _MAX_TAIL_LINES = 20, 40
+_MAX_LINE_CHARACTERS = 350
 
 
 class Done(NamedTuple):
@@ -41,6 +43,13 @@ class Steps:
 
     def acting_for(self, agent: str) -> Steps:
         return Steps({**self.env, "SYNAPSE_AGENT": agent}, self._lock)
+
+    def with_settings(self, settings: Mapping[str, str]) -> Steps:
+        """Steps whose Git has these settings too."""
+        env, count = dict(self.env), int(self.env.get("GIT_CONFIG_COUNT") or 0)
+        for number, (key, value) in enumerate(settings.items(), count):
+            env |= {f"GIT_CONFIG_KEY_{number}": key, f"GIT_CONFIG_VALUE_{number}": value}
+        return Steps(env | {"GIT_CONFIG_COUNT": str(count + len(settings))}, self._lock)
 
     def run(self, directory: str, script: str, **variables: str) -> Done:
         """Run ``script`` with these shell variables, which are never parsed as code."""
@@ -62,9 +71,12 @@ class Steps:
 
 
 def last_lines(file: IO[bytes]) -> list[str]:
-    """The end of a program's output, without colours, blank lines, or anything that a terminal would obey."""
+    """The end of a program's output, in its own layout, without colours or anything that a terminal would obey."""
     from click import unstyle
 
     file.seek(max(0, file.seek(0, 2) - _TAIL_BYTES))
     lines = unstyle(file.read().decode("utf-8", "replace")).expandtabs().splitlines()
-    return [texts.said(line.rstrip()) for line in lines if line.strip()][-_TAIL_LINES:]
+    filled = [number for number, line in enumerate(lines) if line.strip()][-_TAIL_LINES:]
+    filled = [number for number in filled if number > filled[-1] - _MAX_TAIL_LINES]
+    shown = lines[filled[0] : filled[-1] + 1] if filled else []
+    return [texts.said_indented(line, most=_MAX_LINE_CHARACTERS) for line in shown]

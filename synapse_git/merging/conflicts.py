@@ -14,9 +14,10 @@ from typing import NamedTuple
 
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import CheckoutError
-from synapse_git.merging import hunks, numbered_files, trial_merge, worktree_changes
+from synapse_git.history import sharing
+from synapse_git.merging import changelogs, hunks, numbered_files, trial_merge, worktree_changes
 from synapse_git.merging.hunks import Hunk
-from synapse_git.merging.trial_merge import Merged, Merger, NewCommit
+from synapse_git.merging.trial_merge import Entry, Merger, NewCommit
 from synapse_git.repo import checkout, git, refs
 from synapse_git.repo.checkout import Checkout
 
@@ -26,6 +27,7 @@ CHANGED, ADDED, DELETED, MOVED, NUMBERED = "changed", "added", "deleted", "moved
 
 _MERGING = ("MERGE_HEAD", "CHERRY_PICK_HEAD", "REVERT_HEAD", "rebase-merge", "rebase-apply")
 _DEADLINE_S = 120.0
+_FILE_MODE = 0o100644
 
 Lines = list[tuple[int, int]]
 
@@ -147,7 +149,7 @@ def find(here: Checkout, main: Side, sides: Sequence[Side], concerns: Callable[[
     with git.deadline(_DEADLINE_S), trial_merge.opened(here.root, here.common_dir, here.settings) as merger:
         known = _with_changes_committed(merger, [side for side in sides if not side.problem])
         with_main = []
-        for side, merged in zip(known, merger.merge([(side.commit, main.commit) for side in known]), strict=True):
+        for side, merged in zip(known, _merge(merger, [(side.commit, main.commit) for side in known]), strict=True):
             if isinstance(merged, str):
                 unknown.append(side._replace(problem=merged))
             else:
@@ -183,6 +185,32 @@ class _Ahead(NamedTuple):
     changes: dict[str, str]
 
 
+class _Merged(NamedTuple):
+    """A merge without the conflicts that `land` resolves. ``resolved``: those files, to be put into ``tree``."""
+
+    tree: str
+    conflicts: dict[str, dict[int, str]]
+    resolved: list[Entry]
+
+
+def _merge(merger: Merger, pairs: Sequence[tuple[str, str]]) -> Iterator[_Merged | str]:
+    """`Merger.merge`, which also keeps the entries that both sides add to a changelog."""
+    for merged in merger.merge(pairs):
+        if isinstance(merged, str):
+            yield merged
+            continue
+        conflicts, resolved = dict(merged.conflicts), []
+        for path, stages in merged.conflicts.items():
+            if _kind(stages) == CHANGED and sharing.is_changelog(path):
+                base, ours, theirs = merger.read([stages[1], stages[2], stages[3]])
+                if base is None or ours is None or theirs is None:
+                    continue
+                if (content := changelogs.with_both_entries(base, theirs, ours)) is not None:
+                    resolved.append(Entry(path, _FILE_MODE, content))
+                    del conflicts[path]
+        yield _Merged(merged.tree, conflicts, resolved)
+
+
 def _with_changes_committed(merger: Merger, sides: Sequence[Side]) -> list[Side]:
     commits = [
         NewCommit([side.commit], entries=worktree_changes.entries(side.root, side.changes, merger.read_one))
@@ -193,8 +221,10 @@ def _with_changes_committed(merger: Merger, sides: Sequence[Side]) -> list[Side]
     return [side._replace(commit=next(ids)) if side.changes else side for side in sides]
 
 
-def _ahead(merger: Merger, main: Side, with_main: Sequence[tuple[Side, Merged]]) -> list[_Ahead]:
-    commits = merger.commit([NewCommit([main.commit, side.commit], merged.tree) for side, merged in with_main])
+def _ahead(merger: Merger, main: Side, with_main: Sequence[tuple[Side, _Merged]]) -> list[_Ahead]:
+    commits = merger.commit(
+        [NewCommit([main.commit, side.commit], merged.tree, merged.resolved) for side, merged in with_main]
+    )
     changed = merger.changed([(main.commit, commit) for commit in commits])
     ahead = []
     for (side, merged), commit, paths in zip(with_main, commits, changed, strict=True):
@@ -207,7 +237,7 @@ def _ahead(merger: Merger, main: Side, with_main: Sequence[tuple[Side, Merged]])
 def _between_sides(merger: Merger, ahead: Sequence[_Ahead], concerns: Callable[[Side], bool]) -> Iterator[_Clash]:
     pairs = [(a, b) for a, b in combinations(ahead, 2) if concerns(a.side) or concerns(b.side)]
     pairs = [(a, b) for a, b in pairs if a.paths.meet(b.paths)]
-    for (a, b), merged in zip(pairs, merger.merge([(a.commit, b.commit) for a, b in pairs]), strict=True):
+    for (a, b), merged in zip(pairs, _merge(merger, [(a.commit, b.commit) for a, b in pairs]), strict=True):
         if isinstance(merged, str):
             names = " and ".join(one.side.branch or one.side.root for one in (a, b))
             raise CheckoutError(f"cannot merge {names}: {merged}")

@@ -1,5 +1,6 @@
 """`synapse-git land` as the person runs it."""
 
+import os
 import subprocess
 
 import pytest
@@ -263,3 +264,20 @@ def test_it_lands_with_sha_256_and_reftable(account):
     bad = project.branch("bad")
     assert project.land("--squash", "bad").code == 1
     assert (project.files(), project.status(bad)) == ({"base.txt", "one.txt", "two.txt"}, "## bad")
+
+
+def test_the_output_of_tests_keeps_its_layout(project):
+    project.branch("one")
+    project.tests(r"test ! -e one.txt || { printf 'Error\n\n    assert 1 == 2\n\t\033[31m^\033[0m\n\n'; false; }")
+    assert project.outcome("one")["output"] == ["Error", "", "    assert 1 == 2", "        ^"]
+
+
+def test_only_a_lock_that_names_an_ended_process_is_removed_with_its_worktree(project):
+    ended = subprocess.Popen(["true"])
+    ended.wait()
+    reasons = {"ended": f"session (pid {ended.pid} start 1)", "running": f"session (pid {os.getpid()})", "wish": "keep"}
+    roots = {name: project.branch(name) for name in reasons}
+    for name, reason in reasons.items():
+        project.sh(f"git worktree lock --reason '{reason}' {roots[name]}")
+    assert project.land("--all", "--remove").out.count("its worktree is locked") == 2
+    assert [name for name, root in roots.items() if root.exists()] == ["running", "wish"]

@@ -7,10 +7,10 @@ from collections.abc import Sequence
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.repo_paths import from_wire
-from synapse_git.history import line_owners
+from synapse_git.history import line_owners, sharing
 from synapse_git.history.recorder import Recorder
 from synapse_git.history.records import FileState
-from synapse_git.merging import hunks
+from synapse_git.merging import changelogs, hunks
 from synapse_git.repo import checkout, guard_settings
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.scene import Guard
@@ -44,7 +44,7 @@ class WorktreeNotices:
         for path in self._work.files(here, paths):
             ours = recorder.store.file(recorder.id, path)
             for other, theirs in self._work.elsewhere(here, path):
-                if ours and _conflict(recorder, ours, other, theirs):
+                if ours and _conflict(path, recorder, ours, other, theirs):
                     tree = self._checkouts.at(other.tree.root).outer.tree()
                     self._tell_conflict(agent, here, tree, other.tree.root, [path])
 
@@ -74,7 +74,7 @@ class WorktreeNotices:
         self._notices.add(agent, text)
 
 
-def _conflict(recorder: Recorder, ours: FileState, other: Recorder, theirs: FileState) -> bool:
+def _conflict(path: str, recorder: Recorder, ours: FileState, other: Recorder, theirs: FileState) -> bool:
     """Would two uncommitted versions of a file conflict? If their bases differ, only a trial merge can tell."""
     if ours.ignored or ours.base != theirs.base or ours.copy.blob == theirs.copy.blob:
         return False
@@ -83,4 +83,6 @@ def _conflict(recorder: Recorder, ours: FileState, other: Recorder, theirs: File
         return True
     base = b"".join(line.text for line in our_lines if not line.added_by)
     our_text, their_text = (b"".join(line_owners.current(lines)) for lines in (our_lines, their_lines))
+    if sharing.is_changelog(path) and changelogs.with_both_entries(base, our_text, their_text) is not None:
+        return False
     return bool(hunks.clashes(base, our_text, their_text))

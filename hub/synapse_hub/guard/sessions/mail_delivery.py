@@ -18,8 +18,8 @@ from synapse_hub.service.services import Services
 
 _MAX_MESSAGES = 5
 _MAX_CHARACTERS = 1000
-_MAX_REPORT_LINES = 30
-_MAX_MESSAGE_TOKENS = 1000
+_MAX_REPORT_LINES = 50
+_MAX_MESSAGE_TOKENS = 1600
 # For the line that says how many more wait.
 _LAST_LINE_TOKENS = 15
 
@@ -83,7 +83,7 @@ def _in_words(message: Message) -> _Shown:
     sent = message.sent
     if _is_report(message):
         lines = sent.body.splitlines()
-        body = "\n> ".join(texts.said(line) for line in lines[:_MAX_REPORT_LINES])
+        body = "\n> ".join(texts.said_indented(line) for line in lines[:_MAX_REPORT_LINES])
         is_short = len(lines) <= _MAX_REPORT_LINES
     else:
         body, is_short = texts.said(sent.body, most=_MAX_CHARACTERS), len(sent.body) <= _MAX_CHARACTERS
