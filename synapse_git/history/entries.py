@@ -15,6 +15,7 @@ from synapse_git.history.line_matching import is_significant, unwrapped
 from synapse_git.history.line_owners import Undone
 from synapse_git.history.other_files import OtherFiles
 from synapse_git.history.records import Copy, Entry, FileState
+from synapse_git.history.rewinds import REWIND
 from synapse_git.history.store import Store
 from synapse_git.history.survival import Survival
 
@@ -71,6 +72,8 @@ class Entries:
 
     def _with_losses(self, entry: Entry, draft: Draft, old: FileState, *, put_back: bool) -> Entry:
         one, lost, survival = draft.reading, draft.undone, self._survival
+        if draft.cause.reason == REWIND:  # the person has asked for it, so only other agents can lose something
+            lost = [hunk for hunk in lost if any(owner.agents for owner in hunk.owners)]
         reset = not one.mode or one.clean
         removal = reset or put_back or draft.overwritten
         stash, stashed = "", list[Undone]()

@@ -1,6 +1,7 @@
 """Bring the history of one checkout up to date: find what changed, and store it.
 
-A file passes through `reading`, `shares`, `drafts`, `uncopied`, `returns`, `copies` and `entries`, in that order.
+A file passes through `reading`, `shares`, `drafts`, `uncopied`, `returns`, `git_returns`, `copies` and `entries`,
+in that order.
 """
 
 from __future__ import annotations
@@ -12,15 +13,18 @@ from collections.abc import Callable, Collection, Iterator
 from msgspec.structs import replace
 
 from synapse_git.base import texts
-from synapse_git.history import entries, returns, shares, uncopied
+from synapse_git.history import entries, returns, rewinds, shares, uncopied
 from synapse_git.history.copies import Copier
 from synapse_git.history.drafts import Draft, draft, recorded_content
 from synapse_git.history.entries import Change, Entries
 from synapse_git.history.file_owners import Owned
 from synapse_git.history.git_objects import GITLINK
+from synapse_git.history.git_returns import GitReturns
+from synapse_git.history.merge_result import MergeResult
 from synapse_git.history.other_files import OtherFiles
-from synapse_git.history.reading import Reader, Reading, has_content
+from synapse_git.history.reading import Reader, Reading
 from synapse_git.history.records import FileState
+from synapse_git.history.stashes import Stashes
 from synapse_git.history.store import FileSet, Store, Worktree
 from synapse_git.history.survival import Survival
 from synapse_git.history.working_tree import WorkingTree
@@ -33,7 +37,6 @@ __all__ = ["Cause", "CauseOf", "Change", "Recorder"]
 _SCAN_ABOVE = 500
 # A file that is being written grows in multiples of this.
 _PAGE_BYTES = 4096
-_OPERATIONS = ("MERGE_HEAD", "CHERRY_PICK_HEAD", "REVERT_HEAD", "REBASE_HEAD")
 
 CauseOf = Callable[[Reading], Cause]
 
@@ -47,6 +50,7 @@ class Recorder:
         self.tree = tree
         self.head = worktree.head
         self._copier = Copier(store, tree)
+        self._stashes = Stashes(tree)
         # Files that an edit tool was still writing. The next pass reads them again.
         self._half_written: set[str] = set()
 
@@ -62,6 +66,7 @@ class Recorder:
         """
         if not self.tree.exists():
             return self._record_gone(cause_of)
+        self._stashes.look()
         head = refs.head(self.tree.git_dir)
         paths = None if touched is None else self._candidates({*touched, *named, *self._half_written}, head)
         ignored = None
@@ -97,17 +102,20 @@ class Recorder:
         self._half_written.difference_update(paths)
         states = {path: self.store.file(self.id, path) for path in paths}
         readings = reader.read(states, ignored, lambda one: self._skip_half_written(one, cause_of))
-        merged = self._merge_result() if readings else ""
+        merged = MergeResult.of(self.tree) if readings else None
+        git_returns = GitReturns(self.store, self.tree, self._stashes, self.head, head)
         changes: list[Change] = []
         drafts = []
         for reading in readings:
             steps = shares.divided(reading, self._cause(reading, cause_of, merged), self.store.blobs, reader)
             for version, cause in steps[:-1]:
                 version.old = reading.old
-                changes += self._save([draft(version, cause, self.store.blobs, reader)], survival, self.head)
+                changes += self._save(
+                    [draft(version, cause, self.store.blobs, reader)], survival, git_returns, self.head
+                )
                 reading.old = self.store.file(self.id, reading.path)
             drafts.append(draft(*steps[-1], self.store.blobs, reader))
-        return [*changes, *self._save(drafts, survival, head)]
+        return [*changes, *self._save(drafts, survival, git_returns, head)]
 
     def _skip_half_written(self, one: Reading, cause_of: CauseOf) -> None:
         """Read a file as unchanged while an edit tool has truncated it and not finished writing.
@@ -133,7 +141,8 @@ class Recorder:
             if not os.path.lexists(self.tree.full(path)):
                 reading = Reading(path, old, None, time.time(), ignored=old.ignored, clean=True)
                 drafts.append(draft(reading, cause_of(reading), self.store.blobs, None))
-        return self._save(drafts, None, self.head) if drafts else []
+        git_returns = GitReturns(self.store, self.tree, self._stashes, self.head, self.head)
+        return self._save(drafts, None, git_returns, self.head) if drafts else []
 
     def _candidates(self, touched: set[str], head: str) -> set[str] | None:
         """The files that ``touched`` and a move of HEAD stand for; None if a scan is the better way."""
@@ -162,27 +171,19 @@ class Recorder:
                 if not self.tree.is_nested(directory, head):
                     yield from (inner for inner, _ in self.tree.listing(directory))
 
-    def _merge_result(self) -> str:
-        """While an operation waits for its author: the tree that Git wrote into the checkout."""
-        git_dir = self.tree.git_dir
-        tree = refs.pseudo_ref(git_dir, "AUTO_MERGE")
-        return tree if tree and any(refs.exists(git_dir, name) for name in _OPERATIONS) else ""
+    def _cause(self, one: Reading, cause_of: CauseOf, merged: MergeResult | None) -> Cause:
+        cause = rewinds.recognized(self.store, self.id, self.tree, one, cause_of(one))
+        return merged.cause(one, cause) if merged else cause
 
-    def _cause(self, one: Reading, cause_of: CauseOf, merged: str) -> Cause:
-        cause = cause_of(one)
-        if not merged or one.clean:
-            return cause
-        result = self.tree.objects.entry(merged, one.path)
-        untouched = has_content(result, one.stored) if result else not one.mode and bool(one.base)
-        return cause._replace(writer=replace(cause.writer, how="git"), divide=None) if untouched else cause
-
-    def _save(self, drafts: list[Draft], survival: Survival | None, head: str) -> list[Change]:
+    def _save(self, drafts: list[Draft], survival: Survival | None, git_returns: GitReturns, head: str) -> list[Change]:
         uncopied.find_losses(drafts, self.tree, self.store.blobs)
         changed = [one for one in drafts if one.changed]
         returns.follow_moves([one for one in drafts if GITLINK not in (one.old.mode, one.new.mode)])
-        returning = returns.Returns(self.store, self.id)
+        returning = returns.Returns(self.store, self.id, self.tree)
         for one in changed:
             returning.follow(one)
+        for one in drafts:
+            git_returns.follow(one)
         states = self._copier.states(drafts)
         branch = texts.said(refs.branch(self.tree.git_dir), most=None) if survival and drafts else ""
         others = OtherFiles(self.store, self.id, {one.path for one in drafts if one.changed or one.reading.clean})
@@ -192,6 +193,7 @@ class Recorder:
             returning.save()
             for one, state, change in zip(drafts, states, changes, strict=True):
                 self.store.put_file(self.id, one.path, state)
+                git_returns.note_committed(one, state)
                 if change and entries.is_worth_keeping(one, change.entry):
                     self.store.put_entry(self.id, change.path, change.entry)
             self.store.synced(self.id, head)

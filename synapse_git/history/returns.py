@@ -1,4 +1,7 @@
-"""Lines keep their owners when they move to another file, or come back from the stash or from a loss."""
+"""Lines keep their owners when they move to another file, or come back from the stash or from a loss.
+
+A line that somebody types again is its typist's.
+"""
 
 from __future__ import annotations
 
@@ -13,9 +16,10 @@ from synapse_git.history.drafts import Draft
 from synapse_git.history.line_matching import is_significant
 from synapse_git.history.line_owners import Undone
 from synapse_git.history.records import Copy
+from synapse_git.history.rewinds import REWIND
 from synapse_git.history.store import Status, Store, Stored
 from synapse_git.history.survival import divide
-from synapse_git.history.working_tree import git_mode
+from synapse_git.history.working_tree import WorkingTree, git_mode
 from synapse_git.history.writers import NOBODY
 
 # Earlier removals whose lines are looked for when a file gains some: from that path, and lately from any other.
@@ -52,10 +56,11 @@ def follow_moves(drafts: Sequence[Draft]) -> None:
 class Returns:
     """For one pass over a worktree. ``reduced``: earlier entries by id, each without the lines that are back."""
 
-    def __init__(self, store: Store, worktree: int) -> None:
+    def __init__(self, store: Store, worktree: int, tree: WorkingTree) -> None:
         self.reduced: dict[int, Stored] = {}
         self._store = store
         self._worktree = worktree
+        self._tree = tree
         self._recent: list[Stored] | None = None
 
     def follow(self, draft: Draft) -> None:
@@ -63,10 +68,11 @@ class Returns:
         earlier = [*self._earlier(draft.path)]
         if not earlier:
             return
-        if undo := next((stored for stored in earlier if _is_reversed(stored, draft)), None):
+        added, removed = file_owners.fresh_change(draft.owned, draft.new)
+        undo = next((stored for stored in earlier if _is_reversed(stored, draft)), None)
+        if undo and not _is_typed_over_undo(draft, added, removed):
             self._reverse(undo, draft)
             return
-        added, removed = file_owners.fresh_change(draft.owned, draft.new)
         is_put_back = any(one.path == draft.path and _has_content(draft, one.entry.before) for one in earlier)
         for stored in earlier:
             stored = self.reduced.get(stored.id, stored)
@@ -117,10 +123,31 @@ class Returns:
             self.reduced[stored.id] = stored._replace(entry=rest, status=stored.status if is_open else Status.CLOSED)
         else:
             return
-        if put_back or entry.stashed or entry.victims:
-            # Both have added a line that an agent writes again with its own tool.
+        if (put_back or entry.stashed or entry.victims) and not self._is_typed(draft, stored, back):
+            # An agent that repairs its damage with an edit tool shares the line with its owner.
             also = frozenset({draft.cause.writer}) if draft.cause.exact else NOBODY
             draft.returned += [replace(hunk, owners=hunk.owners | also) for hunk in back]
+
+    def _is_typed(self, draft: Draft, stored: Stored, back: Sequence[Undone]) -> bool:
+        """Are the lines ``back``, which ``stored`` took out, written anew and not brought back?
+
+        Where nothing else tells, one line was typed, and several come from a copy or from an editor's undo.
+        """
+        entry, writer = stored.entry, draft.cause.writer
+        if not _may_be_typed(draft):
+            return False
+        if entry.stashed:
+            return is_typed_over_stash(self._tree, draft, back, since=entry.at)
+        is_one_line, was_deleted = _is_one_line(back), not entry.after.mode
+        if was_deleted and draft.reading.base:  # nobody types a committed file again
+            return False
+        if not entry.victims:  # its owner has discarded it
+            return draft.cause.exact or is_one_line or not (writer.agents or was_deleted)
+        # The person's commit hooks put back what they have set aside before that is reported.
+        is_at_once = stored.status is Status.UNREPORTED or stored.path != draft.path
+        if writer.overlaps(entry.writer) and (writer.agents or is_at_once):
+            return False
+        return draft.cause.exact or (is_one_line and not was_deleted)
 
     def _earlier(self, path: str) -> Iterator[Stored]:
         yield from self._store.returnable(self._worktree, path, _MAX_RETURNING)
@@ -129,6 +156,31 @@ class Returns:
             found = self._store.unstashed_removals(self._worktree, after=since, limit=_MAX_RETURNING)
             self._recent = [stored for stored in found if stored.entry.victims]
         yield from (stored for stored in self._recent if stored.path != path)
+
+
+def is_typed_over_stash(tree: WorkingTree, draft: Draft, change: Sequence[Undone], *, since: float) -> bool:
+    """Has the writer typed a ``change`` that a stash entry has too? Git would have written the index ``since`` then."""
+    if draft.cause.exact:
+        return True
+    if not _may_be_typed(draft) or not draft.reading.base:  # Git restores untracked files without the index
+        return False
+    return _is_one_line(change) and not tree.index_was_written(since=min(since, draft.reading.changed_at))
+
+
+def _is_typed_over_undo(draft: Draft, added: Counter[bytes], removed: Counter[bytes]) -> bool:
+    change = Undone(NOBODY, tuple(added.elements()), tuple(removed.elements()))
+    return _may_be_typed(draft) and (draft.cause.exact or _is_one_line([change]))
+
+
+def _may_be_typed(draft: Draft) -> bool:
+    return draft.new.texts is not None and not draft.cause.restores and draft.cause.reason != REWIND
+
+
+def _is_one_line(change: Sequence[Undone]) -> bool:
+    """Does it add, remove or replace at most one line?"""
+    added = [text for hunk in change for text in hunk.added]
+    removed = [text for hunk in change for text in hunk.removed]
+    return all(sum(is_significant(text) and text[:1] != b"\0" for text in side) <= 1 for side in (added, removed))
 
 
 def _is_reversed(stored: Stored, draft: Draft) -> bool:

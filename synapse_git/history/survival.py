@@ -5,7 +5,6 @@ Refs of other tools, such as jj's or those of checkpoints, do not count: users d
 
 from __future__ import annotations
 
-import re
 import stat
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
@@ -17,10 +16,10 @@ from synapse_git.history import line_matching
 from synapse_git.history.file_owners import content_of
 from synapse_git.history.git_objects import GITLINK, TreeEntry
 from synapse_git.history.line_owners import Undone
+from synapse_git.history.stashes import MAX_STASHES, Commit, read_commit
 from synapse_git.history.working_tree import WorkingTree
 from synapse_git.repo import git, uncommitted
 
-_MAX_STASHES = 20
 _MAX_COMMITS = 30
 # Commits have whole seconds.
 _DATE_STEP_S = 2.0
@@ -31,15 +30,6 @@ class Divided(NamedTuple):
 
     found: list[Undone]
     missing: list[Undone]
-
-
-class _Commit(NamedTuple):
-    """``untracked``: for an entry of the stash, the commit that holds its untracked files."""
-
-    id: str
-    at: float
-    parent: str
-    untracked: str
 
 
 def divide(hunks: Iterable[Undone], added: Counter[bytes], removed: Counter[bytes]) -> Divided:
@@ -70,7 +60,7 @@ class Survival:
         self._old_head = old_head
         self._head = head
         # An entry may be popped between the reading of a file and the search for its lines.
-        self._stashes_before = tree.stashes()[:_MAX_STASHES]
+        self._stashes_before = tree.stashes()[:MAX_STASHES]
 
     def in_stash(self, path: str, hunks: Sequence[Undone], whole: bytes = b"") -> tuple[str, Divided]:
         """The newest entry of the stash that has some of ``hunks``, and which ones.
@@ -78,7 +68,7 @@ class Survival:
         ``whole``: the `Content.whole` that had them. A version with that content has them all, also moved lines.
         """
         for commit in self._stashes:
-            entry = self._entry(commit, path)
+            entry = commit.entry(self._tree.objects, path)
             if entry == self._tree.objects.entry(commit.parent, path):
                 continue
             there = self._parts(entry)
@@ -109,7 +99,7 @@ class Survival:
         """
         rest, seen = list(hunks), set[object]()
         for commit in self._commits():
-            entry = self._entry(commit, path)
+            entry = commit.entry(self._tree.objects, path)
             # An older commit lacks a line because it never had it, not because the removal was committed.
             recent = commit.at >= since - _DATE_STEP_S
             if (entry, recent) in seen:
@@ -127,9 +117,6 @@ class Survival:
                 return []
         return rest
 
-    def _entry(self, commit: _Commit, path: str) -> TreeEntry | None:
-        return self._tree.objects.entry(commit.id, path) or self._tree.objects.entry(commit.untracked, path)
-
     def _parts(self, entry: TreeEntry | None) -> Counter[bytes] | None:
         """None if the file is too large."""
         if entry is None or entry.mode == GITLINK or stat.S_ISDIR(entry.mode):
@@ -138,17 +125,17 @@ class Survival:
         return None if raw is None else content_of(raw, entry.mode).parts()
 
     @cached_property
-    def _stashes(self) -> list[_Commit]:
-        listed = dict.fromkeys([*self._tree.stashes()[:_MAX_STASHES], *self._stashes_before])
+    def _stashes(self) -> list[Commit]:
+        listed = dict.fromkeys([*self._tree.stashes()[:MAX_STASHES], *self._stashes_before])
         return [self._read(commit) for commit in listed]
 
-    def _commits(self) -> Iterator[_Commit]:
+    def _commits(self) -> Iterator[Commit]:
         if self._head and self._head != self._old_head:
             yield self._read(self._head)
         yield from self._recent
 
     @cached_property
-    def _recent(self) -> list[_Commit]:
+    def _recent(self) -> list[Commit]:
         """The commits that HEAD has gained, and the tips of the most recent branches."""
         root, limit = self._tree.root, _MAX_COMMITS
         tips = ["for-each-ref", f"--count={limit}", "--sort=-committerdate", "--format=%(objectname)"]
@@ -158,15 +145,11 @@ class Survival:
             listed += uncommitted.ask(root, gained)
         return [self._read(commit) for commit in dict.fromkeys(listed.decode("ascii").split())]
 
-    def _read(self, commit: str) -> _Commit:
-        raw = self._tree.objects.read(commit, 1 << 30)
-        if raw is None:
-            raise git.GitFailed(f"Git cannot read the commit {commit} in {self._tree.common_dir}")
-        header = raw.partition(b"\n\n")[0]
-        parents = [one.decode() for one in re.findall(rb"(?m)^parent (\w+)$", header)]
-        date = re.search(rb"(?m)^committer .* (\d+) \S+$", header)
-        first, _, third, *_ = *parents, "", "", ""
-        return _Commit(commit, float(date[1]) if date else 0.0, first, third)
+    def _read(self, name: str) -> Commit:
+        commit = read_commit(self._tree.objects, name)
+        if commit is None:
+            raise git.GitFailed(f"Git cannot read the commit {name} in {self._tree.common_dir}")
+        return commit
 
 
 def _fingerprints(parts: Counter[bytes]) -> Counter[bytes]:

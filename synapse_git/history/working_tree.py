@@ -106,6 +106,11 @@ class WorkingTree:
                 found.append(files.read(f"{self.git_dir}/{directory}/autostash", 100).decode("latin-1").strip())
         return [*filter(_COMMIT_ID.fullmatch, found), *refs.stash(self.common_dir)]
 
+    def index_was_written(self, *, since: float) -> bool:
+        """Has Git written the index since that Unix time, or is it about to? It does at each checkout of a file."""
+        index = f"{self.git_dir}/index"
+        return os.path.exists(f"{index}.lock") or files.written_at(index) >= since
+
     def between(self, old: str, new: str) -> list[str]:
         """The paths that differ between two commits."""
         output = uncommitted.ask(self.root, ["diff-tree", "-r", "-z", "--name-only", "--no-renames", old, new, "--"])

@@ -5,6 +5,7 @@ from contextlib import closing
 import pytest
 
 from synapse_git.history import moved_repository
+from tests.history.recorded_checkout import RecordedCheckout
 
 
 @pytest.fixture
@@ -16,3 +17,13 @@ def place(box, monkeypatch):
     with closing(moved_repository.open_store(box.env, str(box.cwd / ".git"), "")) as store:
         store.worktree(str(box.cwd))
     return box.cwd
+
+
+@pytest.fixture
+def here(box, monkeypatch):
+    """A `RecordedCheckout` with the committed files ``a`` and ``b``."""
+    for name, value in box.env.items():
+        monkeypatch.setenv(name, value)
+    checkout = RecordedCheckout(box)
+    yield checkout
+    checkout.driver.close()

@@ -5,52 +5,12 @@ from __future__ import annotations
 import pytest
 
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
-from synapse_git.history import line_owners
 from synapse_git.history.writers import Cause, Writer, names
-from tests.history.drivers import InProcess
 
 
-class Checkout:
-    def __init__(self, box):
-        self._box = box
-        self.root = box.cwd / "repo"
-        box.done("git", "init", "-q", self.root)
-        self.sh("printf 'first\\nsecond\\nthird\\n' >a; echo other >b; git add .; git commit -qm base")
-        self.driver = InProcess(box, self.root)
-
-    def sh(self, script):
-        self._box.done("sh", "-ec", script, cwd=self.root)
-
-    def by(self, agent, script, *, exact=False):
-        self.sh(script)
-        self.driver.record(Cause(Writer((agent,)), exact=exact))
-
-    def state(self, path):
-        return self.driver.store.file(self.driver.recorder.id, path)
-
-    def owners(self, path):
-        return names(state.ownership.owners) if (state := self.state(path)) else []
-
-    def of(self, agent, path):
-        lines = self.driver.recorder.owned(self.state(path)).lines
-        return b"".join(line_owners.with_only(lines, lambda writer: writer.may_be(agent))).decode()
-
-    def lost(self):
-        """The open losses: path and owner."""
-        entries = self.driver.store.removals()
-        return sorted({(one.path, name) for one in entries for name in names(one.entry.victims)})
-
-
-@pytest.fixture
-def here(box):
-    made = Checkout(box)
-    yield made
-    made.driver.close()
-
-
-def test_a_line_that_two_writers_added_belongs_to_both(here):
+def test_a_line_that_its_destroyer_writes_again_belongs_to_both(here):
     here.by("ana", "echo 'import os' >>a")
-    here.by("cy", "git stash -q")
+    here.by("ben", "git checkout -q a")
     here.by("ben", "echo 'import os' >>a", exact=True)
     assert here.of("ana", "a") == here.of("ben", "a") == "first\nsecond\nthird\nimport os\n"
 
@@ -132,7 +92,7 @@ def test_of_a_dropped_stash_only_what_has_not_come_back_is_lost(here):
     here.by("ben", "echo ben >>a")
     here.by("cy", "git stash -q")
     here.by("cy", "echo ana >>a; git stash drop -q")
-    assert (here.owners("a"), here.lost()) == (["ana"], [("a", "ben")])
+    assert (here.owners("a"), here.lost()) == (["cy"], [("a", "ben")])
 
 
 def test_removing_a_line_whose_removal_was_stashed_is_ones_own_work(here):

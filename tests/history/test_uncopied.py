@@ -4,7 +4,6 @@ import pytest
 
 from synapse_git.history import losses
 from synapse_git.history.recover import Archive
-from tests.history.test_recorder import Checkout
 
 LIMIT = 20_000
 LARGE = f"head -c {LIMIT + 5000} /dev/urandom"
@@ -12,13 +11,11 @@ CLONE = "git clone -q . inner"
 
 
 @pytest.fixture
-def here(box, monkeypatch):
+def here(here, monkeypatch):
     for module in ("reading", "drafts"):
         monkeypatch.setattr(f"synapse_git.history.{module}.HISTORY_MAX_FILE_BYTES", LIMIT)
-    checkout = Checkout(box)
-    checkout.sh("printf 'vendor\\nbuild\\n*.log\\n' >.git/info/exclude")
-    yield checkout
-    checkout.driver.close()
+    here.sh("printf 'vendor\\nbuild\\n*.log\\n' >.git/info/exclude")
+    return here
 
 
 def listed(here):

@@ -14,6 +14,7 @@ from synapse_git.base.errors import CheckoutError, SynapseError
 from synapse_git.history import losses, versions
 from synapse_git.history.attribution import EDIT
 from synapse_git.history.losses import Loss
+from synapse_git.history.rewinds import REWIND
 from synapse_git.history.store import Status, Stored
 from synapse_git.history.write_back import replacer_for, write_back
 from synapse_git.repo import checkout, guard_settings
@@ -102,7 +103,7 @@ class LossReports:
         how = f" ({loss.reason})" if loss.reason else ""
         caution = _SAVED_OVER if _was_saved_over(loss) else ""
         self._tell(listeners, loss, f"{by} has taken away your uncommitted work in {loss.files()}{how}. {caution}{way}")
-        if listeners or not self._had_yes(loss.writer.agents, loss.at):
+        if loss.reason != REWIND and (listeners or not self._had_yes(loss.writer.agents, loss.at)):
             self._tell_causer(loss, listeners, way, restored=restored)
         self._log(loss, restored=restored)
 
@@ -123,7 +124,7 @@ class LossReports:
         """Put it all back, if the policy says so and an agent's command took it, and nothing has happened since."""
         entries = [stored.entry for stored in loss.entries]
         if not loss.writer.agents or any(
-            entry.reason == EDIT or entry.writer.seen or entry.rebased for entry in entries
+            entry.reason in (EDIT, REWIND) or entry.writer.seen or entry.rebased for entry in entries
         ):
             return False
         # Entries are newest first. A file may have lost work in several steps.

@@ -1,0 +1,40 @@
+"""A repository whose changes are recorded in the test's own process, each with the writer that the test names."""
+
+from synapse_git.history import line_owners
+from synapse_git.history.writers import Cause, Writer, names
+from tests.history.drivers import InProcess
+
+
+class RecordedCheckout:
+    def __init__(self, box):
+        self._box = box
+        self.root = box.cwd / "repo"
+        box.done("git", "init", "-q", self.root)
+        self.sh("printf 'first\\nsecond\\nthird\\n' >a; echo other >b; git add .; git commit -qm base")
+        self.driver = InProcess(box, self.root)
+
+    def sh(self, script):
+        self._box.done("sh", "-ec", script, cwd=self.root)
+
+    def by(self, agent, script, *, exact=False):
+        self.sh(script)
+        self.driver.record(Cause(Writer((agent,)), exact=exact))
+
+    def by_person(self, script):
+        self.sh(script)
+        self.driver.record(Cause())
+
+    def state(self, path):
+        return self.driver.store.file(self.driver.recorder.id, path)
+
+    def owners(self, path):
+        return names(state.ownership.owners) if (state := self.state(path)) else []
+
+    def of(self, agent, path):
+        lines = self.driver.recorder.owned(self.state(path)).lines
+        return b"".join(line_owners.with_only(lines, lambda writer: writer.may_be(agent))).decode()
+
+    def lost(self):
+        """The open losses: path and owner."""
+        entries = self.driver.store.removals()
+        return sorted({(one.path, name) for one in entries for name in names(one.entry.victims)})
