@@ -90,7 +90,7 @@ class Nothing(_Exact):
 
 ANSWERS: dict[str, dict[str, type[_Exact]]] = {
     "claude": {"PreToolUse": ClaudeBefore}
-    | dict.fromkeys(("SessionStart", "PostToolUse", "PostToolUseFailure"), ClaudeTold),
+    | dict.fromkeys(("SessionStart", "UserPromptSubmit", "PostToolUse", "PostToolUseFailure"), ClaudeTold),
     "codex": {"PreToolUse": CodexBefore, "SessionStart": ClaudeTold, "PostToolUse": ClaudeTold},
     "gemini": {"BeforeTool": GeminiBefore, "SessionStart": ClaudeTold, "AfterTool": ClaudeTold},
     "cursor": {"preToolUse": CursorBefore, "sessionStart": CursorTold, "postToolUse": CursorTold},

@@ -94,7 +94,7 @@ class AgentHooks:
             return encode(self._before_tool(run, hook, dialect))
         if event.moment is Moment.AFTER:
             self._calls.end(run)
-        news = self._news.collect(run) if event.moment in (Moment.START, Moment.AFTER) else []
+        news = self._news.collect(run)
         return encode(dialect.tell("\n".join(news), event_name) if news else dialect.proceed(event.moment))
 
     def _look_up(self, event: AgentEvent, hook: HookCall, dialect: Dialect) -> HookRun:
