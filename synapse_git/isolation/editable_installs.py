@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import os
 import re
+from collections.abc import Mapping
 from contextlib import suppress
 from typing import NamedTuple
 
+from synapse_git.base import hub_process
 from synapse_git.isolation import mirror
 
 _IMPORT = ("import ", "import\t")
@@ -26,6 +28,18 @@ class StartupFiles(NamedTuple):
     @property
     def paths_in_code(self) -> list[str]:
         return [path for text in self.code.values() for path in _QUOTED_PATH.findall(text)]
+
+
+def prefixes_in_use(env: Mapping[str, str], program: str = "python") -> list[str]:
+    """The virtualenvs and installations of Python that ``program`` may use with ``env``."""
+    folders = [folder for folder in env.get("PATH", "").split(":") if folder.startswith("/")]
+    names = ("python", "python3", *([] if "/" in program else [program]))
+    firsts = (next((folder for folder in folders if os.path.exists(f"{folder}/{name}")), "") for name in names)
+    typed = os.path.dirname(program) if program.startswith("/") else ""
+    prefixes = [os.path.dirname(folder.rstrip("/")) for folder in (*firsts, typed)]
+    prefixes += [env.get(name, "") for name in ("VIRTUAL_ENV", "UV_PROJECT_ENVIRONMENT")]
+    prefixes.append(f"{hub_process.home(env)}/.local")
+    return [*dict.fromkeys(os.path.normpath(prefix) for prefix in prefixes if prefix.startswith("/"))]
 
 
 def site_packages(prefix: str) -> list[str]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import stat
-from collections.abc import Container, Iterable, Iterator
+from collections.abc import Collection, Container, Iterable, Iterator
 from contextlib import suppress
 from typing import NamedTuple
 
@@ -17,7 +17,6 @@ from synapse_git.repo import git
 INCLUDE_FILE = ".worktreeinclude"
 
 _DEPENDENCIES = "node_modules bower_components vendor Pods .bundle .yarn .pnp.* *.egg-info"
-_USUAL_VIRTUALENVS = (".venv", "venv")
 _MAX_SMALL_FILE_BYTES = 1 << 20
 _SNIFFED_BYTES = 512
 
@@ -43,7 +42,7 @@ def environment(root: str) -> Environment:
     """Raises: CheckoutError."""
     listed = _untracked(root, "--exclude-standard", "--directory")
     # A virtualenv may ignore itself by a file of its own, and Git then lists what is in it.
-    candidates = {*_USUAL_VIRTUALENVS, *listed, *map(os.path.dirname, listed)} - {""}
+    candidates = {*virtualenvs.USUAL_NAMES, *listed, *map(os.path.dirname, listed)} - {""}
     venvs = sorted(path for path in candidates if virtualenvs.is_virtualenv(f"{root}/{path}"))
     # Git also lists a directory that is not ignored itself, if all that is in it is.
     parents = {above for path in listed for above in repo_paths.upwards(os.path.dirname(path))}
@@ -56,6 +55,13 @@ def environment(root: str) -> Environment:
     included = [path for path in _included(root) if is_within(path, everything) and not is_within(path, whole)]
     small_files = sorted({*_small_files(root, others)}.difference(included))
     return Environment(everything, venvs, dependencies, small_files, included)
+
+
+def not_ignored_in(root: str, paths: Collection[str]) -> list[str]:
+    """Those of ``paths`` that `git add` would take in the checkout at ``root``. Raises: CheckoutError."""
+    listed = git.output(root, "ls-files", "-z", "--others", "--exclude-standard").split("\0")
+    above = {parent for path in listed for parent in repo_paths.upwards(path)}
+    return [path for path in paths if path in above]
 
 
 def is_within(path: str, tops: Container[str]) -> bool:

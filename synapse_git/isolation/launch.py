@@ -36,7 +36,7 @@ def prepare(copy: PrivateCopy, words: Sequence[str], directory: str, env: Mappin
     env = {name: value for name, value in env.items() if not _DROPPED.fullmatch(name)}
     try:
         env |= _poetry_virtualenv(copy, env, sources)
-        prefixes = _python_prefixes(words[0], env)
+        prefixes = editable_installs.prefixes_in_use(env, words[0])
         relocation = copy.relocation.with_moves(_thin_virtualenvs(copy, prefixes, sources))
         there = os.path.normpath(f"{copy.root}/{os.path.relpath(os.path.realpath(directory), copy.original)}")
         if there != copy.root:
@@ -59,18 +59,6 @@ def _if_there(relocation: Relocation, path: str) -> str:
     """A program that only the original has, such as an ignored toolchain, stays in use."""
     moved = relocation.path(path)
     return moved if os.path.exists(moved) else path
-
-
-def _python_prefixes(program: str, env: Mapping[str, str]) -> list[str]:
-    """The virtualenvs and installations of Python that the command may use."""
-    folders = [folder for folder in env.get("PATH", "").split(":") if folder.startswith("/")]
-    names = ("python", "python3", *([] if "/" in program else [program]))
-    firsts = (next((folder for folder in folders if os.path.exists(f"{folder}/{name}")), "") for name in names)
-    typed = os.path.dirname(program) if program.startswith("/") else ""
-    prefixes = [os.path.dirname(folder.rstrip("/")) for folder in (*firsts, typed)]
-    prefixes += [env.get(name, "") for name in ("VIRTUAL_ENV", "UV_PROJECT_ENVIRONMENT")]
-    prefixes.append(f"{hub_process.home(env)}/.local")
-    return [*dict.fromkeys(os.path.normpath(prefix) for prefix in prefixes if prefix.startswith("/"))]
 
 
 def _thin_virtualenvs(copy: PrivateCopy, prefixes: Sequence[str], sources: Relocation) -> dict[str, str]:

@@ -13,6 +13,8 @@ from synapse_git.base import files
 from synapse_git.isolation import editable_installs, mirror
 from synapse_git.isolation.relocation import Relocation
 
+USUAL_NAMES = (".venv", "venv")
+
 _CONFIGURATION = "pyvenv.cfg"
 # Python reads .pth files in the order of their names, and the others may import from the original's packages.
 _SEARCH_PATH = "00-synapse-git.pth"

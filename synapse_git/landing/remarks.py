@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import islice
 
 from synapse_git.base import repo_paths, texts
+from synapse_git.isolation import leads_back
 from synapse_git.landing import branches, uncommitted_files
 from synapse_git.landing.branches import Branch
 from synapse_git.landing.invocation import Invocation
@@ -21,6 +24,7 @@ def on_landed(here: Checkout, branch: Branch, main: Branch, changes: dict[str, s
         if later := moved and branches.count(here, f"{outcome.commit}..{branch.ref}"):
             yield f"{later} commit{'s' * (later > 1)} arrived during the tests, and did not land"
         yield from changed_by_tests(outcome.root, {})
+        yield from _wrong_sources(here, outcome)
     pushed = branch.upstream.startswith("refs/remotes/") and branch.upstream != main.upstream
     if pushed and branches.count(here, branch.upstream, f"^{outcome.commit}"):
         yield f"{repo_paths.show(branch.upstream.removeprefix('refs/remotes/'))} still has its earlier commits"
@@ -46,4 +50,15 @@ def on_all(invocation: Invocation, main: Branch, outcomes: Sequence[Outcome]) ->
     if behind := main.upstream and branches.count(here, main.upstream, f"^{main.ref}"):
         upstream = repo_paths.show(main.upstream.removeprefix("refs/remotes/"))
         notes.append(f"{main.shown} is {behind} commit{'s' * (behind > 1)} behind {upstream}. Pull before you push")
+    for outcome in outcomes:
+        if outcome.tested and outcome.status is not Status.LANDED:
+            notes += _wrong_sources(here, outcome)
     return notes
+
+
+def _wrong_sources(here: Checkout, outcome: Outcome) -> Iterator[str]:
+    """A worktree that uses the main checkout's environment may have tested the sources of that one."""
+    main_root = os.path.realpath(checkout.work_tree(here.common_dir, os.environ))
+    if outcome.root and (root := os.path.realpath(outcome.root)) != main_root:
+        for warning in islice(leads_back.warnings(main_root, root, os.environ), 1):
+            yield f"the tests of {repo_paths.show(outcome.branch)} may have run the wrong code: {warning}"

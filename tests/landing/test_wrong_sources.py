@@ -1,0 +1,19 @@
+"""`land` warns where a worktree's tests may have used the sources of the main checkout."""
+
+from tests.isolation.test_environment import virtualenv
+
+
+def test_an_environment_that_leads_to_the_main_checkout_is_named(project):
+    project.commit("printf '.venv\\nnode_modules\\n' >.gitignore")
+    project.sh("mkdir -p node_modules/@shop; ln -s ../../src node_modules/@shop/app")
+    (virtualenv(project.box, project.root / ".venv") / "shop.pth").write_text(f"{project.root}/src\n")
+    project.tests("test ! -e red.txt")
+
+    (project.branch("green") / ".venv").symlink_to(project.root / ".venv")
+    assert "imports the project from" in project.outcome("green", "--remove")["notes"][0]
+
+    (project.branch("red") / "node_modules").symlink_to(project.root / "node_modules")
+    assert "@shop/app leads to the sources in" in project.land("--json", "red").json()["notes"][0]
+
+    project.branch("plain")
+    assert project.outcome("plain")["notes"] == []
