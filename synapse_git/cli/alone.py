@@ -12,11 +12,11 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError, UsageError
 from synapse_git.base.interruptions import interruptible
 from synapse_git.changes import commit as committing
-from synapse_git.changes.work import Work, by, names_of
+from synapse_git.changes.work import by, names_of
 from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.command import command, text
 from synapse_git.cli.common.context import Context
-from synapse_git.history.writers import YOU
+from synapse_git.cli.common.own_writer import own_writer
 from synapse_git.isolation import launch, places, private_copy, running
 from synapse_git.isolation.private_copy import Layer, PrivateCopy
 
@@ -59,7 +59,7 @@ def alone(context: Context, words: tuple[str, ...], writers: tuple[str, ...], cl
         with interruptible(), work_access.open_work(context) as work, ExitStack() as submodules:
             for writer in writers:
                 work_access.check_known(context, work, writer)
-            names = [] if clean else [*dict.fromkeys(writers)] or [_caller(context, work)]
+            names = [] if clean else [*dict.fromkeys(writers)] or [own_writer(context, work)]
             layers = private_copy.layers(work, by(*names), context.env, submodules)
             try:
                 folder = stack.enter_context(places.reserved(context.env, here.common_dir, root, names))
@@ -83,14 +83,6 @@ def alone(context: Context, words: tuple[str, ...], writers: tuple[str, ...], cl
         output.structure(document | {"changed": repo_paths.paths_to_wire(changed)})
     places.remove_old(context.env)
     return status
-
-
-def _caller(context: Context, work: Work) -> str:
-    """Somebody who only goes by a name, without an agent's hooks, has written as the person."""
-    if agent := work_access.acting_agent(context):
-        return agent
-    has_changes = any(any(map(by(context.agent), file.owners)) for file in work.files())
-    return context.agent if has_changes else YOU
 
 
 def _notes(context: Context, layers: Sequence[Layer], names: Sequence[str]) -> Iterator[str]:

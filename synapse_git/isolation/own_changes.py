@@ -28,7 +28,7 @@ class Change(NamedTuple):
 
 def changes(parts: Sequence[Part], chosen: Chosen) -> list[Change]:
     """Deletions come first, since a directory may take a file's place. Submodules are left out."""
-    in_files = [_change(part, chosen) for part in parts if part.blob.mode != GITLINK]
+    in_files = [change_of(part, chosen) for part in parts if part.blob.mode != GITLINK]
     return sorted(in_files, key=lambda change: bool(change.mode))
 
 
@@ -46,7 +46,8 @@ def write(change: Change, original: str, root: str) -> None:
         mirror.put_file(target, change.content, stat.S_IMODE(change.mode))
 
 
-def _change(part: Part, chosen: Chosen) -> Change:
+def change_of(part: Part, chosen: Chosen) -> Change:
+    """If somebody else has renamed the file, it is under its old name."""
     file = part.file
     path = index.argument(file.place_for(chosen).path if part.partial else file.path)
     if not part.blob.mode:

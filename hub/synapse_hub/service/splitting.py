@@ -1,0 +1,35 @@
+"""Carry out `split` in the hub, which records both checkouts and so has to hold their locks meanwhile."""
+
+from __future__ import annotations
+
+import os
+
+from synapse_git.base.errors import CheckoutError
+from synapse_git.changes.undo import Outcome
+from synapse_git.isolation import moving
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.watch.histories import Histories
+
+
+def split_in(histories: Histories, here: Checkout, there: Checkout, request: moving.Request) -> Outcome:
+    """Not for the event loop. Raises: SynapseError."""
+    if not here.outer.installed():
+        raise CheckoutError(f"{here.root} has no guard. Install it: synapse-git install")
+    if not os.path.samefile(here.common_dir, there.common_dir) or os.path.samefile(here.git_dir, there.git_dir):
+        raise CheckoutError(f"{there.root} is no other worktree of the same repository")
+    history = histories.of(here)
+    origin, target = history.checkout(here), history.checkout(there)
+    first, second = sorted((origin, target), key=lambda watched: watched.root)
+    with first.lock, second.lock:
+        target.sync(thorough=True)
+        origin.sync(thorough=True)
+        try:
+            return moving.move(
+                origin.recorder, target.recorder, request, lambda reading: history.cause_of(origin, reading)
+            )
+        except OSError as error:
+            raise CheckoutError(f"the split has failed: {error}. To finish, run it again") from error
+        finally:
+            for watched in (origin, target):
+                watched.version += 1
+                watched.wake()

@@ -1,0 +1,129 @@
+"""``split``: move one writer's changes to a new worktree on a new branch. The hub moves them, as it does for `undo`."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from typing import Any
+
+import click
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, HubUnreachable, Refused
+from synapse_git.changes import commit as committing
+from synapse_git.changes import index
+from synapse_git.changes.work import Work, by, is_called
+from synapse_git.cli.common import output, work_access, worktree_setup
+from synapse_git.cli.common.command import command, text
+from synapse_git.cli.common.context import Context
+from synapse_git.cli.common.own_writer import own_writer
+from synapse_git.history import replacing
+from synapse_git.isolation import ignored_files, leads_back, moving
+from synapse_git.isolation.moving import Obstacle
+from synapse_git.isolation.new_worktree import NewWorktree
+from synapse_git.repo import checkout
+
+_PATIENCE_S = 600.0
+_CLEAN_UP_PATIENCE_S = 10.0
+_SHOWN = 5
+
+
+@command()
+@click.argument("branch", type=text)
+@click.option(
+    "--of",
+    "writer",
+    metavar="WRITER",
+    type=text,
+    shell_complete=work_access.complete_writers,
+    help="An agent's name, or `you`. The default is whoever runs the command.",
+)
+def split(context: Context, branch: str, writer: str | None) -> int:
+    """Move your changes to a new worktree on the new branch BRANCH, and leave the others' here.
+
+    The worktree lies beside this checkout, and has its dependencies and files such as .env. Commit, push and land from
+    there as usual. An agent may move only its own changes. If it is interrupted, run it again.
+
+    \b
+      synapse-git split login                # your own changes
+      synapse-git split login --of claude-1  # an agent's
+    """
+    here, agent = context.checkout, work_access.acting_agent(context)
+    if agent and writer and not is_called(writer, agent):
+        detail = "an agent may move only its own changes"
+        raise output.refused("NOT_OWNER", detail, f"To move yours: synapse-git split {texts.shell_operand(branch)}")
+    if here.outer is not here:
+        raise CheckoutError("split does not work in a submodule. Commit there instead: synapse-git commit -m TEXT")
+    with work_access.open_work(context) as work:
+        if not work.store.writable:  # the hub writes no files for a sandbox
+            raise CheckoutError(f"split cannot be used from a sandbox. {texts.OUTSIDE_SANDBOX}")
+        writer = writer or own_writer(context, work)
+        work_access.check_known(context, work, writer)
+        worktree = NewWorktree(here, branch, writer)
+        worktree.check_branch()
+        committing.check_possible(work.tree)
+        if obstacles := moving.obstacles(work, writer):
+            raise _refusal(context, obstacles)
+        try:
+            root, notes = worktree.make(context.env, output.message)
+        except OSError as error:
+            raise CheckoutError(f"the worktree cannot be made: {error}. Nothing was moved") from error
+        worktree_setup.ensure_listed(context, checkout.find(root, context.env))
+        answer = _ask_hub(context, work, {"worktree": _wire(root), "writer": writer, "agent": agent})
+        notes += [*_notes(work, root, writer, answer), *leads_back.warnings(work.tree.root, root, context.env)]
+    document = {"branch": branch, "worktree": _wire(root), "writer": writer, "notes": notes}
+    context.answer(document | {key: answer[key] for key in ("moved", "left")}, _text(root, branch, answer, notes))
+    return EXIT_REFUSED if answer["left"] else 0
+
+
+def _refusal(context: Context, obstacles: Sequence[Obstacle]) -> Refused:
+    def why(obstacle: Obstacle) -> str:
+        others = " and ".join(work_access.called(context, name) for name in obstacle.others)
+        reason = f"the changes cannot be separated from those of {others}" if others else obstacle.detail
+        return f"{repo_paths.show(obstacle.path)}: {reason}"
+
+    more = [f"{len(obstacles) - _SHOWN} more files"] if len(obstacles) > _SHOWN else []
+    detail = f"{'; '.join([*map(why, obstacles[:_SHOWN]), *more])}. Nothing was moved"
+    fix = "Split once those files are committed. To see whose the lines are: synapse-git diff"
+    return Refused(output.problem("", detail) | {"fix": fix})
+
+
+def _ask_hub(context: Context, work: Work, body: Mapping[str, object]) -> dict[str, Any]:
+    """Raises: Refused, HubUnreachable."""
+    try:
+        return context.command("/v2/split", {"root": _wire(work.tree.root), **body}, patience_s=_PATIENCE_S).document
+    except HubUnreachable as error:
+        with suppress(CheckoutError, OSError):
+            replacing.clean_up(work.store.folder, _CLEAN_UP_PATIENCE_S)
+            index.repair(work.tree, _CLEAN_UP_PATIENCE_S)
+        raise HubUnreachable(f"{error}\nNo change is lost. To finish, run the same command again") from error
+
+
+def _notes(work: Work, root: str, writer: str, answer: Mapping[str, Any]) -> Iterator[str]:
+    """Raises: CheckoutError."""
+    if answer["left"]:
+        yield f"{_listed(answer['left'])} could not be taken out here, so those changes are in both places"
+    if answer["unstaged"]:
+        yield f"the index had other lines of {_listed(answer['unstaged'])}. See: synapse-git recover --list PATH"
+    if unignored := ignored_files.not_ignored_in(root, ignored_files.environment(work.tree.root).carried):
+        yield f"do not commit {output.listed(unignored)}: the rule that ignores it here is not on the branch"
+    if work.tree.submodules():
+        yield "its submodules are empty. To fill them there: git submodule update --init --recursive"
+    if submodules := work.submodules_with(by(writer)):
+        yield f"the changes in the submodule {output.listed(submodules)} stay here"
+
+
+def _text(root: str, branch: str, answer: Mapping[str, Any], notes: Sequence[str]) -> str:
+    place = f"the worktree of the branch {texts.said(branch)}"
+    moved = f"Moved the changes in {_listed(answer['moved'])} to {place}. They are not committed yet."
+    done = moved if answer["moved"] else f"There are no changes to move, but {place} is ready."
+    return "\n".join([done, *(f"note: {note}" for note in notes), f"Go on there:  cd {texts.shell(root)}"])
+
+
+def _listed(paths: Sequence[repo_paths.WirePath]) -> str:
+    return output.listed([*map(repo_paths.from_wire, paths)])
+
+
+def _wire(full: str) -> repo_paths.WirePath:
+    return repo_paths.to_wire(repo_paths.from_bytes(os.fsencode(full)))

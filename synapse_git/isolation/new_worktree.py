@@ -1,0 +1,108 @@
+"""Make the branch and the worktree for `split`, or finish those that a killed `split` has begun.
+
+Git's own records say how far it got: the branch's reflog names the writer, and the worktree is locked until it has
+its environment.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from itertools import count
+
+from synapse_git.base import files, texts
+from synapse_git.base.errors import CheckoutError, UsageError
+from synapse_git.isolation import ignored_files, leads_back, mirror, relocation, virtualenvs
+from synapse_git.isolation.environment import Carrier
+from synapse_git.repo import checkout, git, refs
+from synapse_git.repo.checkout import Checkout
+
+# Filters may have large files to fetch, and the project's post-checkout hook may install things.
+_TIMEOUT_S = 3600.0
+_MAX_REASON_BYTES = 4096
+
+
+class NewWorktree:
+    """For ``branch``, with the changes of ``writer`` in the checkout ``here``. Methods may raise `CheckoutError`."""
+
+    def __init__(self, here: Checkout, branch: str, writer: str) -> None:
+        self._here = here
+        self._branch = branch
+        self._ref = f"refs/heads/{branch}"
+        self._reflog_message = f"split: for the changes of {writer}"
+        self._lock_reason = f"synapse-git split {branch} has not finished"
+
+    def check_branch(self) -> None:
+        """Raises: UsageError, unless the name is valid, and free or that of an earlier run."""
+        status, _, _ = git.ask(["check-ref-format", self._ref], git.scrubbed(os.environ))
+        if status or self._branch.startswith("-") or self._branch in ("HEAD", "@"):
+            raise UsageError(f"{texts.said(self._branch)} is no valid name for a branch. Choose another")
+        if not refs.head(self._here.git_dir):
+            raise CheckoutError("there is no commit yet, so there can be no second branch. Commit first")
+        if tip := git.commit_id(self._here.root, self._ref):
+            log = self._git("reflog", "show", "--format=%H %gs", self._ref, "--").splitlines()
+            is_here = refs.branch(self._here.git_dir) == self._branch
+            if is_here or log[-1:] != [f"{tip} {self._reflog_message}"]:
+                raise UsageError(f"the branch {texts.said(self._branch)} exists already. Choose another name")
+
+    def make(self, env: Mapping[str, str], progress: Callable[[str], None]) -> tuple[str, list[str]]:
+        """Its root, and warnings about its environment. Raises: also OSError."""
+        if not git.commit_id(self._here.root, self._ref):
+            self._git("update-ref", "--create-reflog", "-m", self._reflog_message, self._ref, "HEAD", "")
+        git_dir = self._earlier_worktree()
+        if not git_dir:
+            root = self._free_path()
+            self._git("worktree", "add", "--quiet", "--lock", "--reason", self._lock_reason, root, self._branch)
+            git_dir = checkout.at(root)
+        root = os.path.realpath(checkout.linked(git_dir))
+        if not self._is_unfinished(git_dir):
+            return root, []
+        warnings = _carry(os.path.realpath(self._here.root), root, env, progress)
+        self._git("worktree", "unlock", root)
+        return root, warnings
+
+    def _earlier_worktree(self) -> str:
+        """Its git dir, '' if there is none. One that Git had not filled yet is removed."""
+        for git_dir in checkout.every(self._here.common_dir)[1:]:
+            if self._is_unfinished(git_dir) and not os.path.exists(f"{git_dir}/index"):
+                with suppress(OSError):
+                    if os.path.samefile(checkout.at(root := checkout.linked(git_dir)), git_dir):
+                        mirror.remove(root)
+                mirror.remove(git_dir)
+            elif refs.branch(git_dir) == self._branch:
+                if not os.path.isdir(checkout.linked(git_dir)):
+                    raise CheckoutError(f"the worktree of {texts.said(self._branch)} is gone. Choose another name")
+                return git_dir
+        return ""
+
+    def _is_unfinished(self, git_dir: str) -> bool:
+        with suppress(OSError):
+            return os.fsdecode(files.read(f"{git_dir}/locked", _MAX_REASON_BYTES)).strip() == self._lock_reason
+        return False
+
+    def _free_path(self) -> str:
+        """Beside the checkout. In it, tools would find the original's files above their own."""
+        start = os.path.realpath(self._here.root) + "-" + re.sub(r"[^\w.-]+", "-", self._branch)
+        paths = (start if number == 1 else f"{start}-{number}" for number in count(1))
+        return next(path for path in paths if not os.path.lexists(path) or _is_empty_directory(path))
+
+    def _git(self, *arguments: str) -> str:
+        with git.deadline(_TIMEOUT_S):
+            return git.output(self._here.root, *arguments)
+
+
+def _is_empty_directory(path: str) -> bool:
+    return mirror.is_directory(path) and not os.listdir(path)
+
+
+def _carry(original: str, root: str, env: Mapping[str, str], progress: Callable[[str], None]) -> list[str]:
+    """A virtualenv outside that imports from the original gets a thin one too, as ``.venv``."""
+    environment = ignored_files.environment(original)
+    carrier = Carrier(original, root, environment, relocation.between(original, root, env), progress)
+    warnings = carrier.carry()
+    outside = [*filter(virtualenvs.is_virtualenv, leads_back.pythons_into(original, root, env))]
+    if outside and not environment.virtualenvs and not os.path.lexists(f"{root}/.venv"):
+        virtualenvs.make_thin(outside[0], f"{root}/.venv", carrier.sources)
+    return warnings
