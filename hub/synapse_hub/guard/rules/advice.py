@@ -27,6 +27,11 @@ _WILDCARDS = frozenset("*?[\\")
 _ITS_OWN = ("own", "inherited", "background")
 
 
+def split(place: Place, branch: str = "") -> str:
+    typed = f"{_ours(place)} split {texts.shell_operand(branch) if branch else 'BRANCH'}"
+    return f"Move your changes to a new branch, in a worktree of your own:  {typed}"
+
+
 def message(agent: str) -> str:
     return f"Ask {texts.said(agent)}:  synapse-git send --to {texts.shell(agent)} TEXT"
 

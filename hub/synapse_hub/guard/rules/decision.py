@@ -205,7 +205,11 @@ def _head_move(command: str, move: HeadMove) -> Verdict:
     elif move.in_place or move.effect.how == "rename":
         edited = ()
     at_work = move.at_work._replace(edited=edited)
-    return _under_others(at_work, f"{_at_work(at_work)} in {move.place.root}, which {command} would change for all.")
+    why = f"{_at_work(at_work)} in {move.place.root}, which {command} would change for all."
+    if move.effect.how == "new branch":
+        split = advice.split(move.place, move.effect.name)
+        return _under_others(at_work, why, split, *([] if move.in_place else [advice.WORKTREE]))
+    return _under_others(at_work, why, advice.WORKTREE)
 
 
 def _conflict(command: str, conflict: Conflict) -> Verdict:
@@ -213,11 +217,12 @@ def _conflict(command: str, conflict: Conflict) -> Verdict:
         return Allow()
     why = f"{command} would stop at a conflict in {_few(conflict.paths)}, and nobody could commit here until it is "
     why += f"resolved. {_at_work(conflict.at_work)} here."
-    return _under_others(conflict.at_work, why, "Resolve it there, then bring it here:  git merge --ff-only BRANCH")
+    then = "Resolve it there, then bring it here:  git merge --ff-only BRANCH"
+    return _under_others(conflict.at_work, why, advice.WORKTREE, then)
 
 
-def _under_others(at_work: AtWork, why: str, *more: str) -> Verdict:
-    text = _lines(why, advice.WORKTREE, *more)
+def _under_others(at_work: AtWork, why: str, *ways: str) -> Verdict:
+    text = _lines(why, *ways)
     if at_work.agents:
         return Deny(text)
     return Ask(text) if at_work.edited else Allow()

@@ -99,10 +99,14 @@ class TakesStash:
 
 @dataclass(frozen=True)
 class MovesHead:
-    """``target``: the branch or commit to switch to, begin at, rename or pull, where the words tell."""
+    """``target``: the branch or commit to switch to, begin at, rename or pull, where the words tell.
+
+    ``name``: that of a new branch, '' if only the shell knows it.
+    """
 
     how: Literal["switch", "new branch", "rename", "pull", "rebase", "bisect"]
     target: str = ""
+    name: str = ""
 
 
 @dataclass(frozen=True)

@@ -267,7 +267,7 @@ def _switch(words: GitWords) -> Effects:
     if branch := words.value("B", "C", "force-create"):
         yield MovesBranch(branch, start or "HEAD", unchecked=True)  # Git checks other worktrees only since 2.44
     if words.has("b", "B", "c", "C", "create", "force-create"):
-        yield MovesHead("new branch", start or "HEAD")
+        yield MovesHead("new branch", start or "HEAD", words.value("b", "B", "c", "C", "create", "force-create") or "")
     elif words.has("orphan", "detach", "d"):
         yield MovesHead("switch")
     elif start and start not in _HERE:

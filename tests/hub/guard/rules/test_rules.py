@@ -35,7 +35,7 @@ def effects_of(line):
         ("git restore --sou HEAD a", [e.Discards(("a",))]),
         ("git checkout -- a", [e.Discards(("a",), source="index")]),
         ("git checkout x", [e.IfPath("x", (e.Discards(("x",), source="index"),), (e.MovesHead("switch", "x"),))]),
-        ("git checkout -B x y", [e.MovesBranch("x", "y", unchecked=True), e.MovesHead("new branch", "y")]),
+        ("git checkout -B x y", [e.MovesBranch("x", "y", unchecked=True), e.MovesHead("new branch", "y", "x")]),
         ("git switch --disc x", [e.Discards(), e.MovesHead("switch", "x")]),
         ("git checkout-index -af", [e.Discards((".",), source="index")]),
         ("git checkout-index -af --prefix=/tmp/x/", []),
