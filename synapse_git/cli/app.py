@@ -42,7 +42,7 @@ SECTIONS = {
         "land",
         "doctor",
     ),
-    "One writer's work": ("alone",),
+    "One writer's work": ("alone", "split"),
     "Claims by hand": ("claim", "release", "check", "renew", "handoff", "update", "checkpoint", "heartbeat", "with"),
     "Messages": ("send", "inbox"),
     "Repositories": ("log", "web", "conflicts", "uninstall"),

@@ -6,6 +6,7 @@ from collections.abc import Awaitable, Callable
 from typing import NamedTuple, Protocol
 
 from synapse_git.changes.undo import Outcome, Request
+from synapse_git.isolation import moving
 from synapse_hub.service.teams import OpenForPeers
 
 
@@ -20,6 +21,9 @@ class HookAnswers(Protocol):
 
     def undo(self, root: str, request: Request) -> Outcome:
         """Take a writer's changes out of a checkout."""
+
+    def split(self, root: str, worktree: str, request: moving.Request) -> Outcome:
+        """Move a writer's changes to another worktree."""
 
 
 class Host(NamedTuple):

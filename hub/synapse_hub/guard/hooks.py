@@ -13,6 +13,7 @@ from synapse_git.base import hub_process
 from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS, MAX_HOOK_PAYLOAD_BYTES
 from synapse_git.changes.undo import Outcome, Request
 from synapse_git.client import hook_protocol
+from synapse_git.isolation import moving
 from synapse_git.repo import checkout, git
 from synapse_hub.guard.calls import unchecked
 from synapse_hub.guard.calls.agent_hooks import AgentHooks
@@ -30,6 +31,7 @@ from synapse_hub.guard.calls.shared_files import SharedFiles
 from synapse_hub.guard.calls.tool_call import CallStages
 from synapse_hub.guard.claims import killed_commands
 from synapse_hub.guard.claims.after_commit import AfterCommit
+from synapse_hub.guard.claims.after_split import AfterSplit
 from synapse_hub.guard.claims.after_undo import AfterUndo
 from synapse_hub.guard.claims.checks import ClaimChecks
 from synapse_hub.guard.claims.claim_ends import ClaimEnds
@@ -51,7 +53,7 @@ from synapse_hub.guard.transport.hook_pipes import HookPipes
 from synapse_hub.guard.work.authorship import Authorship
 from synapse_hub.guard.work.checkouts import Checkouts
 from synapse_hub.guard.work.work_owners import WorkOwners
-from synapse_hub.service import undoing
+from synapse_hub.service import splitting, undoing
 from synapse_hub.service.services import Services
 from synapse_hub.watch.histories import Histories
 
@@ -87,6 +89,7 @@ class Hooks:
         guard_log = GuardLog(services, event_loop)
         after_commit = AfterCommit(services, event_loop, sessions, work, authorship, claim_ends)
         self._after_undo = AfterUndo(sessions, work, claim_ends)
+        self._after_split = AfterSplit(sessions, self._after_undo)
         self._claimed_worktrees = ClaimedWorktrees(services, checkouts, after_commit)
         guard = Guard(services, checkouts, sessions, work, authorship, presence, claims)
 
@@ -147,6 +150,14 @@ class Hooks:
         here, began = self._checkouts.opened(checkout.find(root, os.environ)), time.time()
         outcome = undoing.undo_in(self.histories, here, request)
         self._after_undo.follow(here, request, outcome, began)
+        return outcome
+
+    def split(self, root: str, worktree: str, request: moving.Request) -> Outcome:
+        """Not for the event loop. Raises: SynapseError."""
+        here, there = (self._checkouts.opened(checkout.find(path, os.environ)) for path in (root, worktree))
+        began = time.time()
+        outcome = splitting.split_in(self.histories, here, there, request)
+        self._after_split.follow(here, there, request, outcome, began)
         return outcome
 
     def answer(self, raw: bytes) -> str:

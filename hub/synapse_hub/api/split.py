@@ -1,0 +1,49 @@
+"""The route of `split`."""
+
+from __future__ import annotations
+
+import os
+
+from starlette.requests import Request
+from starlette.responses import Response
+
+from synapse_git.base import repo_paths
+from synapse_git.base.errors import SynapseError
+from synapse_git.base.repo_paths import WirePath
+from synapse_git.changes.work import is_called
+from synapse_git.isolation import moving
+from synapse_hub.api import requests, responses
+from synapse_hub.api.host import Host
+from synapse_hub.core.commands import Body
+from synapse_hub.core.refusals import Rejected
+from synapse_hub.service.services import Services
+from synapse_hub.threads import in_own_thread
+
+
+class SplitBody(Body, frozen=True, kw_only=True):
+    """From the checkout at ``root`` to that at ``worktree``. ``agent``: the one that asks, '' for the person."""
+
+    root: WirePath
+    worktree: WirePath
+    writer: str
+    agent: str = ""
+
+
+async def ask(host: Host, services: Services, request: Request) -> Response:
+    """``POST /v2/split``: `{moved, left, unstaged}`, each a list of paths."""
+    body = await requests.read(request, SplitBody)
+    roots = [os.fsdecode(repo_paths.to_bytes(repo_paths.from_wire(root))) for root in (body.root, body.worktree)]
+    if not all(os.path.isabs(root) and "\0" not in root for root in roots) or not body.writer:
+        raise Rejected("INVALID_REQUEST", "root and worktree must be absolute paths, and writer a name")
+    if body.agent and not is_called(body.writer, body.agent):
+        raise Rejected("NOT_OWNER", "an agent may move only its own changes")
+    try:
+        outcome = await in_own_thread(host.hooks.split, roots[0], roots[1], moving.Request(body.writer, body.agent))
+    except SynapseError as error:
+        raise Rejected("INVALID_REQUEST", str(error)) from error
+    document = {
+        "moved": repo_paths.paths_to_wire(file.path for file in outcome.done),
+        "left": repo_paths.paths_to_wire(dict.fromkeys(file.path for file in outcome.left)),
+        "unstaged": repo_paths.paths_to_wire(file.path for file in outcome.unstaged),
+    }
+    return responses.document(document, services.hub.state.seq, services.hub.now())

@@ -1,0 +1,114 @@
+"""`kill -9` of `split` or of the hub before each step: no change is lost, and the same command finishes the job.
+
+A step is whatever opens a file for writing, changes a directory or starts a program.
+"""
+
+import signal
+import subprocess
+import sys
+from itertools import count
+
+import pytest
+
+from tests.box import Box
+from tests.changes.recorded import numbered
+from tests.faults.scale import LONG
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.waiting import until
+
+# Runs the module argv[1]. Steps count from the call of the function argv[2], and it dies before step argv[3].
+DIE_AT_A_STEP = """
+import os, pkgutil, runpy, sys, threading
+
+program, function, last = sys.argv[1], sys.argv[2], int(sys.argv[3])
+STEPS = "os.rename os.remove os.link os.symlink os.mkdir os.rmdir subprocess.Popen socket.connect".split()
+counted, steps = [], []
+
+def audit(event, arguments):
+    is_step = event in STEPS or (event == "open" and arguments[2] & (os.O_WRONLY | os.O_RDWR))
+    if is_step and threading.get_ident() in counted:
+        steps.append(event)
+        if len(steps) == last:
+            os.kill(os.getpid(), 9)
+
+def counting(*arguments):
+    counted.append(threading.get_ident())
+    return original(*arguments)
+
+owner, _, name = function.rpartition(".")
+original = getattr(pkgutil.resolve_name(owner), name)
+setattr(pkgutil.resolve_name(owner), name, counting)
+sys.addaudithook(audit)
+del sys.argv[1:4]
+runpy.run_module(program, run_name="__main__")
+"""
+SPLIT = ("split", "cart", "--of", "claude-1")
+SHARED = numbered().replace("line 2\n", "by hand\n")
+
+
+def prepare(box):
+    repo = box.cwd = box.init()
+    box.write("long.txt", numbered())
+    box.write(".gitignore", ".env\n")
+    box.write(".env")
+    box.done("sh", "-c", "git add . && git commit -qm long")
+    box.done("synapse-git", "install")
+    box.done("synapse-git", "agents", "install", "claude", "--user")
+    box.write("long.txt", SHARED)
+    agent = SimulatedAgent(box, repo, "s1")
+    agent.edit("long.txt", "line 9", "by one")
+    agent.run("echo new >new.txt && git add new.txt && rm src/b.py")
+    return repo
+
+
+def kill_command(box, step):
+    function = "synapse_git.isolation.new_worktree.NewWorktree.make"
+    return box.run(sys.executable, "-c", DIE_AT_A_STEP, "synapse_git", function, str(step), *SPLIT).code != 0
+
+
+def kill_hub(box, step):
+    box.stop_hub()
+    words = [sys.executable, "-c", DIE_AT_A_STEP, "synapse_hub", "synapse_git.isolation.moving.move", str(step), "run"]
+    with subprocess.Popen(words, env=box.env, stderr=subprocess.DEVNULL) as hub:
+        until(box.hub_pid)
+        box.synapse(*SPLIT)  # it may start another hub, and finish
+        box.stop_hub()
+    return hub.returncode == -signal.SIGKILL
+
+
+def has(file, text):
+    return file.exists() and text in file.read_text()
+
+
+def check(box, repo):
+    there = repo.with_name("repo-cart")
+    until(lambda: not (repo / ".git/index.lock").exists())
+    assert has(repo / "long.txt", "by hand")
+    for path, text in (("long.txt", "by one"), ("new.txt", "new")):
+        assert has(repo / path, text) or has(there / path, text)
+
+    box.done("synapse-git", *SPLIT)
+
+    assert (repo / "long.txt").read_text() == SHARED
+    assert box.done("git", "status", "--short") == " M long.txt\n"
+    assert (there / "long.txt").read_text() == numbered().replace("line 9", "by one") and (there / ".env").exists()
+    assert box.done("git", "status", "--short", cwd=there) == " M long.txt\n D src/b.py\n?? new.txt\n"
+    for root, writer in ((repo, "you"), (there, "claude-1")):
+        writers = box.synapse("diff", "--stat", "--json", cwd=root).json()["writers"]
+        assert [entry["writer"] for entry in writers] == [writer]
+    listed = box.done("git", "worktree", "list", "--porcelain")
+    assert listed.count("worktree ") == 2 and "locked" not in listed
+
+
+@pytest.mark.parametrize(("kill", "sample"), [(kill_command, 8), (kill_hub, 75)])
+def test_a_killed_split_loses_nothing_and_can_be_finished(tmp_path, kill, sample):
+    for step in count(1) if LONG else [sample]:
+        (tmp_path / str(step)).mkdir()
+        with Box(tmp_path / str(step)) as box:
+            repo = prepare(box)
+            was_killed = kill(box, step)
+            check(box, repo)
+        print(f"step {step} passed")
+        if not was_killed:
+            assert step > sample
+            break

@@ -1,0 +1,78 @@
+"""`split` with a hub, the guard and agents' hooks."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+from tests.changes.recorded import numbered
+from tests.isolation.test_environment import virtualenv
+from tests.simulated_agent.agent import SimulatedAgent
+
+
+@pytest.fixture
+def one(box, repo):
+    """claude-1, which has edited a file in which you have a line."""
+    box.write("long.txt", numbered())
+    box.write(".gitignore", ".env\nnode_modules\n")
+    box.done("sh", "-c", "git add . && git commit -qm long")
+    box.done("synapse-git", "agents", "install", "claude", "--user")
+    box.write("long.txt", numbered().replace("line 2\n", "by hand\n"))
+    agent = SimulatedAgent(box, repo, "s1")
+    agent.edit("long.txt", "line 9", "by one")
+    return agent
+
+
+def test_an_agent_takes_its_changes_and_the_environment_to_a_branch(box, repo, one):
+    for path in (".env", "node_modules/dep/index.js"):
+        box.write(path)
+    one.run("git mv src/a.py src/moved.py && echo 1 >run && chmod +x run")
+    two = SimulatedAgent(box, repo, "s2")
+    two.write("src/b.py")
+    assert "only its own" in two.run("synapse-git split x --of claude-1", check=False).result.err
+
+    suggested = one.dry_run("git switch -c feature/cart").refusal.rpartition(":  ")[2]
+    call = one.run(f"{suggested} --json")
+
+    there = Path(json.loads(call.result.out)["worktree"])
+    assert there == repo.with_name("repo-feature-cart") and "lost" not in call.told
+    assert box.done("git", "status", "--short") == " M long.txt\n M src/b.py\n"
+    assert (repo / "long.txt").read_text() == numbered().replace("line 2\n", "by hand\n")
+    assert (there / ".env").exists() and (there / "node_modules/dep/index.js").exists()
+    assert "long.txt" not in json.dumps(box.synapse("status", "--json").json()["claims"])
+    assert two.dry_run(f"git -C {there} reset --hard").refusal
+    one.run(f"cd {there} && git add -A && git commit -qm cart")
+    assert box.done("git", "show", "feature/cart:long.txt") == numbered().replace("line 9", "by one")
+    summary = box.done("git", "diff", "--summary", "main", "feature/cart")
+    assert "create mode 100755 run" in summary and "src/{a.py => moved.py}" in summary
+
+
+def test_the_person_moves_an_agents_changes_and_the_agent_is_told(box, repo, one):
+    outside = repo.parent / "outside"
+    (virtualenv(box, outside) / "shop.pth").write_text(f"{repo}/src\n")
+
+    told = box.done("synapse-git", "split", "cart", "--of", "claude-1", env={"VIRTUAL_ENV": str(outside)})
+
+    there = repo.with_name("repo-cart")
+    assert told.endswith(f"cd {there}\n") and f". {there}/.venv/bin/activate" in told
+    assert f"{there}/src" in box.done(there / ".venv/bin/python", "-m", "site")
+    assert f"cd {there}" in one.heard_by_next_call()
+    assert "+by one" in box.done("synapse-git", "diff", "claude-1", cwd=there)
+
+    one.edit("long.txt", "line 11", "later")
+    ended = box.synapse("split", "cart", "--of", "claude-1")
+    assert ended.code and "another version of long.txt" in ended.err
+    assert "later" in (repo / "long.txt").read_text() and "by one" in (there / "long.txt").read_text()
+
+
+def test_what_is_refused_leaves_no_branch_and_no_worktree(project, box):
+    project.git("branch", "taken")
+    project.run("ana", "echo 'def f():' >>long.txt")
+    project.run("ben", "echo '    pass' >>long.txt")
+    before = project.picture(), project.git("for-each-ref"), project.git("worktree", "list")
+    for writer, other in (("ana", "ben"), ("ben", "ana")):
+        ended = box.synapse("split", "cart", "--of", writer)
+        assert ended.code == 1 and f"cannot be separated from those of {other}" in ended.err
+    for words in (["taken"], ["main"], ["a..b"], ["--", "-x"], ["cart", "--of", "nobody"]):
+        assert box.synapse("split", *words).code == 2
+    assert (project.picture(), project.git("for-each-ref"), project.git("worktree", "list")) == before
