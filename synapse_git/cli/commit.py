@@ -18,7 +18,8 @@ from synapse_git.changes.work import FileWork, Work, by, names_of
 from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.command import command, complete_files, text
 from synapse_git.cli.common.context import Context
-from synapse_git.history.writers import NOBODY, YOU, Writers
+from synapse_git.cli.common.own_writer import own_writer
+from synapse_git.history.writers import NOBODY, Writers
 from synapse_git.repo import refs
 
 _LOCK_PATIENCE_S = 15.0
@@ -77,20 +78,12 @@ def commit(
         if work is not here:
             committing.check_writable(work.tree.git_dir, work.tree.common_dir)
         pathspecs = work_access.pathspecs(context, work, paths)
-        names = [*writers] or [_caller(context, work)]
+        names = [*writers] or [own_writer(context, work)]
         planned, outcome = _commit(context, work, names, pathspecs, Invocation(options, env, edits, context.json))
         if not outcome.commit:
             raise _failure(outcome)
         _report(context, names, planned, outcome)
         work_access.mention_submodules(work, names, _typed(writers))
-
-
-def _caller(context: Context, work: Work) -> str:
-    """Somebody who only goes by a name, without an agent's hooks, has written as the person."""
-    if agent := work_access.acting_agent(context):
-        return agent
-    has_changes = any(any(map(by(context.agent), file.owners)) for file in work.files())
-    return context.agent if has_changes else YOU
 
 
 def _commit(
@@ -226,6 +219,8 @@ def _report(context: Context, names: Sequence[str], planned: Sequence[Part], out
         elif others and part.file.owned.lines is None:
             notes.append(f"{path} cannot be divided, so it went in with the changes by {whose}.")
     more = [f"The same holds for {len(notes) - _SHOWN} more files."] if len(notes) > _SHOWN else []
+    if any(part.partial for part in planned):
+        more.append("To test the commit:  synapse-git alone --clean -- COMMAND")
     replaced = [
         f"The index had lines of {repo_paths.show(path)} that were not in the file. To see them: git show {blob}"
         for path, blob in outcome.unstaged
