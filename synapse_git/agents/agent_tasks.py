@@ -33,12 +33,11 @@ class AgentTask(NamedTuple):
 
 
 def of(env: Mapping[str, str], agent: str) -> AgentTask | None:
-    """None if no hook has told of a turn of ``agent``. A subagent has its session's task."""
-    try:
-        document = FORMAT.read(_path(env, agent.partition("/")[0]))
-        return AgentTask(str(document["task"]), bool(document["working"]), float(document["since"]))
-    except (NewerFormat, ValueError, LookupError, TypeError):
-        return None
+    """None if no hook has told of a turn of ``agent``. A subagent has its session's task, and its own state."""
+    session, _, subagent = agent.partition("/")
+    shared = _read(env, session)
+    own = _read(env, agent) if subagent else None
+    return own._replace(task=shared.task if shared else "") if own else shared
 
 
 def refusals(env: Mapping[str, str]) -> list[str]:
@@ -66,6 +65,14 @@ def put(env: Mapping[str, str], agent: str, task: AgentTask) -> None:
 def forget(env: Mapping[str, str], agent: str) -> None:
     with suppress(OSError, NewerFormat):
         FORMAT.remove(_path(env, agent))
+
+
+def _read(env: Mapping[str, str], agent: str) -> AgentTask | None:
+    try:
+        document = FORMAT.read(_path(env, agent))
+        return AgentTask(str(document["task"]), bool(document["working"]), float(document["since"]))
+    except (NewerFormat, ValueError, LookupError, TypeError):
+        return None
 
 
 def _path(env: Mapping[str, str], agent: str) -> str:

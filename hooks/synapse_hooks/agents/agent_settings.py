@@ -121,7 +121,8 @@ def _untrusted_in_codex(path: str, env: Mapping[str, str]) -> bool:
     for event, groups in json_hooks.read(_text(path))[json_hooks.HOOKS].items():
         label = re.sub(r"(?<=.)([A-Z])", r"_\1", event).lower()
         for number, group in enumerate(groups if isinstance(groups, list) else ()):
-            if ours.owns(group):
+            # An upgrade adds the Interrupt hook. Until it is trusted, the hub reads interrupts from the transcript.
+            if ours.owns(group) and event != "Interrupt":
                 said = {**group, "event_name": label, "hooks": [{**group["hooks"][0], "async": False}]}
                 text = json.dumps(said, sort_keys=True, separators=(",", ":"), ensure_ascii=False)
                 _, known = _effective("codex", own, ["hooks", "state", f"{path}:{label}:{number}:0", "trusted_hash"])

@@ -89,7 +89,7 @@ def _claude(_event: str, line: str, tools: str) -> Entry:
 
 def _codex(event: str, line: str, tools: str) -> Entry:
     entry = _claude(event, f"sh -c '{line}'", tools)  # it takes the user's shell, which may be any
-    if event == "SessionEnd":
+    if event in ("SessionEnd", "Interrupt"):
         entry["hooks"][0]["timeout"] = 3  # it takes no more
     return entry
 
@@ -144,7 +144,7 @@ CODING_AGENTS: dict[str, CodingAgent] = {
         file="hooks.json",
         variable="CODEX_HOME",
         events=_tools("PreToolUse", "PostToolUse", "apply_patch", "Edit", "Write", "Bash")
-        | dict.fromkeys(("SessionStart", "Stop", "SubagentStop", "SessionEnd"), ""),
+        | dict.fromkeys(("SessionStart", "Stop", "SubagentStop", "SessionEnd", "Interrupt"), ""),
         # Codex would skip a changed entry, and so check no edit, until its user has trusted it again.
         second_entries=_tools("PreToolUse", "PostToolUse", "mcp__.*"),
         entry=_codex,

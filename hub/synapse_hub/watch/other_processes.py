@@ -6,6 +6,7 @@ import os
 import time
 from collections.abc import Iterator
 from contextlib import suppress
+from typing import NamedTuple
 
 import psutil
 
@@ -15,6 +16,47 @@ from synapse_git.base import files, process_table, processes, repo_paths
 START_PRECISION_S = 1.0
 _HOOK_RUNNERS = ("pre-commit", "pre_commit", "lint-staged", "lefthook", "prek")
 _OWN = ("agent-hook", "synapse_hub", "start_hub.py")
+
+
+class Descendant(NamedTuple):
+    """A process below an agent's. ``start``: see `processes.Process`. Times are Unix seconds, and not exact.
+
+    ``parent_began``: 0 for a child of the agent's process.
+    """
+
+    pid: int
+    start: str
+    began: float
+    parent_began: float
+    command_line: list[str]
+
+    @property
+    def is_child(self) -> bool:
+        return not self.parent_began
+
+    def heads_tree_since(self, at: float) -> bool:
+        """Was it started since then, by the agent or by an older process, such as a shell that the agent keeps?"""
+        return self.parent_began < at - START_PRECISION_S <= self.began
+
+
+def descendants(agent_pid: int, since: float) -> list[Descendant]:
+    """Those that were started since that Unix time, without our own hooks."""
+    below = []
+    with suppress(psutil.Error, OSError):
+        below = psutil.Process(agent_pid).children(recursive=True)
+    started = []
+    for process in below:
+        with suppress(psutil.Error, OSError):
+            began = process.create_time()
+            if (
+                began >= since - START_PRECISION_S
+                and not _is_ours(process)
+                and (known := processes.look_up(process.pid))
+            ):
+                parent_began = 0.0 if known.parent == agent_pid else psutil.Process(known.parent).create_time()
+                line = processes.command_line(process.pid)
+                started.append(Descendant(process.pid, known.start, began, parent_began, line))
+    return started
 
 
 def snapshot() -> frozenset[int]:

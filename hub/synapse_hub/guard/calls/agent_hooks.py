@@ -94,6 +94,7 @@ class AgentHooks:
             return encode(self._before_tool(run, hook, dialect))
         if event.moment is Moment.AFTER:
             self._calls.end(run)
+            self._sessions.after_tool(run)
         news = self._news.collect(run)
         return encode(dialect.tell("\n".join(news), event_name) if news else dialect.proceed(event.moment))
 
@@ -104,7 +105,8 @@ class AgentHooks:
             self._displaced.restore(home)
             self._after_commit.look(home)
         author = self._sessions.identify(event, hook, home)
-        return HookRun(author, event, home, checkouts, hook.env.get(ATTENDED) == "1", dialect.hookless)
+        attended = hook.env.get(ATTENDED) == "1"
+        return HookRun(author, event, home, checkouts, attended, dialect.hookless, dialect.leaves_commands)
 
     def _before_tool(self, run: HookRun, hook: HookCall, dialect: Dialect) -> dict[str, Any]:
         try:

@@ -15,6 +15,7 @@ class HookRun(NamedTuple):
     """``home``: the guarded checkout around the agent's directory, if there is one.
 
     ``attended``: a person is known to see the agent's prompts. ``hookless``: Git runs no hooks in the agent's shell.
+    ``leaves_commands``: see `Dialect`.
     """
 
     author: Author
@@ -23,6 +24,7 @@ class HookRun(NamedTuple):
     checkouts: CheckoutLookup
     attended: bool = False
     hookless: bool = False
+    leaves_commands: bool = False
 
     @property
     def agent(self) -> str:

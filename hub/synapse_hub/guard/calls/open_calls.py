@@ -2,9 +2,15 @@
 
 from __future__ import annotations
 
+import math
 import threading
+import time
+from collections.abc import Collection, Iterable
 
+from synapse_git.agents import running_calls
 from synapse_git.base.bounded import trim
+from synapse_hub.guard.calls import command_processes
+from synapse_hub.guard.calls.command_processes import CommandProcesses
 from synapse_hub.guard.calls.history_record import stored_calls
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent import call_id, kind_prefix
@@ -15,6 +21,8 @@ from synapse_hub.watch import other_processes
 
 _MAX_CALLS = 1000
 _MAX_SESSIONS = 1000
+# Calls that begin within this time are from one answer of the model, and run side by side.
+_PARALLEL_S = 0.5
 
 # The agent, and the call's id.
 _Key = tuple[str, str]
@@ -25,7 +33,7 @@ class OpenCalls:
 
     def __init__(self, stages: CallStages) -> None:
         self._stages = stages
-        self._lock = threading.Lock()
+        self._lock = threading.Condition()
         self._calls: dict[_Key, ToolCall] = {}
         # Sessions that report the end of each batch of tools, which comes after the user's own hooks.
         self._batching: dict[str, None] = {}
@@ -33,9 +41,13 @@ class OpenCalls:
     def begin(self, run: HookRun) -> str:
         """See `ToolCall.begin`. A call that cannot be checked may still run, so only a refused one is dropped."""
         key = run.agent, call_id(run.event)
+        if run.leaves_commands:
+            self._overtake(key)
         with self._lock:
-            is_repeated = key in self._calls
-            call = self._calls.setdefault(key, ToolCall(self._stages, *key))
+            is_repeated = key in self._calls and not self._calls[key].has_ended
+            if not is_repeated:
+                self._calls[key] = ToolCall(self._stages, *key)
+            call = self._calls[key]
             trim(self._calls, _MAX_CALLS)
         try:
             return call.begin(run)
@@ -49,7 +61,16 @@ class OpenCalls:
         if not run.event.call and key not in (keys := self._keys(run.agent)):
             # Another hook or the person has changed the input, so take the latest call of this kind.
             key = next((other for other in reversed(keys) if other[1].startswith(kind_prefix(run.event))), key)
-        self._take(key).end(run)
+        with self._lock:
+            call = self._calls.get(key)
+            has_twin = call is not None and call.take_twin()
+        if call and has_twin:
+            call.end_and_reopen(run)
+            return
+        call = self._take(key)
+        if run.event.background:
+            self._look_for_processes([call])
+        call.end(run)
 
     def end_batch(self, agent: str) -> None:
         """All tools of the batch have ended or were declined, and the user's own hooks have run."""
@@ -58,29 +79,62 @@ class OpenCalls:
             trim(self._batching, _MAX_SESSIONS)
         self.abandon(agent)
 
-    def abandon(self, agent: str, *, subagents: bool = False) -> None:
-        """The open calls of ``agent`` will not end: they were declined or interrupted."""
-        for key in self._keys(agent, subagents=subagents):
-            self._take(key).abandon(user_hooks_ran=top(agent) in self._batching)
+    def abandon(self, agent: str, *, subagents: bool = False, begun_before: float = math.inf) -> None:
+        """No hook will report the end of the open calls of ``agent``. See `ToolCall.abandon`."""
+        keys = self._keys(agent, subagents=subagents)
+        self._abandon([key for key in keys if not (call := self._calls.get(key)) or call.began < begun_before])
 
-    def abandon_declined(self) -> list[ToolCall]:
-        """Abandon the calls that the person has declined without a hook reporting it, and return them."""
+    def await_commands(self, agent: str, timeout_s: float) -> None:
+        """Give the hooks after the open commands of ``agent`` some time to arrive."""
         with self._lock:
-            calls = [*self._calls.values()]
-        declined = [call for call in calls if call.was_declined()]
-        for call in declined:
-            self._take((call.agent, call.id)).abandon(declined=True)
-        return declined
+            self._lock.wait_for(lambda: not _processes_of(self._of(agent)), timeout_s)
+
+    def follow(self) -> list[ToolCall]:
+        """Periodic: notice starts and ends that no hook reports. Returns the calls that the person has cancelled."""
+        with self._lock:
+            calls = [call for call in self._calls.values() if not call.has_ended]
+        self._look_for_processes(calls)
+        cancelled = [call for call in calls if call.cancelled()]
+        self._abandon([(call.agent, call.id) for call in cancelled])
+        for call in calls:
+            call.notice_exit()
+        return cancelled
 
     def forget_jobs(self, agent: str) -> None:
         """No background job or subagent of ``agent`` runs any more."""
         self._stages.running.forget(agent)
 
     def mark_running(self, agent: str, pid: int) -> None:
-        """A Git hook of ``agent`` asks from ``pid``, so its command runs, and does not wait for permission."""
-        since = other_processes.shell_started_at(pid, self._stages.guard.sessions.pid_of(agent)) or 0.0
-        for key in self._keys(agent):
+        """A Git hook of ``agent`` asks from ``pid``, so that command runs, and does not wait for permission."""
+        agent_pid = self._stages.guard.sessions.pid_of(agent)
+        announced = self._stages.running.open_calls(agent)
+        if len(announced) > 1:
+            lines, _ = running_calls.command_lines(pid, agent_pid)
+            announced = [running_calls.best_match(announced, lines) or announced[-1]]
+        since = other_processes.shell_started_at(pid, agent_pid) or 0.0
+        for key in ((agent, call.id) for call in announced):
             (self._calls.get(key) or ToolCall(self._stages, *key)).mark_running(since)
+
+    def _overtake(self, key: _Key) -> None:
+        """The agent begins the call ``key``, so it has stopped waiting for the commands of its earlier answers."""
+        with self._lock:
+            earlier = [call for call in self._of(key[0]) if call.processes and call.id != key[1]]
+        for call in earlier:
+            call.is_overtaken = True
+        self._abandon([(call.agent, call.id) for call in earlier if call.opened_at < time.time() - _PARALLEL_S])
+
+    def _abandon(self, keys: Collection[_Key]) -> None:
+        self._look_for_processes([call for key in keys if (call := self._calls.get(key))])
+        for key in keys:
+            self._take(key).abandon(user_hooks_ran=top(key[0]) in self._batching)
+
+    def _look_for_processes(self, calls: Collection[ToolCall]) -> None:
+        with self._lock:
+            others = _processes_of(self._calls.values())
+        command_processes.look_for(_processes_of(calls), others)
+
+    def _of(self, agent: str) -> list[ToolCall]:
+        return [call for call in self._calls.values() if call.agent == agent]
 
     def _keys(self, agent: str, *, subagents: bool = False) -> list[_Key]:
         """Those in memory last, oldest first. Calls of an earlier hub have only their stored records."""
@@ -92,4 +146,9 @@ class OpenCalls:
 
     def _take(self, key: _Key) -> ToolCall:
         with self._lock:
+            self._lock.notify_all()
             return self._calls.pop(key, None) or ToolCall(self._stages, *key)
+
+
+def _processes_of(calls: Iterable[ToolCall]) -> list[CommandProcesses]:
+    return [call.processes for call in calls if call.processes and not call.has_ended]

@@ -12,6 +12,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.edit_claims import UNIDENTIFIED
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.open_calls import OpenCalls
+from synapse_hub.guard.calls.turn_ends import TurnEnds
 from synapse_hub.guard.claims.claim_ends import ClaimEnds
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment
 from synapse_hub.guard.sessions.authors import Author
@@ -26,6 +27,8 @@ from synapse_hub.watch.histories import Histories
 
 _EXIT_WAIT_S = 3.0
 _EXIT_POLL_S = 0.05
+# These programs report a prompt only while no call runs. One that is still open then was interrupted.
+_PROMPTED_BETWEEN_CALLS = ("claude", "gemini")
 
 
 class SessionEvents:
@@ -38,9 +41,9 @@ class SessionEvents:
         self._ends = ends
         self._histories = histories
         self._calls = calls
-        self._claim_ends = claim_ends
         self._succession = Succession(sessions, ends, histories)
         self._turns = AgentTurns(sessions.env, histories)
+        self._turn_ends = TurnEnds(sessions, calls, self._turns, self._succession, claim_ends)
 
     def identify(self, event: AgentEvent, hook: HookCall, home: Checkout | None) -> Author:
         """Name the agent and note where it is. A session that begins gets the work that is due to it."""
@@ -77,32 +80,53 @@ class SessionEvents:
     def follow(self, run: HookRun) -> None:
         """Update the session. Before a tool, call this first."""
         event, agent = run.event, run.agent
-        if not event.ran_s or event.moment in (Moment.TURN_END, Moment.SUBAGENT_END, Moment.END):
+        if not event.ran_s or event.moment is Moment.END:
             self._calls.abandon(agent, subagents=event.moment is Moment.END)
         match event.moment:
-            case Moment.BEFORE if not event.subagent:
-                self._turns.calls_tool(agent, event, run.home)
+            case Moment.BEFORE:
+                self._turn_ends.works(run)
+                if not event.subagent:
+                    self._turns.calls_tool(agent, event, run.home)
             case Moment.PROMPT if not event.subagent:
-                self._turns.prompted(agent, event, run.home)
-                if event.prompt:
-                    pending_calls.end_prompted(self._sessions.env, agent)
-                    pending_calls.move_on(self._sessions.env, agent)
+                self._begin_turn(run)
             case Moment.TURN_END:
-                self._end_turn(run)
+                self._turn_ends.end_turn(run)
+                if event.harness == "opencode" and (session := self._sessions.get(agent)):
+                    in_thread(self._await_exit, session)
+            case Moment.INTERRUPT:
+                self._turn_ends.interrupt(agent, run.home)
             case Moment.END if event.has_successor:
                 self._succession.expect_successor(agent)
             case Moment.END | Moment.SUBAGENT_END if agent != top(agent):
-                self._succession.finish_subagents(top(agent), [agent], run.home)
+                self._turn_ends.end_subagents_turn(run)
+            case Moment.SUBAGENT_END:  # under a chosen name, subagents count as their session
+                self._calls.abandon(agent)
             case Moment.END:
                 self._turns.stopped(agent)
+                self._turn_ends.forget(agent)
                 self._ends.end(agent)
 
+    def after_tool(self, run: HookRun) -> None:
+        """Call this once the call has ended."""
+        if run.event.interrupted:
+            self._turn_ends.stop(run.agent, run.home)
+
     def tend(self) -> None:
-        """Periodic housekeeping: end dead sessions, free their names, and close declined calls."""
+        """Periodic housekeeping: end dead sessions, free their names, and notice what no hook reports."""
         for agent in self._ends.end_those_gone(self._histories.has_work):
             self._calls.abandon(agent, subagents=True)
-        for call in self._calls.abandon_declined():
-            self._turns.stopped(call.agent, if_begun_before=call.began)
+            self._turn_ends.forget(agent)
+        self._turn_ends.tend()
+
+    def _begin_turn(self, run: HookRun) -> None:
+        event, agent = run.event, run.agent
+        if event.prompt and event.harness in _PROMPTED_BETWEEN_CALLS and self._turn_ends.is_in_turn(agent):
+            self._turn_ends.interrupt(agent, run.home)
+        self._turn_ends.works(run)
+        self._turns.prompted(agent, event, run.home)
+        if event.prompt:
+            pending_calls.end_prompted(self._sessions.env, agent)
+            pending_calls.move_on(self._sessions.env, agent)
 
     def _name(self, event: AgentEvent, hook: HookCall, home: Checkout | None) -> str:
         """The name under which the agent's commands act too. Without any id, it cannot be told from others."""
@@ -117,18 +141,6 @@ class SessionEvents:
             sync_points.sync_repositories(self._histories, [home] if home else [])
             return home
         return None
-
-    def _end_turn(self, run: HookRun) -> None:
-        event, agent = run.event, run.agent
-        if not event.subagent and "subagent" not in (event.left_running or ()):
-            self._turns.stopped(agent)
-        if event.left_running == ():  # no hook reports the end of a subagent that the person has interrupted
-            self._calls.forget_jobs(agent)
-            self._succession.finish_subagents(agent, self._sessions.subagents_of(agent), run.home)
-        if run.home:
-            self._claim_ends.clean_up(agent, run.home)
-        if event.harness == "opencode" and (session := self._sessions.get(agent)):
-            in_thread(self._await_exit, session)
 
     def _await_exit(self, session: AgentSession) -> None:
         """``opencode run`` exits after its turn without another hook. Whoever started it wants its files at once."""

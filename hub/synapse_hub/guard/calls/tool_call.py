@@ -6,10 +6,12 @@ hub, so a new object can end or abandon a call that an earlier hub has begun.
 
 from __future__ import annotations
 
+import threading
 import time
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from typing import NamedTuple
 
 from synapse_git.agents import pending_calls
 from synapse_git.agents.running_calls import RunningCall
@@ -18,6 +20,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls import transcripts
 from synapse_hub.guard.calls.briefing import Briefing
 from synapse_hub.guard.calls.call_checks import CallChecks
+from synapse_hub.guard.calls.command_processes import CommandProcesses, Exit
 from synapse_hub.guard.calls.commit_hooks import CommitHooks
 from synapse_hub.guard.calls.deleted_branches import BranchTips, DeletedBranches
 from synapse_hub.guard.calls.edit_claims import MAX_CLAIMED_FILES, AnnouncedEdit, EditClaims
@@ -33,6 +36,11 @@ from synapse_hub.guard.dialects.agent_event import AgentEvent
 from synapse_hub.guard.rules.scene import Guard
 from synapse_hub.guard.sessions.approvals import ApprovalBeforeCall
 from synapse_hub.guard.work import sync_points
+
+# A call without an id that is announced again within this time runs twice. Later, it is another attempt.
+_TWIN_S = 2.0
+# A command that needs no permission and has shown no process for this long was over before anybody looked.
+_UNSEEN_S = 5.0
 
 
 @dataclass(frozen=True)
@@ -51,6 +59,15 @@ class CallStages:
     log: GuardLog
 
 
+class _Opening(NamedTuple):
+    """What the call's record in the history was opened with."""
+
+    run: HookRun
+    places: Sequence[Checkout]
+    intent: Intent
+    synced_at: float
+
+
 class ToolCall:
     """Methods may raise `SynapseError` and `OSError`. The call then counts as unchecked."""
 
@@ -67,6 +84,16 @@ class ToolCall:
         self._snapshot: Snapshot | None = None
         self._branch_tips: BranchTips | None = None
         self._transcript = ""
+        self._openings: list[_Opening] = []
+        # How many calls with the same input run beside this one. Without ids they share this object.
+        self._twins = 0
+        # For calls whose end no hook reports. ``is_overtaken``: its agent has begun another call since.
+        self.processes: CommandProcesses | None = None
+        self.opened_at = 0.0
+        self.is_overtaken = False
+        self.has_ended = False
+        # The housekeeping may end the call just as its hook does.
+        self._ending = threading.RLock()
 
     def begin(self, run: HookRun) -> str:
         """Check the call and open it. Returns what the agent program must ask the person first, mostly ''.
@@ -75,8 +102,10 @@ class ToolCall:
             Objection: the call must not run.
         """
         stages, event = self._stages, run.event
+        is_twin = not event.call and self._intent is not None and time.time() - (self.opened_at or self.began) < _TWIN_S
         self._intent = intent = read_intent(event)
-        approval = ApprovalBeforeCall(self._guard.sessions.env, self._as_running(event), attended=run.attended)
+        announced = self._as_running(event)
+        approval = ApprovalBeforeCall(self._guard.sessions.env, announced, attended=run.attended)
         named = run.checkouts.locate(intent.named)
         places = [here for here, _ in named] if intent.is_edit else run.home_and(named)
         self._enter(run, intent)
@@ -103,49 +132,94 @@ class ToolCall:
             self._branch_tips = stages.deleted_branches.before(run.home, intent)
         if event.command or event.tool or running.reasons:
             stages.running.open(running)
-        self._transcript = event.transcript if event.prompts and event.call and not event.subagent else ""
+        self._transcript = transcripts.of(event) if event.prompts and event.call else ""
+        self._twins += is_twin
+        self.opened_at = time.time()
+        if event.command and not self.processes:
+            self.processes = CommandProcesses(announced, intent.commands, self._guard.sessions.pid_of(self.agent))
         return approval.prompt
 
     def end(self, run: HookRun) -> None:
         """The tool has run: record what it wrote, settle its claims, and leave notices for those concerned."""
-        stages, event = self._stages, run.event
-        intent = self._intent if self._intent and event.command else without_command(event)
-        edited = run.checkouts.locate(intent.edits)
-        jobs = self._snapshot.new_jobs(self._guard.sessions.pid_of(self.agent)) if self._snapshot else []
-        try:
-            named = self._record.finish(run.home_and(edited), intent, event, jobs)[:MAX_CLAIMED_FILES]
-        finally:
-            self._end_running(run)
-        if event.failed:
-            stages.edit_claims.give_back(self.agent, self._edits)
-        else:
-            for here, paths in edited:
-                self._guard.presence.wrote(self.agent, here, paths)
-        if self._snapshot:
-            self._credit(run, self._snapshot)
-        if self._branch_tips:
-            stages.deleted_branches.after(run.author, self._branch_tips)
-        if not intent.is_edit:
-            stages.edit_claims.take_written(run, named)
-            if run.home:
-                stages.shared_files.tell_rewordings(self.agent, run.home)
-        stages.briefing.after_call(run, intent.edits, named)
-        if intent.discards and run.home:
-            stages.claim_ends.clean_up(self.agent, run.home)
+        with self._ending:
+            if not self.has_ended:
+                self.has_ended = True
+                self._settle(run)
 
-    def abandon(self, *, user_hooks_ran: bool = False, declined: bool = False) -> None:
-        """No hook will report the end of the call. See `HistoryRecord.abandon` and `RunningRecords.abandon`."""
-        self._record.abandon(user_hooks_ran=user_hooks_ran)
-        self._stages.running.abandon(self.agent, self.id, declined=declined)
-        with suppress(CheckoutError):  # then the claim stays until the turn ends
-            self._stages.edit_claims.give_back(self.agent, self._edits)
+    def take_twin(self) -> bool:
+        """One of the calls with this input ends. Does another still run?"""
+        self._twins -= 1
+        return self._twins >= 0
+
+    def end_and_reopen(self, run: HookRun) -> None:
+        """As `end`, but more may follow. Unless that is confirmed, what changes from now on is not the call's."""
+        with self._ending:
+            if self.has_ended:
+                return
+            if self.processes:
+                self.processes.start_over()
+            synced_at = time.time()
+            self._settle(run, goes_on=True)
+            openings, self._openings = self._openings, []
+            for opening in openings:
+                self._open(*opening._replace(synced_at=synced_at))
+
+    def abandon(self, *, user_hooks_ran: bool = False) -> None:
+        """No hook will report the end. A call that is known to have run ends now, and what still runs is a job.
+
+        For any other, see `HistoryRecord.abandon` and `RunningRecords.abandon`.
+        """
+        with self._ending:
+            if self.has_ended:
+                return
+            if self._openings and self._ran_since() is not None:
+                self.end(self._unreported_end())
+                return
+            self.has_ended = True
+            self._record.abandon(user_hooks_ran=user_hooks_ran)
+            self._stages.running.abandon(self.agent, self.id, declined=self.cancelled() is not None)
+            with suppress(CheckoutError):  # then the claim stays until the turn ends
+                self._stages.edit_claims.give_back(self.agent, self._edits)
+
+    def notice_exit(self) -> None:
+        """Periodic: once the processes of a command are gone it has ended, even if no hook says so."""
+        with self._ending:
+            if self.has_ended or not self.processes or not self._openings:
+                return
+            match self.processes.poll():
+                case Exit.FINAL:
+                    self.end(self._unreported_end())
+                case Exit.PARTIAL:
+                    self.end_and_reopen(self._unreported_end())
+                case Exit.NONE if self.is_overtaken and self._runs_unseen() and time.time() > self.began + _UNSEEN_S:
+                    self.end(self._unreported_end())
 
     def mark_running(self, since: float) -> None:
         self._record.mark_running(since)
 
-    def was_declined(self) -> bool:
-        """Does the agent's transcript say so? Claude Code runs no hook then."""
-        return bool(self._transcript) and transcripts.was_declined(self._transcript, self.id)
+    def cancelled(self) -> transcripts.Cancelled | None:
+        """What the agent's transcript says. Claude Code runs no hook when the person declines or stops a call."""
+        return transcripts.cancelled(self._transcript, self.id) if self._transcript else None
+
+    # ---- where no hook reports the end ----
+
+    def _ran_since(self) -> float | None:
+        """None unless the call is known to have run."""
+        if self.processes and self.processes.ran_since is not None:
+            return self.processes.ran_since
+        if cancelled := self.cancelled():
+            return cancelled.ran_since
+        return self.began if self._runs_unseen() else None
+
+    def _runs_unseen(self) -> bool:
+        """Nothing has kept it from starting, and no process of it was seen."""
+        return self._openings[-1].run.event.unasked and not (self.processes and self.processes.was_seen)
+
+    def _unreported_end(self) -> HookRun:
+        """What the hook after the tool would have said."""
+        run, ran_s = self._openings[-1].run, time.time() - (self._ran_since() or self.began)
+        goes_on = bool(self.processes and self.processes.alive())
+        return run._replace(event=run.event._replace(ran_s=ran_s, background=goes_on))
 
     # ---- before the tool ----
 
@@ -179,6 +253,7 @@ class ToolCall:
             self._stages.edit_claims.take(self.agent, run.checkouts.locate(intent.edits), shared)
 
     def _open(self, run: HookRun, places: Sequence[Checkout], intent: Intent, synced_at: float) -> None:
+        self._openings.append(_Opening(run, places, intent, synced_at))
         self._record.open(places, intent, run.event, synced_at)
         if places and not intent.is_edit:
             self._snapshot = Snapshot.take(places, background=intent.background)
@@ -189,6 +264,35 @@ class ToolCall:
         )
 
     # ---- after the tool ----
+
+    def _settle(self, run: HookRun, *, goes_on: bool = False) -> None:
+        stages, event = self._stages, run.event
+        intent = self._intent if self._intent and event.command else without_command(event)
+        edited = run.checkouts.locate(intent.edits)
+        jobs = self._snapshot.new_jobs(self._guard.sessions.pid_of(self.agent)) if self._snapshot else []
+        if event.background and self.processes:
+            jobs += self.processes.alive()
+        try:
+            named = self._record.finish(run.home_and(edited), intent, event, jobs)[:MAX_CLAIMED_FILES]
+        finally:
+            if not goes_on:
+                self._end_running(run)
+        if event.failed:
+            stages.edit_claims.give_back(self.agent, self._edits)
+        else:
+            for here, paths in edited:
+                self._guard.presence.wrote(self.agent, here, paths)
+        if self._snapshot:
+            self._credit(run, self._snapshot)
+        if self._branch_tips:
+            stages.deleted_branches.after(run.author, self._branch_tips)
+        if not intent.is_edit:
+            stages.edit_claims.take_written(run, named)
+            if run.home:
+                stages.shared_files.tell_rewordings(self.agent, run.home)
+        stages.briefing.after_call(run, intent.edits, named)
+        if intent.discards and run.home:
+            stages.claim_ends.clean_up(self.agent, run.home)
 
     def _end_running(self, run: HookRun) -> None:
         event = run.event

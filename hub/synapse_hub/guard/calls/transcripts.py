@@ -1,28 +1,85 @@
-"""Notice that the person has declined or interrupted a call. Claude Code runs no hook then, but logs it."""
+"""What the agent programs log and report to no hook: that the person has declined a call, or has pressed Esc.
+
+A transcript that is missing or has an unknown format says nothing.
+"""
 
 from __future__ import annotations
 
 import json
 import os
 import stat
+from collections.abc import Iterator
+from contextlib import suppress
+from datetime import datetime
+from typing import Any, NamedTuple
+
+from synapse_hub.guard.dialects.agent_event import AgentEvent
 
 _TAIL_BYTES = 256 << 10
+_CLAUDE_INTERRUPT = "[Request interrupted"
+_CODEX_INTERRUPT = "turn_aborted"
+_GEMINI_INTERRUPT = "Request cancelled."
 
 
-def was_declined(transcript: str, call_id: str) -> bool:
-    """``transcript``: the path of the session's log."""
-    for line in _tail(transcript).splitlines():
-        if call_id.encode() not in line:
-            continue
-        try:
-            entry = json.loads(line)
-        except (ValueError, RecursionError):
-            continue
+class Cancelled(NamedTuple):
+    """The person has stopped a call. ``ran_since``: its start in Unix seconds, None if it was declined before that."""
+
+    ran_since: float | None
+
+
+def of(event: AgentEvent) -> str:
+    """The path of the transcript. Claude Code gives a subagent's hooks that of the session."""
+    if event.harness == "claude" and event.subagent and event.transcript:
+        return f"{event.transcript.removesuffix('.jsonl')}/subagents/agent-{event.subagent}.jsonl"
+    return event.transcript
+
+
+def cancelled(transcript: str, call_id: str) -> Cancelled | None:
+    """Only Claude Code logs this in a form that we read."""
+    started = 0.0
+    for entry in _entries(transcript, call_id):
         match entry:
-            case {"message": {"content": [{"tool_use_id": found, "is_error": True, "content": str(text)}, *_]}}:
-                if found == call_id and text.startswith(("The user doesn't want", "[Request interrupted")):
-                    return True
+            case {"type": "call-started", "toolUseId": logged_id} if logged_id == call_id:
+                started = _time(entry)
+            case {"message": {"content": [{"tool_use_id": logged_id, "is_error": True, "content": str(text)}, *_]}}:
+                if logged_id == call_id and text.startswith(("The user doesn't want", _CLAUDE_INTERRUPT)):
+                    return Cancelled(started if entry.get("toolCallEnded") == "stopped_during_run" else None)
+    return None
+
+
+def interrupted_at(transcript: str) -> float:
+    """The Unix time of the last interrupt; 0 if there is none."""
+    entries = _entries(transcript, _CLAUDE_INTERRUPT, _CODEX_INTERRUPT, _GEMINI_INTERRUPT)
+    return max((_time(entry) for entry in entries if _is_interrupt(entry)), default=0.0)
+
+
+def _is_interrupt(entry: dict[str, Any]) -> bool:
+    match entry:
+        case {"type": "user", "message": {"content": [{"type": "text", "text": str(text)}]}}:
+            return text.startswith(_CLAUDE_INTERRUPT)
+        case {"type": "event_msg", "payload": {"type": str(kind)}}:
+            return kind == _CODEX_INTERRUPT
+        case {"type": "info", "content": str(text)}:
+            return text == _GEMINI_INTERRUPT
     return False
+
+
+def _time(entry: dict[str, Any]) -> float:
+    try:
+        return datetime.fromisoformat(entry["timestamp"]).timestamp()
+    except (LookupError, TypeError, ValueError, OverflowError):
+        return 0.0
+
+
+def _entries(transcript: str, *texts: str) -> Iterator[dict[str, Any]]:
+    """The recent entries in which one of ``texts`` occurs, oldest first."""
+    tail = _tail(transcript)
+    present = [text for text in map(str.encode, texts) if text in tail]
+    for line in tail.splitlines() if present else ():
+        if any(text in line for text in present):
+            with suppress(ValueError, RecursionError):
+                if isinstance(entry := json.loads(line), dict):
+                    yield entry
 
 
 def _tail(path: str) -> bytes:
@@ -31,5 +88,5 @@ def _tail(path: str) -> bytes:
             found = os.fstat(file.fileno())
             regular = stat.S_ISREG(found.st_mode)
             return os.pread(file.fileno(), _TAIL_BYTES, max(found.st_size - _TAIL_BYTES, 0)) if regular else b""
-    except OSError:
+    except (OSError, ValueError):
         return b""

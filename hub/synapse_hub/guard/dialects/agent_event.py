@@ -31,9 +31,24 @@ class Moment(StrEnum):
     START = "start"
     PROMPT = "prompt"
     TURN_END = "turn end"
+    INTERRUPT = "interrupt"
     SUBAGENT_END = "subagent end"
     END = "end"
     OTHER = "other"
+
+
+class TaskKind(StrEnum):
+    """What goes on in the background. ``OTHER`` may have subagents of its own, as a workflow does."""
+
+    COMMAND = "command"
+    SUBAGENT = "subagent"
+    TEAMMATE = "teammate"
+    OTHER = "other"
+
+
+class BackgroundTask(NamedTuple):
+    kind: TaskKind
+    id: str
 
 
 class Malformed(ValueError):
@@ -51,12 +66,13 @@ class AgentEvent(NamedTuple):
     ``follow_ups``: the user's own hooks may still change the edited files, until the end of the batch.
     ``arguments``: the tool's input as it came, for `edit_preview`.
     ``prompts``: the agent program asks the person about this call if we tell it to.
-    ``failed``: the tool has ended with an error.
+    ``unasked``: the agent program is known to run the call without asking anybody.
+    ``failed``: the tool has ended with an error; ``interrupted``: the person has stopped it, and the turn with it.
 
     ``source``: why the session starts, such as ``clear``, ``fork``, ``resume`` or ``compact``; ``has_successor``: it
     ends, and its process goes on with another. ``prompt``: what the person has typed; ``transcript``: the agent's own
-    log, for what no hook reports. ``left_running``: the kinds of background tasks that outlast the turn, None if the
-    agent does not say.
+    log, for what no hook reports. ``left_running``: the background tasks that outlast the turn, None if the agent
+    does not say. ``is_teammate``: the subagent whose turn ends stays, and waits for messages.
     """
 
     harness: str
@@ -74,12 +90,15 @@ class AgentEvent(NamedTuple):
     follow_ups: bool = False
     arguments: object = None
     prompts: bool = False
+    unasked: bool = False
     failed: bool = False
+    interrupted: bool = False
     source: str = ""
     has_successor: bool = False
     prompt: str = ""
     transcript: str = ""
-    left_running: tuple[str, ...] | None = None
+    left_running: tuple[BackgroundTask, ...] | None = None
+    is_teammate: bool = False
 
     @property
     def edited_paths(self) -> list[str]:
@@ -103,6 +122,8 @@ class Dialect:
     told: ClassVar[str] = ""
     # Does the agent read a note in the answer before a tool? All of them do after it.
     tells_before: ClassVar[bool] = False
+    # Does the agent go on while a command still runs, with no hook to say so?
+    leaves_commands: ClassVar[bool] = False
 
     def read(self, payload: Mapping[str, Any], event: str) -> AgentEvent:
         """Raises: Malformed."""

@@ -8,6 +8,9 @@ from typing import Any, ClassVar
 from synapse_hub.guard.dialects.agent_event import PATCH, AgentEvent, Moment, patched
 from synapse_hub.guard.dialects.claude import Claude
 
+# Its name for the approval policy "never". A payload without a mode counts as that too.
+_NEVER_ASKS = "bypassPermissions"
+
 
 class Codex(Claude):
     """An answer with a member that it does not know makes the tool run, so there is none but what its schema has."""
@@ -18,12 +21,19 @@ class Codex(Claude):
         "PostToolUse": Moment.AFTER,
         "SessionStart": Moment.START,
         "Stop": Moment.TURN_END,
+        "Interrupt": Moment.INTERRUPT,
         "SubagentStop": Moment.SUBAGENT_END,
         "SessionEnd": Moment.END,
     }
     edits: ClassVar[Mapping[str, str]] = {"Edit": "file_path", "Write": "file_path"}
     shells: tuple[str, ...] = ("Bash",)
     tells_before = False
+    leaves_commands = True
+
+    def read(self, payload: Mapping[str, Any], event: str) -> AgentEvent:
+        hook_event = super().read(payload, event)
+        never_asks = payload.get("permission_mode", _NEVER_ASKS) == _NEVER_ASKS
+        return hook_event._replace(unasked=never_asks and hook_event.moment is Moment.BEFORE and not hook_event.edits)
 
     def with_tool(self, found: AgentEvent, tool: str, given: Mapping[str, Any]) -> AgentEvent:
         command = given.get("command")

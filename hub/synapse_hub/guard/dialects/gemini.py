@@ -10,6 +10,7 @@ from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect, Moment
 
 # What hooks have answered at the session's start, ours included, stands before the first prompt.
 _HOOK_CONTEXT = re.compile(r"\A\s*<hook_context>.*?</hook_context>\s*", re.DOTALL)
+_CANCELLED = "Command cancelled by user."
 
 
 class Gemini(Dialect):
@@ -28,4 +29,6 @@ class Gemini(Dialect):
 
     def read(self, payload: Mapping[str, Any], event: str) -> AgentEvent:
         found = super().read(payload, event)
-        return found._replace(prompt=_HOOK_CONTEXT.sub("", found.prompt))
+        response = payload.get("tool_response")
+        interrupted = isinstance(response, dict) and response.get("returnDisplay") == _CANCELLED
+        return found._replace(prompt=_HOOK_CONTEXT.sub("", found.prompt), interrupted=interrupted)

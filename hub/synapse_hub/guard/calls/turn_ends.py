@@ -1,0 +1,173 @@
+"""When a session or a subagent stops working: its turn ends, the person interrupts it, or it has finished."""
+
+from __future__ import annotations
+
+import math
+import os
+import time
+from collections.abc import Collection, Sequence
+from typing import NamedTuple
+
+from synapse_git.agents import agent_tasks
+from synapse_git.agents.agent_tasks import AgentTask
+from synapse_git.base.bounded import trim
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.calls import transcripts
+from synapse_hub.guard.calls.hook_run import HookRun
+from synapse_hub.guard.calls.open_calls import OpenCalls
+from synapse_hub.guard.claims.claim_ends import ClaimEnds
+from synapse_hub.guard.dialects.agent_event import BackgroundTask, TaskKind
+from synapse_hub.guard.sessions.registry import Sessions, top
+from synapse_hub.guard.work.agent_turns import AgentTurns
+from synapse_hub.guard.work.succession import Succession
+
+_MAX_AGENTS = 1000
+# OpenCode reports an interrupted command just after the end of the turn.
+_LATE_HOOK_S = 0.7
+
+
+class _Activity(NamedTuple):
+    """An agent's last prompt or call. ``subagent``: its id; ``transcript``: its own, '' if it has none."""
+
+    at: float
+    subagent: str
+    transcript: str
+    home: Checkout | None
+
+
+class TurnEnds:
+    """Methods may raise `CheckoutError`."""
+
+    def __init__(
+        self, sessions: Sessions, calls: OpenCalls, turns: AgentTurns, succession: Succession, claim_ends: ClaimEnds
+    ) -> None:
+        self._sessions = sessions
+        self._calls = calls
+        self._turns = turns
+        self._succession = succession
+        self._claim_ends = claim_ends
+        self._working: dict[str, _Activity] = {}
+        # By session: what it last said to run in the background.
+        self._background: dict[str, Sequence[BackgroundTask]] = {}
+
+    def works(self, run: HookRun) -> None:
+        """The agent gets a prompt or calls a tool. An interrupt before that has ended its previous turn."""
+        event, agent = run.event, run.agent
+        if event.subagent and agent == top(agent):
+            return  # under a chosen name, subagents count as their session
+        self._notice_interrupt(agent)
+        transcript, session = transcripts.of(event), self._working.get(top(agent))
+        if event.subagent and session and session.transcript == transcript:
+            transcript = ""
+        if agent != top(agent) and agent not in self._working:
+            self._set_subagent_state(agent, working=True)
+        self._working[agent] = _Activity(time.time(), event.subagent, transcript, run.home)
+        trim(self._working, _MAX_AGENTS)
+
+    def is_in_turn(self, agent: str) -> bool:
+        return agent in self._working
+
+    def end_turn(self, run: HookRun) -> None:
+        event, agent = run.event, run.agent
+        if event.harness == "opencode":
+            self._calls.await_commands(agent, _LATE_HOOK_S)
+        self._calls.abandon(agent)
+        self._working.pop(agent, None)
+        self._note_background(run)
+        if not event.subagent and TaskKind.SUBAGENT not in _kinds(event.left_running or ()):
+            self._turns.stopped(agent)
+        if event.left_running is not None:  # no hook reports the end of a subagent that the person has stopped
+            subagents = self._sessions.subagents_of(agent)
+            self._finish([name for name in subagents if not self._may_be_among(name, event.left_running)], run.home)
+        if event.left_running == ():
+            self._calls.forget_jobs(agent)
+        if run.home:
+            self._claim_ends.clean_up(agent, run.home)
+
+    def end_subagents_turn(self, run: HookRun) -> None:
+        """A teammate then waits for its next message. Any other subagent has finished."""
+        self._note_background(run)
+        if run.event.is_teammate:
+            self._calls.abandon(run.agent)
+            self._working.pop(run.agent, None)
+            self._set_subagent_state(run.agent, working=False)
+        else:
+            self._finish([run.agent], run.home)
+
+    def interrupt(self, agent: str, home: Checkout | None, *, at: float = math.inf) -> None:
+        """The person has stopped ``agent`` at that Unix time. What its calls have written stays its own."""
+        self._calls.abandon(agent, begun_before=at)
+        self.stop(agent, home, at=at)
+
+    def stop(self, agent: str, home: Checkout | None, *, at: float = math.inf) -> None:
+        """As `interrupt`, where hooks still report the ends of its calls."""
+        if (activity := self._working.get(agent)) and activity.at > at:
+            return  # it has gone on since
+        self._working.pop(agent, None)
+        if agent == top(agent):
+            self._turns.stopped(agent, if_begun_before=at)
+            self._finish([name for name in self._sessions.subagents_of(agent) if not self._outlasts_turn(name)], home)
+        elif TaskKind.TEAMMATE in _kinds(self._background.get(top(agent), ())):
+            self._set_subagent_state(agent, working=False)
+        else:
+            self._finish([agent], home)
+
+    def forget(self, session: str) -> None:
+        """The session is over, and so are its subagents."""
+        for agent in {*self._working, *self._sessions.subagents_of(session)}:
+            if top(agent) == session != agent:
+                self._working.pop(agent, None)
+                agent_tasks.forget(self._sessions.env, agent)
+        self._working.pop(session, None)
+        self._background.pop(session, None)
+
+    def tend(self) -> None:
+        """Periodic: notice the interrupts that no hook reports."""
+        for call in self._calls.follow():
+            if call.agent == top(call.agent) and (activity := self._working.get(call.agent)):
+                self.stop(call.agent, activity.home, at=call.began)
+        for agent in [*self._working]:
+            self._notice_interrupt(agent)
+
+    def _notice_interrupt(self, agent: str) -> None:
+        activity = self._working.get(agent)
+        if activity and activity.transcript and (at := transcripts.interrupted_at(activity.transcript)) > activity.at:
+            self.interrupt(agent, activity.home, at=at)
+
+    def _note_background(self, run: HookRun) -> None:
+        if run.event.left_running is not None:
+            self._background[top(run.agent)] = run.event.left_running
+            trim(self._background, _MAX_AGENTS)
+
+    def _outlasts_turn(self, subagent: str) -> bool:
+        """Does it run in the background, where an interrupt of its session does not reach it?"""
+        return self._logs_no_interrupt(subagent) or self._may_be_among(
+            subagent, self._background.get(top(subagent), ())
+        )
+
+    def _may_be_among(self, subagent: str, tasks: Sequence[BackgroundTask]) -> bool:
+        """Only the session's own subagents are listed by their ids: not teammates, nor the subagents of a task."""
+        kinds, activity = _kinds(tasks) - {TaskKind.COMMAND}, self._working.get(subagent)
+        if kinds != {TaskKind.SUBAGENT} or not activity:
+            return bool(kinds)
+        return any(task.id == activity.subagent for task in tasks) or self._logs_no_interrupt(subagent)
+
+    def _logs_no_interrupt(self, subagent: str) -> bool:
+        activity = self._working.get(subagent)
+        if not activity or not os.path.isfile(activity.transcript):
+            return False
+        return transcripts.interrupted_at(activity.transcript) < activity.at
+
+    def _finish(self, subagents: Collection[str], home: Checkout | None) -> None:
+        for name in subagents:
+            self._calls.abandon(name)
+            self._working.pop(name, None)
+            agent_tasks.forget(self._sessions.env, name)
+            self._succession.finish_subagents(top(name), [name], home)
+
+    def _set_subagent_state(self, subagent: str, *, working: bool) -> None:
+        agent_tasks.put(self._sessions.env, subagent, AgentTask(working=working, since=time.time()))
+
+
+def _kinds(tasks: Sequence[BackgroundTask]) -> set[TaskKind]:
+    return {task.kind for task in tasks}
