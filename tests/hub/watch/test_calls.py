@@ -10,9 +10,8 @@ import pytest
 
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES, HISTORY_MAX_NAMED_FILE_BYTES
 from synapse_git.history import location
-from synapse_git.history.writers import names
 from tests.history.in_process import store_of
-from tests.hub.watch.watching import lost, recorded
+from tests.hub.watch.watching import lost, owners, recorded
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.waiting import until, until_files_are_newer
 
@@ -22,14 +21,6 @@ PERSON = [""]
 @pytest.fixture
 def claude(box, repo):
     return SimulatedAgent.started(box)
-
-
-def owners(box, root=None):
-    """By path, the names of those who have uncommitted changes in it."""
-    recorded(box)
-    with store_of(box.env, box.cwd) as store:
-        states = store.files(store.worktree(str(root or box.cwd)).id)
-        return {path: names(state.ownership.owners) for path, state in states.items()}
 
 
 def test_what_changes_during_a_call_is_the_agents_and_all_else_the_persons(box, claude):

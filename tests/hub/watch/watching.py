@@ -7,6 +7,8 @@ import psutil
 
 from synapse_git.base import repo_paths
 from synapse_git.client import hub_client
+from synapse_git.history.writers import names
+from tests.history.in_process import store_of
 from tests.waiting import until
 
 
@@ -43,6 +45,14 @@ def settled(box, cwd=None):
 def recorded(box, cwd=None):
     """Have the hub bring the history up to date."""
     assert hub_client.query(box.env, "/v2/history", root=os.fspath(cwd or box.cwd)).document["recording"]
+
+
+def owners(box, root=None):
+    """By path, the names of those who have uncommitted changes in it."""
+    recorded(box)
+    with store_of(box.env, box.cwd) as store:
+        states = store.files(store.worktree(str(root or box.cwd)).id)
+        return {path: names(state.ownership.owners) for path, state in states.items()}
 
 
 def lost(box, cwd=None):

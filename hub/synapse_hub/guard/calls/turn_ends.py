@@ -75,7 +75,7 @@ class TurnEnds:
         self._working.pop(agent, None)
         self._note_background(run)
         if not event.subagent and TaskKind.SUBAGENT not in _kinds(event.left_running or ()):
-            self._turns.stopped(agent)
+            self._turns.answered(agent, event, run.home)
         if event.left_running is not None:  # no hook reports the end of a subagent that the person has stopped
             subagents = self._sessions.subagents_of(agent)
             self._finish([name for name in subagents if not self._may_be_among(name, event.left_running)], run.home)
