@@ -5,8 +5,12 @@
 
 from __future__ import annotations
 
-import asyncio
 import gc
+
+if __name__ == "__main__":
+    gc.disable()  # until `_replay`: collecting during the imports would take a fifth of the start
+
+import asyncio
 import json
 import logging
 import os
