@@ -6,6 +6,7 @@ import contextlib
 import io
 import json
 import os
+import select
 import shutil
 import signal
 import socket
@@ -157,7 +158,10 @@ class Box:
     def init(self, name: str = "repo") -> Path:
         """A repository with one commit of `BASE`, below the working directory. No guard."""
         root = self.cwd / name
-        self.done("git", "init", "-q", root)
+        # Git's template without its sample hooks, which would be a third of the files that tests copy and delete.
+        self.done("git", "init", "-q", "--template=", root)
+        (root / ".git/hooks").mkdir(exist_ok=True)
+        self.write(".git/info/exclude", "# Patterns for this repository only.\n", cwd=root)
         for path, text in BASE.items():
             self.write(path, text, cwd=root)
         self.done("git", "add", ".", cwd=root)
@@ -184,11 +188,8 @@ class Box:
             return
         with contextlib.suppress(ProcessLookupError):
             os.kill(pid, signal.SIGTERM)
-            patience = time.monotonic() + _STOP_S
-            while _alive(pid):
-                if time.monotonic() > patience:
-                    os.kill(pid, signal.SIGKILL)
-                time.sleep(0.01)
+            while not _ends(pid, _STOP_S):
+                os.kill(pid, signal.SIGKILL)
 
 
 def called(
@@ -236,6 +237,21 @@ def _peer_pid(line: socket.socket) -> int:
         return int(line.getsockopt(0, 2))  # SOL_LOCAL, LOCAL_PEERPID
     pid, _, _ = struct.unpack("3i", line.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))
     return int(pid)
+
+
+def _ends(pid: int, timeout_s: float) -> bool:
+    """Wait until the process has ended, without reaping it."""
+    try:
+        process = os.pidfd_open(pid)
+    except (AttributeError, OSError):  # macOS, or Linux before 5.3
+        deadline = time.monotonic() + timeout_s
+        while _alive(pid) and time.monotonic() < deadline:
+            time.sleep(0.01)
+        return not _alive(pid)
+    with open(process, "rb", buffering=0):
+        ending = select.poll()
+        ending.register(process, select.POLLIN)
+        return bool(ending.poll(timeout_s * 1000))
 
 
 def _alive(pid: int) -> bool:

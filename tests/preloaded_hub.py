@@ -32,6 +32,7 @@ _ON_JOURNAL = ("verify", "export", "import", "share", "standby")
 _LOADED_LATE = (
     *("synapse_hub.team.identity", "synapse_hub.team.standby_hubs", "httpx", "httpcore", "anyio._backends._asyncio"),
     *("platformdirs", "uvicorn.lifespan.off", "uvicorn.protocols.websockets.auto"),
+    *("synapse_hub.watch.inotify_events", "encodings.ascii", "encodings.idna", "encodings.utf_8_sig"),
 )
 _SET_CHILD_SUBREAPER = 36  # of prctl(2)
 _MESSAGE_BYTES = 1 << 17
@@ -92,14 +93,12 @@ def reap(hubs: set[int]) -> None:
 
 def _serve(line: socket.socket) -> int:
     """Fork for each message: arguments, environment, directory, and two files for output. Ends with the tests."""
+    gc.disable()
     from synapse_hub.__main__ import main
-    from synapse_hub.api.app import make_app
 
-    for module in _LOADED_LATE:
-        with suppress(ImportError):  # psycopg is an extra
-            import_module(module)
-    make_app(mock.Mock())  # compiles the patterns of the routes
+    _warm_up()
     gc.freeze()
+    gc.enable()
     line.send(b"ready")
     while True:
         text, files, _, _ = socket.recv_fds(line, _MESSAGE_BYTES, 2)
@@ -120,6 +119,30 @@ def _serve(line: socket.socket) -> int:
         line.send(os.read(told, 99))
         for file in (told, tell, *files):
             os.close(file)
+
+
+def _warm_up() -> None:
+    """Import and compile once what each hub would at its first use."""
+    import msgspec
+
+    from synapse_git.base import shared_mounts
+    from synapse_git.history import selection, sharing
+    from synapse_hub.api.app import add_host_routes, make_app
+
+    for module in _LOADED_LATE:
+        with suppress(ImportError):  # psycopg is an extra
+            import_module(module)
+    add_host_routes(make_app(mock.Mock()), mock.Mock(), mock.Mock())
+    selection.Selection.read("/")
+    for kind_of_file in (selection.is_compiled, selection.is_generated, selection.is_settings):
+        kind_of_file("name")
+    sharing.Rule(None).applies_to("name")
+    shared_mounts.kind_at("/")
+    structs = [msgspec.Struct]
+    for struct in structs:
+        structs += struct.__subclasses__()
+        with suppress(TypeError, NameError):  # it is never decoded
+            msgspec.json.Decoder(struct)
 
 
 def _become(env: dict[str, str], directory: str, out: int, err: int) -> None:
