@@ -369,7 +369,8 @@ run_tests() {
     [ -d tests/__pycache__ ] || compile_tests
     # Without bytecode every process of the run would prepare all of the tests anew.
     unset PYTHONDONTWRITEBYTECODE
-    exec "$environment/bin/python" -m pytest -n 6 --dist worksteal "$@"
+    # Workers that share a file would each set up its fixtures. tests/conftest.py orders the files.
+    exec "$environment/bin/python" -m pytest -n 6 --dist loadfile --no-loadscope-reorder "$@"
 }
 
 # ---- the way through ----

@@ -28,6 +28,14 @@ settings.load_profile("patient")
 _MEMORY = "/dev/shm"
 # Four times what a run leaves.
 _ROOM_BYTES = 2 << 30
+# A worker takes a whole file at a time. Long files start first, so that the run ends with short ones on all cores.
+_LONG_FIRST = (
+    *("tests/test_documents.py", "tests/hub/guard/calls/test_commands.py", "tests/e2e/", "tests/landing/"),
+    *("tests/faults/", "tests/machine/", "tests/hub/guard/calls/", "tests/hub/team/", "tests/history/", "tests/cli/"),
+    *("tests/hooks/", "tests/changes/", "tests/hub/guard/git/", "tests/hub/guard/rules/", "tests/hub/watch/"),
+    *("tests/hub/guard/claims/", "tests/hub/guard/work/", "tests/hub/test_", "tests/invariants/", "tests/hub/api/"),
+    "",
+)
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -44,6 +52,10 @@ def pytest_configure(config: pytest.Config) -> None:
 def pytest_collectstart() -> None:
     """Importing and collecting leave little garbage."""
     gc.disable()
+
+
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    items.sort(key=lambda item: next(rank for rank, start in enumerate(_LONG_FIRST) if item.nodeid.startswith(start)))
 
 
 def pytest_collection_finish() -> None:

@@ -24,7 +24,7 @@ def team(box: Box, tmp_path: Path) -> Iterator[tuple[Host, Host]]:
         yield hosts
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def running(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Host, Host]]:
     root = tmp_path_factory.mktemp("shared")
     with Box(root) as box, pair(box, root) as hosts:
@@ -33,7 +33,7 @@ def running(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Host, Ho
 
 @pytest.fixture
 def shared(running: tuple[Host, Host]) -> Iterator[tuple[Host, Host]]:
-    """As `team`, for tests that only claim, commit and write letters: one team serves them all."""
+    """As `team`, for tests that only claim, commit and write letters: one team serves all of a module."""
     yield running
     for host in running:
         host.clear()
