@@ -235,24 +235,39 @@ def _join(prefix: str, path: str) -> str:
     return f"{prefix}/{path}" if prefix and path else prefix or path
 
 
+class Directories(NamedTuple):
+    """Those of a `Checkout`."""
+
+    root: str
+    git_dir: str
+    common_dir: str
+
+
 def find(cwd: str, env: Mapping[str, str]) -> Checkout:
     """The checkout around ``cwd``. Inherited ``GIT_*`` are ignored.
 
     Raises: CheckoutError, where there is none that has files, or Git will not open it (its own words are given).
     """
+    asked = git.question(git.scrubbed(env), "-C", cwd)
+    try:
+        directories = locate(cwd, env)
+    except CheckoutError:
+        asked.finish()
+        raise
+    return _placed(Checkout(*directories, git.parsed(asked.result(ok=(0, 1)))), env)
+
+
+def locate(cwd: str, env: Mapping[str, str]) -> Directories:
+    """As `find`, with one Git process: it reads no settings and looks for no superproject. Raises: CheckoutError."""
     clean = git.scrubbed(env)
-    asked = git.question(clean, "-C", cwd)
     ask = ("--show-toplevel", "--git-dir", "--git-common-dir")
     status, output, complaint = git.ask(["-C", cwd, "rev-parse", "--path-format=absolute", *ask], clean)
     if status:
-        asked.finish()
         raise CheckoutError(_unusable(cwd, complaint, clean))
-    found = git.parsed(asked.result(ok=(0, 1)))
     lines = output.removesuffix(b"\n").split(b"\n")
     if len(lines) != len(ask):  # a newline in a directory's name: one question each
         lines = [git.run(["-C", cwd, "rev-parse", "--path-format=absolute", flag], clean)[:-1] for flag in ask]
-    root, git_dir, common_dir = map(os.fsdecode, lines)
-    return _placed(Checkout(root, git_dir, common_dir, found), env)
+    return Directories(*map(os.fsdecode, lines))
 
 
 def _unusable(cwd: str, complaint: str, env: Mapping[str, str]) -> str:

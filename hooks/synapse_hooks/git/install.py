@@ -28,7 +28,7 @@ class Repository:
 
     def __init__(self, cwd: str, env: Mapping[str, str]) -> None:
         """Raises: CheckoutError, if there is none around ``cwd``."""
-        found = checkout.find(cwd, env)
+        found = checkout.locate(cwd, env)
         self.root = found.root
         self.common_dir = found.common_dir
         self.env = env
