@@ -21,6 +21,7 @@ from synapse_hub.guard.shell.effects import (
     Effect,
     IfConfigured,
     IfPath,
+    IfTurnedOff,
     Removes,
     RemovesWorktree,
     RunsAlias,
@@ -89,7 +90,7 @@ def _meaning(command: Command, directory: str, alias: RunsAlias) -> list[Command
 
 
 def _settled(effects: Sequence[Effect], directory: str, overrides: Mapping[str, str | None]) -> Iterator[Effect]:
-    """``overrides``: the settings that the command line makes. One with an unknown value counts as on."""
+    """``overrides``: the settings that the command line makes. An unknown value counts as the harmful one."""
     for effect in effects:
         match effect:
             case IfPath(word, then, otherwise):
@@ -98,6 +99,10 @@ def _settled(effects: Sequence[Effect], directory: str, overrides: Mapping[str, 
                 value = overrides[key] if key in overrides else setting(directory, key) or ""
                 if value is None or value.lower() not in _OFF:
                     yield from _settled([then], directory, overrides)
+            case IfTurnedOff(key, then):
+                value = overrides[key] if key in overrides else _with_default(setting(directory, key), "true")
+                if value is None or value.lower() in _OFF:
+                    yield from _settled([then], directory, overrides)
             case RemovesWorktree(name, moved):
                 root = _worktree(directory, name)
                 yield Removes((root,), moved_to=root if moved else "") if root else Unknown()
@@ -105,6 +110,10 @@ def _settled(effects: Sequence[Effect], directory: str, overrides: Mapping[str, 
                 yield Unknown()
             case _:
                 yield effect
+
+
+def _with_default(value: str | None, default: str) -> str:
+    return default if value is None else value
 
 
 def _is_path(directory: str, word: str) -> bool:

@@ -15,6 +15,7 @@ from synapse_hub.guard.shell.effects import (
     ForcePushes,
     GivesUp,
     IfPath,
+    IfTurnedOff,
     MovesBranch,
     MovesHead,
     Removes,
@@ -59,6 +60,8 @@ def _endangered(effect: Effect, directory: str) -> list[str]:
             return [path]
         case Removes(paths):
             return list(filter(os.path.lexists, paths))
+        case IfTurnedOff(_, then):
+            return _endangered(then, directory)
         case IfPath(_, then, otherwise):
             return [place for one in (*then, *otherwise) for place in _endangered(one, directory)]
         case Discards() | Cleans() | GivesUp() | TakesStash() | MovesBranch() | ForcePushes() | RemovesWorktree():

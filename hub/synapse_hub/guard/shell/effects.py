@@ -222,6 +222,14 @@ class IfConfigured:
 
 
 @dataclass(frozen=True)
+class IfTurnedOff:
+    """``then`` happens if the boolean setting ``key``, which is on by default, is off."""
+
+    key: str
+    then: Effect
+
+
+@dataclass(frozen=True)
 class RemovesWorktree:
     """``name``: its path, or the last components of that."""
 
@@ -260,6 +268,7 @@ Effect: TypeAlias = (
     | Unknown
     | IfPath
     | IfConfigured
+    | IfTurnedOff
     | RemovesWorktree
     | RunsAlias
 )

@@ -19,6 +19,7 @@ from synapse_hub.guard.shell.effects import (
     GivesUp,
     IfConfigured,
     IfPath,
+    IfTurnedOff,
     Keeps,
     Merges,
     MovesBranch,
@@ -72,6 +73,8 @@ def _wholesale(effect: Effect) -> Effect:
     match effect:
         case Discards() | Cleans():
             return replace(effect, spelled_out=False)
+        case IfTurnedOff(key, then):
+            return IfTurnedOff(key, _wholesale(then))
         case IfPath(word, then, otherwise):
             return IfPath(word, tuple(map(_wholesale, then)), tuple(map(_wholesale, otherwise)))
         case _:
@@ -143,7 +146,9 @@ def _clean(words: GitWords) -> Effects:
         return
     options = [f"-{letter}" for letter in "dxX" if words.has(letter)] + ["-f"] * words.count("f", "force")
     excluded = [f"--exclude={pattern}" for pattern in words.all_values("e", "exclude") if pattern]
-    yield Cleans((*options, *excluded, "--", *words.pathspecs()))
+    cleans = Cleans((*options, *excluded, "--", *words.pathspecs()))
+    may_be_forced = words.has("f", "force", "i", "interactive") or None in words.operands[: words.before_separator]
+    yield cleans if may_be_forced else IfTurnedOff("clean.requireforce", cleans)
 
 
 def _remove(words: GitWords) -> Effects:

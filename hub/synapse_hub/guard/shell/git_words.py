@@ -26,7 +26,7 @@ _OPTIONS = {
     "checkout": "b= B= orphan= force detach ours theirs merge patch recurse-submodules conflict= pathspec-from-file=",
     "checkout-index": "force all prefix= temp stage=",
     "cherry-pick": _PICK,
-    "clean": "e= exclude= force dry-run",
+    "clean": "e= exclude= force dry-run interactive",
     "commit": "m= F= C= c= t= S? u? author= date= message= file= fixup= squash= reuse-message= reedit-message= "
     "template= trailer= cleanup= amend all only include patch interactive dry-run pathspec-from-file=",
     "config": "f= t= file= type= default= comment= value= unset unset-all remove-section rename-section worktree "

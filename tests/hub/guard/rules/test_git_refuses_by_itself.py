@@ -31,3 +31,14 @@ def test_a_removal_without_force_is_left_to_git(box, repo):
     assert verdicts(agent, "git rm -f src/a.py", "git commit -am x") == ["ask"] * 2
     sh(box, repo, f"rm {repo}-w/notes")
     assert verdicts(agent, f"git worktree remove {repo}-w") == ["ask"]
+
+
+def test_a_clean_without_force_is_left_to_git_unless_git_would_run_it(box, repo):
+    agent = SimulatedAgent(box, repo)
+    sh(box, repo, "echo mine >notes")
+    assert verdicts(agent, "git clean", "git clean -dx .") == ["allow"] * 2
+    runs = ["echo 1 | git clean -i", "git clean --inter", "git clean $FLAGS .", "git -c clean.requireForce=no clean"]
+    runs += ["git config clean.requireForce false && git clean -d"]
+    assert verdicts(agent, *runs) == ["ask"] * len(runs)
+    sh(box, repo, "git config clean.requireForce false")
+    assert verdicts(agent, "git clean", "git -c clean.requireForce=true clean") == ["ask", "allow"]
