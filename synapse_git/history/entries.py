@@ -82,6 +82,8 @@ class Entries:
         own = all(owner.agents == entry.writer.agents for hunk in lost for owner in hunk.owners)
         if own and not removal and not entry.writer.seen:
             lost = []
+        if not survival and self._others.is_outward_link(one.path, old):
+            lost = []
         if _matters(lost) and self._others.has_a_twin(one.path, old, entry.writer):
             lost = []
         if survival and _matters(lost):

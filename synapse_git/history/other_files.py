@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import stat
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from functools import cached_property
@@ -49,6 +50,20 @@ class OtherFiles:
             if is_namesake or any(map(by.overlaps, twin.ownership.owners)):
                 return True
         return False
+
+    def is_outward_link(self, path: str, state: FileState) -> bool:
+        """Is it an untracked link by which a linked worktree uses a file that lies elsewhere, such as ``.env``?
+
+        Removing that worktree takes nothing with it.
+        """
+        target = self._store.blobs.get(state.copy.blob) if stat.S_ISLNK(state.copy.mode) and state.copy.blob else None
+        if target is None or state.base:
+            return False
+        roots = {worktree.id: worktree.root for worktree in self._store.worktrees()}
+        root = roots.pop(self._worktree)
+        leads_to = os.path.join(root, os.path.dirname(path), os.fsdecode(target))
+        is_linked = not os.path.isdir(f"{root}/.git") and any(map(os.path.isdir, roots.values()))
+        return is_linked and not repo_paths.covers(root, os.path.realpath(leads_to))
 
     def _with_same_content(self, copy: Copy) -> list[tuple[int, str]]:
         """The worktree and the path of each. Large files are compared by their fingerprints."""

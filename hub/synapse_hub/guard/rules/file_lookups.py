@@ -11,6 +11,7 @@ from synapse_git.base import repo_paths
 from synapse_git.base.repo_paths import from_wire
 from synapse_git.history import selection
 from synapse_git.history.git_objects import GITLINK
+from synapse_git.history.other_files import OtherFiles
 from synapse_git.history.records import FileState
 from synapse_git.repo import git, refs, uncommitted
 from synapse_git.repo.checkout import Checkout
@@ -40,14 +41,18 @@ _MAX_SURVIVAL_CHECKS = 50
 def place(scene: Scene, here: Checkout, path: str) -> Iterator[Fact]:
     """An agent works where it was started, in worktrees that it made, and where it has worked before.
 
-    From the main checkout it may also write into worktrees that nobody uses.
+    It may also write into a linked worktree that nobody uses.
     """
     home = scene.home
     if not home or here.common_dir != home.common_dir or scene.sessions.may_work(scene.agent, here.root):
         return
     if scene.presence.has_worked_in(scene.agent, here):
         return
-    if home.git_dir != home.common_dir or scene.sessions_in(here) or any(scene.at_work(here)):
+    is_from_linked = home.git_dir != home.common_dir
+    is_into_main = is_from_linked and here.git_dir == here.common_dir
+    is_used = is_into_main or scene.sessions_in(here) or any(scene.at_work(here))
+    # An agent in the main checkout may also add to the files that the person has put into a new worktree.
+    if is_used or (is_from_linked and scene.files_of(here, "person", "agent")):
         yield ForeignWorktree(path, here.root, home.root, os.path.join(home.root, os.path.relpath(path, here.root)))
 
 
@@ -80,6 +85,7 @@ def removed(scene: Scene, effect: Removes) -> Iterator[Fact]:
         yield Loss(effect, scene.place(here), _files(scene, here, _existing(states)), by_name)
     for here in nested:
         states = _existing({**scene.unfinished(here), **scene.ignored(here)})
+        states = _without_outward_links(scene, here, states)
         scene.touch(here, [path for path in states if path in scene.unfinished(here)])
         yield Loss(effect, scene.place(here), _files(scene, here, states))
         if here.outer is here:
@@ -185,6 +191,13 @@ def _really_reset(here: Checkout, files: Sequence[File], effect: Discards) -> tu
 def _existing(states: Mapping[str, FileState]) -> dict[str, FileState]:
     """Removing a file that is gone already takes nothing."""
     return {path: state for path, state in states.items() if state.copy.mode}
+
+
+def _without_outward_links(scene: Scene, here: Checkout, states: Mapping[str, FileState]) -> dict[str, FileState]:
+    """For a checkout that is removed as a whole."""
+    recorder = scene.work.checkout(here).recorder
+    others = OtherFiles(recorder.store, recorder.id)
+    return {path: state for path, state in states.items() if not others.is_outward_link(path, state)}
 
 
 def _staged(here: Checkout) -> list[str]:
