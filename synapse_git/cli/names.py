@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import hashlib
 import json
 import signal
 import subprocess
 import threading
 import time
 from collections.abc import Mapping
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from typing import Any
 
 import click
@@ -16,9 +17,10 @@ from websockets.exceptions import ConnectionClosed, WebSocketException
 from websockets.sync.client import connect
 from websockets.sync.connection import Connection
 
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import layout, repo_paths, texts
 from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS, IDENTITY_CLOSE_CODE, NAME_OWNED_CLOSE_CODE
-from synapse_git.base.errors import HubUnreachable, Refused, UsageError
+from synapse_git.base.errors import CheckoutError, HubUnreachable, Refused, UsageError
+from synapse_git.changes import earlier_work
 from synapse_git.cli.common import output
 from synapse_git.cli.common.command import Group, text
 from synapse_git.cli.common.context import Context
@@ -56,6 +58,7 @@ class _Session:
         self._env = env
         self._agent = agent
         self._ended = False
+        self._entered = ExitStack()
         deadline = time.monotonic() + CLIENT_DEADLINE_SECONDS
         self._connection = self._bind(hub_client.connect(env, deadline=deadline, start_deadline=deadline))
         self._thread = threading.Thread(target=self._stay, daemon=True)
@@ -64,7 +67,10 @@ class _Session:
     def _bind(self, line: Line) -> Connection:
         try:
             line.socket.settimeout(None)
-            made: Connection = connect("ws://hub/v2/session", sock=line.socket, **_CONNECTION)
+            self._entered.close()  # the previous connection
+            made: Connection = self._entered.enter_context(
+                connect("ws://hub/v2/session", sock=line.socket, **_CONNECTION)
+            )
             given = {"secret": self.secret} if self.secret else {}
             made.send(json.dumps({"type": "register", "agent": self._agent, **given}))
             answer: dict[str, Any] = json.loads(made.recv(timeout=CLIENT_DEADLINE_SECONDS))
@@ -124,7 +130,10 @@ def run(context: Context, words: tuple[str, ...]) -> int:
     # Within a session of the same name this is a part of it, not a second one.
     inherited = env.get("SYNAPSE_SESSION", "") if env.get("SYNAPSE_AGENT") == agent else ""
     opened = _Session(env, agent, inherited)
+    digest = hashlib.sha256(opened.secret.encode()).hexdigest()
     try:
+        if not inherited:
+            _record_earlier_work(context, digest)
         output.flush()
         env = {**env, "SYNAPSE_AGENT": agent, "SYNAPSE_SESSION": opened.secret}
         try:
@@ -138,7 +147,18 @@ def run(context: Context, words: tuple[str, ...]) -> int:
         status = child.wait()
         return status if status >= 0 else 128 - status
     finally:
+        if not inherited:
+            earlier_work.forget(env, digest)
         opened.close(release=not inherited)
+
+
+def _record_earlier_work(context: Context, digest: str) -> None:
+    here = context.checkout_if_any
+    try:
+        if here and layout.is_below_guard(here.root):
+            earlier_work.record(context.env, digest, here)
+    except (CheckoutError, OSError) as error:
+        output.message(f"note: the command may commit what is uncommitted now, since that cannot be recorded: {error}")
 
 
 @names.command("list")

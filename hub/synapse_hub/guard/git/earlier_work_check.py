@@ -1,0 +1,94 @@
+"""Keep an agent without hooks from committing what was uncommitted before ``session run`` started it."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import closing
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.changes import earlier_work
+from synapse_git.history.git_objects import GitObjects, TreeEntry
+from synapse_git.repo import git, guard_settings, refs, uncommitted
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.checkouts import changed_paths
+from synapse_hub.checkouts.changed_paths import Changed, Paths
+from synapse_hub.core.claim import comparable, tree_key
+from synapse_hub.guard.claims.checks import Action, ProposedChange
+from synapse_hub.guard.claims.guard_log import GuardLog
+from synapse_hub.guard.git import refusal_text
+from synapse_hub.guard.git.change_checks import override_reason
+from synapse_hub.guard.objection import Objection
+from synapse_hub.guard.rules.scene import Guard
+from synapse_hub.guard.sessions.authors import Author
+from synapse_hub.guard.transport.hook_call import HookCall
+from synapse_hub.guard.work import git_operation
+
+_MAX_NAMED_FILES = 5
+
+
+class EarlierWorkCheck:
+    def __init__(self, guard: Guard, guard_log: GuardLog) -> None:
+        self._guard = guard
+        self._log = guard_log
+        # Several hooks of one Git process ask. Its override is logged once.
+        self._overridden_pid = 0
+
+    def check(self, hook: HookCall, author: Author, here: Checkout) -> None:
+        """Raises: Objection, SynapseError."""
+        sessions = self._guard.sessions
+        if not author.session or author.picks_writers or sessions.has_hooks(author.name):
+            return
+        earlier = earlier_work.of(sessions.env, author.session)
+        if earlier is None or earlier.root != os.path.realpath(here.root):
+            return
+        env = {"GIT_INDEX_FILE": f"{here.git_dir}/index"} | hook.git_env()
+        staged = changed_paths.staged(env, git_operation.merged_heads(here.git_dir)).paths
+        suspects = self._unclaimed(author.name, here, [path for path in staged if path in earlier.changes])
+        head, entries = refs.head(here.git_dir), dict(_index_entries(here, suspects, env))
+        with closing(GitObjects(here.common_dir)) as objects:
+            swept = [
+                path
+                for path in suspects
+                if earlier.changes[path].is_in(objects, objects.entry(head, path), entries.get(path))
+            ]
+        if not swept:
+            return
+        if not (reason := override_reason(hook.env)):
+            text = _refusal(author.name, here, swept, [path for path in staged if path not in swept])
+            self._log.refusal(author.name, here, Action.COMMIT, text)
+            raise Objection(text, is_logged=True)
+        if self._overridden_pid != hook.pid:
+            change = ProposedChange(author, here, guard_settings.of(here), Action.COMMIT, Changed(swept, swept), True)
+            self._log.override(change, reason)
+            self._overridden_pid = hook.pid
+
+    def _unclaimed(self, agent: str, here: Checkout, paths: Sequence[str]) -> list[str]:
+        """By a claim the agent says that the work in a file is its own, such as that of its last run."""
+        hub = self._guard.services.hub
+        rest = dict(zip(changed_paths.in_tree(paths, here), paths, strict=True))
+        for tree in {tree_key("", here.tree()), tree_key(here.namespace(), "")}:
+            for claim in hub.state.live_in(tree, hub.now()):
+                if claim.owner == agent:
+                    held = Paths([*claim.scope()])
+                    rest = {
+                        key: path for key, path in rest.items() if not held.touch(*comparable(claim.worktree, [key]))
+                    }
+        return [*rest.values()]
+
+
+def _index_entries(here: Checkout, paths: Sequence[str], env: Mapping[str, str]) -> Iterator[tuple[str, TreeEntry]]:
+    asked = ["-C", here.root, "ls-files", "--stage", "-z", "--", *uncommitted.specs(paths)]
+    for line in repo_paths.from_bytes(git.run(asked, env) if paths else b"").split("\0")[:-1]:
+        fields, _, path = line.partition("\t")
+        mode, blob, _ = fields.split()
+        yield path, TreeEntry(int(mode, 8), blob)
+
+
+def _refusal(agent: str, here: Checkout, swept: Sequence[str], own: Sequence[str]) -> str:
+    named, root = texts.few([*map(repo_paths.show, swept)], _MAX_NAMED_FILES), texts.shell(here.root)
+    lines = [f"this commit has changes that were uncommitted before {texts.said(agent)} was started: {named}"]
+    if own:
+        lines.append(f"Commit only the rest:  git -C {root} --literal-pathspecs commit -- {refusal_text.typed(own)}")
+    claim = f"synapse-git -C {root} claim -t earlier-work -- {refusal_text.typed(swept)}"
+    return "\n".join([*lines, f"If they are yours, or you were asked to commit them, claim them first:  {claim}"])
