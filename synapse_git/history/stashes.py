@@ -57,6 +57,7 @@ class Stashes:
         listed, now = self._tree.stashes()[:MAX_STASHES], time.time()
         self._dropped_at = {name: self._dropped_at.get(name, now) for name in self._known if name not in listed}
         recent = [name for name, at in self._dropped_at.items() if at > now - _DROPPED_KEPT_S]
+        recent = [name for name in recent if read_commit(self._tree.objects, name)]  # unless Git has pruned it
         stashes = {name: self._known.get(name) or self._read(name, now) for name in (*recent, *listed)}
         self._known = {name: stash for name, stash in stashes.items() if stash}
 

@@ -81,7 +81,9 @@ class Model:
         if kind == "commit" or exact:
             return set()
         lost = {mark: owner for mark, owner in gone.items() if not self._survives(mark, before, files, kind)}
-        self._last_lost = lost
+        # One line of a new file that its owner has deleted counts as typed again by whoever brings it back.
+        is_own_line = [*lost.values()] == [writer] and all(mark.path not in {*head, *files} for mark in lost)
+        self._last_lost = {} if is_own_line and kind == "destroy" else lost
         return {
             Lost(mark.path, owner, mark.text if mark.sign == ADDED else "")
             for mark, owner in lost.items()

@@ -130,3 +130,9 @@ def test_commits_that_are_applied_without_committing_are_gits(here, command):
     here.by("ana", f"{command}; echo ana >>b")
     hows = [{owner.how for owner in here.state(path).ownership.owners} for path in ("a", "b")]
     assert hows == [{"git"}, {"sure"}]
+
+
+def test_a_dropped_entry_that_git_has_pruned_does_not_stop_the_recording(here):
+    here.by_person("echo hand >>a; git stash -q")
+    here.by("ana", "git stash clear; git prune --expire=now; echo ana >>b")
+    assert here.owners("b") == ["ana"]
