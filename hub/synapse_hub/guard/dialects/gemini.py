@@ -31,4 +31,6 @@ class Gemini(Dialect):
         found = super().read(payload, event)
         response = payload.get("tool_response")
         interrupted = isinstance(response, dict) and response.get("returnDisplay") == _CANCELLED
-        return found._replace(prompt=_HOOK_CONTEXT.sub("", found.prompt), interrupted=interrupted)
+        # An edit whose old text is not in the file ends with the same event as one that was made.
+        failed = bool(found.edits) and isinstance(response, dict) and bool(response.get("error"))
+        return found._replace(prompt=_HOOK_CONTEXT.sub("", found.prompt), interrupted=interrupted, failed=failed)
