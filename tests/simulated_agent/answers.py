@@ -33,7 +33,7 @@ class ClaudeAsks(_Exact):
 
 
 class ClaudeContext(_Exact):
-    hook_event_name: Literal["SessionStart", "PostToolUse", "PostToolUseFailure", "AfterTool"]
+    hook_event_name: Literal["SessionStart", "UserPromptSubmit", "PostToolUse", "PostToolUseFailure", "AfterTool"]
     additional_context: str
 
 
