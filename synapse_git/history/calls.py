@@ -121,10 +121,10 @@ class Calls:
 
     # ---- background jobs ----
 
-    def add_job(self, call: Call, found: Sequence[tuple[int, str]]) -> None:
-        """``call`` has left these processes running, each a PID and its start."""
+    def add_job(self, call: Call, found: Sequence[tuple[int, str]], began: float) -> None:
+        """``call`` has left these processes running, each a PID and its start. Its first window is at ``began``."""
         with self._lock:
-            self._set_jobs([*self._jobs, _Running(Job(replace(call, steps=None), (time.time(),)), tuple(found))])
+            self._set_jobs([*self._jobs, _Running(Job(replace(call, steps=None), (began,)), tuple(found))])
 
     def edited(self, agent: str) -> None:
         """A dev server or a watcher of ``agent`` may react to its edit."""

@@ -162,7 +162,7 @@ def test_a_command_that_records_without_a_hub_leaves_an_open_call_its_lines(here
 def test_a_background_job_is_known_after_a_restart_while_it_lives(here):
     call = Call("1", "ana", time.time(), "./serve", (bytes(here.box.cwd / "src"),))
     with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as job:
-        here.history.calls.add_job(call, [(job.pid, processes.look_up(job.pid).start)])
+        here.history.calls.add_job(call, [(job.pid, processes.look_up(job.pid).start)], time.time())
         here.close()
         here.sh("echo by_job >>src/a.py")
         here.start()

@@ -12,7 +12,7 @@ from synapse_git.history.attribution import EDIT, Call
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.call_steps import steps_of
 from synapse_hub.guard.calls.intent import Intent
-from synapse_hub.guard.dialects.agent_event import AgentEvent
+from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment
 from synapse_hub.guard.work.named_paths import relative, resolved
 from synapse_hub.guard.work.sync_points import by_repository
 from synapse_hub.watch.histories import Histories
@@ -82,7 +82,7 @@ class HistoryRecord:
         for history, call in calls:
             ran = replace(call, running_since=max(call.began, time.time() - event.ran_s))
             if jobs:
-                history.calls.add_job(ran, jobs)
+                history.calls.add_job(ran, jobs, _job_began(ran, event))
             written += _record_and_close(history, ran, repositories.get(history, ()))
             if call.reason == EDIT:
                 history.calls.edited(self._agent)
@@ -106,6 +106,13 @@ class HistoryRecord:
     def _calls(self) -> list[tuple[RepositoryHistory, Call]]:
         key = self._agent, self._id
         return [(history, call) for history, call in stored_calls(self._histories) if (call.agent, call.id) == key]
+
+
+def _job_began(call: Call, event: AgentEvent) -> float:
+    """A job is the likely writer just after it began. Not so after an interrupt, when the person takes over."""
+    if event.interrupted:
+        return 0.0
+    return time.time() if event.moment is Moment.AFTER else call.running_since or call.began
 
 
 def _stored(paths: Sequence[str]) -> tuple[bytes, ...]:
