@@ -214,7 +214,7 @@ def _remove_landing_state(here: Checkout) -> str:
 def _record_overrides(context: Context, here: Checkout) -> None:
     """Tell the hub what overrides let through while the program was gone, as the hooks wrote it down."""
     for root in _roots(context, here):
-        place = checkout.find(root, context.env)
+        place = here if root == here.root else checkout.find(root, context.env)
         path = f"{place.git_dir}/{checkout_ids.FOLDER}/unchecked"
         if not os.path.isfile(path):
             continue

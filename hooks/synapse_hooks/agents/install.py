@@ -12,7 +12,7 @@ from synapse_git import __version__
 from synapse_git.base import files, repo_paths
 from synapse_git.base.errors import CheckoutError
 from synapse_git.repo import checkout, git
-from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.checkout import Directories
 from synapse_hooks.agents import agent_settings
 from synapse_hooks.agents.coding_agents import CODING_AGENTS
 from synapse_hooks.agents.configuration import (
@@ -46,7 +46,7 @@ def act(verb: str, names: Sequence[str], scope: str, cwd: str, env: Mapping[str,
     Raises: CheckoutError, for a configuration that cannot be read or written, or a project that is none.
     """
     try:
-        here = checkout.find(cwd, env)
+        here = checkout.locate(cwd, env)
     except CheckoutError:
         if scope != USER:
             raise
@@ -58,7 +58,7 @@ def is_on_path(name: str, env: Mapping[str, str]) -> bool:
     return shutil.which(CODING_AGENTS[name].program, path=env.get("PATH")) is not None
 
 
-def _one(verb: str, name: str, scope: str, here: Checkout | None, env: Mapping[str, str]) -> dict[str, Any]:
+def _one(verb: str, name: str, scope: str, here: Directories | None, env: Mapping[str, str]) -> dict[str, Any]:
     path = _file(name, scope, here, env)
     about = {"name": name, "scope": scope, "file": path}
     if verb == "print":
@@ -100,7 +100,7 @@ def _enabling_plugin(scope: str, root: str, env: Mapping[str, str]) -> str:
     return file if in_project == (scope != USER) else ""
 
 
-def _file(name: str, scope: str, here: Checkout | None, env: Mapping[str, str]) -> str:
+def _file(name: str, scope: str, here: Directories | None, env: Mapping[str, str]) -> str:
     agent = CODING_AGENTS[name]
     if not here or scope == USER:
         return agent.users(env)
@@ -113,7 +113,7 @@ def _file(name: str, scope: str, here: Checkout | None, env: Mapping[str, str]) 
     return next(there, untracked)
 
 
-def _exclude(here: Checkout, path: str, *, excluded: bool) -> None:
+def _exclude(here: Directories, path: str, *, excluded: bool) -> None:
     """Have Git pass over a file that it does not know, since only this user has it; or not any more."""
     root = here.root if repo_paths.covers(here.root, path) else os.path.dirname(here.common_dir)
     name, excludes = os.path.relpath(path, root), f"{here.common_dir}/info/exclude"

@@ -10,18 +10,22 @@ from synapse_hooks.agents.install import act, is_on_path
 
 def asking(root: str, env: Mapping[str, str]) -> list[str]:
     """The coding agents that ask before they edit in the checkout at ``root``."""
-    states = _states(root, env)
-    return [name for name in CODING_AGENTS if (name, "installed") in states and (name, "off") not in states]
+    return _asking(_states(root, env))
 
 
 def next_step(root: str, env: Mapping[str, str]) -> str:
     """One line that says what to do so that agents are checked in the checkout at ``root``."""
-    if names := asking(root, env):
+    states = _states(root, env)
+    if names := _asking(states):
         return f"start {' or '.join(names)} as usual: agents claim files by editing them"
-    if stuck := sorted({name for name, state in _states(root, env) if state in ("off", "outdated")}):
+    if stuck := sorted({name for name, state in states if state in ("off", "outdated")}):
         return f"the hooks of {' and '.join(stuck)} need attention: synapse-git agents status"
     found = [name for name in CODING_AGENTS if is_on_path(name, env)]
     return f"next, add hooks to your coding agents: synapse-git agents install {' '.join(found) or 'NAME'} --user"
+
+
+def _asking(states: set[tuple[str, str]]) -> list[str]:
+    return [name for name in CODING_AGENTS if (name, "installed") in states and (name, "off") not in states]
 
 
 def _states(root: str, env: Mapping[str, str]) -> set[tuple[str, str]]:

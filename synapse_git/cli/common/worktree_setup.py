@@ -97,6 +97,8 @@ def tell_hub_of_all(context: Context, here: Checkout) -> None:
     worktrees = registry(context)
     worktrees.register(here)
     for root in checkout.all_of(here.root, context.env):
+        if root == here.root:
+            continue
         with suppress(CheckoutError):  # a broken one does not concern this command
             other = checkout.find(root, context.env)
             if other.tree() and other.root != here.root:
