@@ -17,6 +17,7 @@ from synapse_hub.guard.claims.checks import Action, ProposedChange
 from synapse_hub.guard.claims.guard_log import GuardLog
 from synapse_hub.guard.git import refusal_text
 from synapse_hub.guard.git.change_checks import ChangeChecks, override_reason
+from synapse_hub.guard.git.earlier_work_check import EarlierWorkCheck
 from synapse_hub.guard.objection import Objection
 from synapse_hub.guard.rules import ref_lookups
 from synapse_hub.guard.rules.decision import Deny, decide
@@ -52,6 +53,7 @@ class GitHooks:
         self._checks = checks
         self._after_commit = after_commit
         self._log = guard_log
+        self._earlier_work = EarlierWorkCheck(guard, guard_log)
         self._on_agents_commit = on_agents_commit
         self.refused = (0, "")
         self._remarked = (0, list[str]())
@@ -82,6 +84,7 @@ class GitHooks:
         author = self._author(call, here)
         root = call.directory if call.env.get("GIT_PREFIX") else ""
         self._check_index(call, here, root)
+        self._earlier_work.check(call, author, here)
         if (
             guard_settings.of(here).unclaimed == "allow"
             and author.person
