@@ -37,4 +37,4 @@ def against(lines: Sequence[Line], head: Sequence[bytes], movers: Writers, remov
 
 def as_new_file(lines: Iterable[Line], movers: Writers) -> list[Line]:
     """The reverse of `against`: the lines as the history has them."""
-    return [Line(line.text, line.added_by or movers) for line in lines if not line.removed_by]
+    return [line._replace(added_by=line.added_by or movers) for line in lines if not line.removed_by]

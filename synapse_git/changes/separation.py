@@ -7,16 +7,17 @@ from itertools import compress, groupby
 from typing import NamedTuple
 
 from synapse_git.changes import json_commas
-from synapse_git.history import line_matching, line_order, line_owners
+from synapse_git.history import line_matching, line_order, line_owners, line_refactorings
 from synapse_git.history.line_matching import Hunk, is_significant, without_end
 from synapse_git.history.line_owners import Line
+from synapse_git.history.line_refactorings import indentation
 from synapse_git.history.writers import NOBODY, Writer, Writers
 
 Chosen = Callable[[Writer], bool]
 
 
 class Dependency(NamedTuple):
-    """``builders`` have edited a line that ``authors`` added, nested a line under it, or written into the middle
+    """``builders`` have edited a line that ``authors`` added, nested a line under a new one, or written into the middle
     of what ``authors`` have rewritten.
     """
 
@@ -32,10 +33,14 @@ class Place(NamedTuple):
 
 
 class Remainder(NamedTuple):
-    """``kept``: for each of the earlier lines, whether the file has it afterwards."""
+    """``before``: the earlier lines, with each touch-up that goes as a replacement of lines by its writer.
+
+    ``kept``: for each of those, whether the file has it afterwards.
+    """
 
     lines: list[Line]
     left: list[Place]
+    before: list[Line]
     kept: list[bool]
 
 
@@ -46,7 +51,7 @@ def join(texts: Sequence[bytes]) -> bytes:
 
 def prerequisites(lines: Iterable[Line], chosen: Chosen) -> Writers:
     """The other writers whose lines those of the chosen ones build on."""
-    found = (one for block in _blocks(lines) for one in _dependencies(block))
+    found = (one for block in _blocks_to_commit(lines) for one in _dependencies(block))
     return NOBODY.union(
         *(one.authors for one in found if any(map(chosen, one.builders)) and not any(map(chosen, one.authors)))
     )
@@ -55,7 +60,7 @@ def prerequisites(lines: Iterable[Line], chosen: Chosen) -> Writers:
 def to_commit(lines: Iterable[Line], chosen: Chosen) -> list[bool]:
     """For each line, whether a commit of the chosen writers has it. One that another has only deleted stays out."""
     kept = []
-    for block in _blocks(lines):
+    for block in _blocks_to_commit(lines):
         replaced = _replaced(block)
         for line in block:
             is_deleted = line.added_by and line.removed_by and line not in replaced
@@ -71,6 +76,13 @@ def rewriters(lines: Sequence[Line], chosen: Chosen) -> Writers:
     return NOBODY.union(*(line.removed_by for line in committed if without_end(line.text) not in existing))
 
 
+def joined_with(lines: Sequence[Line], chosen: Chosen) -> Writers:
+    """The other writers who have rewritten lines of the chosen ones, or whose lines those have rewritten."""
+    replaced = (line for block in _blocks_to_commit(lines) for line in _replaced(block))
+    pairs = (line.added_by | line.removed_by for line in replaced)
+    return frozenset(writer for pair in pairs if any(map(chosen, pair)) for writer in pair if not chosen(writer))
+
+
 def without(lines: Sequence[Line], strip: Callable[[Writers], Writers], *, force: bool = False) -> Remainder:
     """Take changes out. ``strip`` gives the owners that a change keeps; it goes if there are none.
 
@@ -78,6 +90,7 @@ def without(lines: Sequence[Line], strip: Callable[[Writers], Writers], *, force
     """
     result: list[Line] = []
     left: list[Place] = []
+    before: list[Line] = []
     is_kept: list[bool] = []
     number = 1
     for block in _blocks(lines):
@@ -85,18 +98,59 @@ def without(lines: Sequence[Line], strip: Callable[[Writers], Writers], *, force
         after: Sequence[Line | None] = block
         if builders and not force:
             left.append(Place(number, builders))
+            before += block
         else:
-            after = [_stripped(line, strip) for line in block]
+            apart = _touch_ups_apart(block, strip)
+            before += apart
+            after = [_stripped(line, strip) for line in apart]
+            if later := _touched_up_again(filter(None, after), strip):
+                left.append(Place(number, later))
         present = [line is not None and not line.removed_by for line in after]
         result += filter(None, after)
         is_kept += present
         number += sum(present)
-    return Remainder(_mended(result, b"".join(line_owners.current(lines))), left, is_kept)
+    return Remainder(_mended(result, b"".join(line_owners.current(lines))), left, before, is_kept)
 
 
 def _stripped(line: Line, strip: Callable[[Writers], Writers]) -> Line | None:
     adders = strip(line.added_by)
-    return Line(line.text, adders, strip(line.removed_by)) if adders or not line.added_by else None
+    return line._replace(added_by=adders, removed_by=strip(line.removed_by)) if adders or not line.added_by else None
+
+
+def _touch_ups_apart(block: Sequence[Line], strip: Callable[[Writers], Writers]) -> list[Line]:
+    """``block`` with the touch-ups that go written out: the earlier lines as removed, the present ones as added."""
+    result: list[Line] = []
+    at = 0
+    while at < len(block):
+        line, touch_up = block[at], block[at].touch_up
+        if touch_up is None or touch_up.committed or strip(touch_up.by) or line.removed_by:
+            result.append(line)
+            at += 1
+            continue
+        group = block[at : at + len(touch_up.after)]
+        if not _reads_as(group, touch_up.after):  # its owner has changed a part of it since
+            result.append(line._replace(touch_up=None))
+            at += 1
+            continue
+        texts_with_touch_ups = zip(touch_up.before, touch_up.earlier, strict=True)
+        earlier = [Line(text, line.added_by, NOBODY, older) for text, older in texts_with_touch_ups]
+        restored = (old for old in _touch_ups_apart(earlier, strip) if old.added_by == line.added_by)
+        result += [old._replace(removed_by=touch_up.by) for old in restored]
+        result += [Line(new.text, touch_up.by) for new in group]
+        at += len(group)
+    return result
+
+
+def _reads_as(group: Sequence[Line], texts: Sequence[bytes]) -> bool:
+    """Are these one writer's live lines with that text, but for a comma or line end that was added for the next one?"""
+    is_whole = all(line.added_by == group[0].added_by and not line.removed_by for line in group)
+    return is_whole and [line.text.rstrip(b",\r\n") for line in group] == [text.rstrip(b",\r\n") for text in texts]
+
+
+def _touched_up_again(lines: Iterable[Line], strip: Callable[[Writers], Writers]) -> Writers:
+    """The writers whose touch-ups lie on top of one that was to go, so that it has to stay."""
+    buried = (line for line, touch_up in line_owners.touch_ups(lines) if not (touch_up.committed or strip(touch_up.by)))
+    return NOBODY.union(*(line.touch_up.by for line in buried if line.touch_up))
 
 
 def _mended(lines: list[Line], whole: bytes) -> list[Line]:
@@ -130,6 +184,16 @@ def _blocks(lines: Iterable[Line]) -> Iterator[list[Line]]:
     return (list(block) for _, block in groupby(lines, _is_changed))
 
 
+def _blocks_to_commit(lines: Iterable[Line]) -> Iterator[list[Line]]:
+    """The same, as if whoever has replaced a refactored line had replaced HEAD's. The refactoring then goes along."""
+    for block in _blocks(lines):
+        for index in [*line_refactorings.replaced(block)]:
+            writers = block[index].removed_by
+            block[index - 1] = block[index - 1]._replace(removed_by=writers)
+            block[index] = block[index]._replace(added_by=writers)
+        yield block
+
+
 def _is_changed(line: Line) -> bool:
     return bool(line.added_by or line.removed_by)
 
@@ -146,21 +210,31 @@ def _replaced(block: Sequence[Line]) -> set[Line]:
 
 
 def _dependencies(block: Sequence[Line]) -> set[Dependency]:
-    added = [line for line in block if line.added_by and not line.removed_by]
     found = {Dependency(line.removed_by, line.added_by) for line in _replaced(block)}
     found |= {Dependency(adders, removers) for adders, removers in line_order.unordered(block)}
     parents: list[Line] = []
-    for line in (line for line in added if is_significant(line.text)):
-        while parents and _depth(parents[-1]) >= _depth(line):
+    refactored = line_refactorings.among(block) if len(line_owners.owners(block)) > 1 else {}
+    for index, line in enumerate(block):
+        if index in refactored:  # as a line of HEAD does, it ends the run
+            parents.clear()
+        if index in refactored or not line.added_by or line.removed_by or not is_significant(line.text):
+            continue
+        while parents and indentation(parents[-1].text) >= indentation(line.text):
             parents.pop()
         if parents:
             found.add(Dependency(line.added_by, parents[-1].added_by))
-        parents.append(line)
+        if index and _is_edit_of(block[index - 1], line):
+            parents.clear()  # what is nested under it has a place in HEAD too
+        else:
+            parents.append(line)
     return found
 
 
-def _depth(line: Line) -> int:
-    return len(line.text) - len(line.text.lstrip(b" \t"))
+def _is_edit_of(original: Line, line: Line) -> bool:
+    """Does ``line`` stand for that line of HEAD, at the same depth?"""
+    is_replaced = not original.added_by and line_order.overlap(original.removed_by, line.added_by)
+    is_level = indentation(original.text) == indentation(line.text)
+    return is_replaced and is_level and bool(line_matching.edited_pairs([original.text], [line.text]))
 
 
 # ---- another version of the file, such as the staged one ----
@@ -227,4 +301,5 @@ def writers_in(spans: Iterable[Span]) -> Iterator[Writers]:
     for span in spans:
         yield from (line.added_by for line in span.present if line.added_by)
         yield from (line.removed_by for line in span.missing if not line.added_by)
-        yield from (NOBODY for text in span.unknown if is_significant(text))
+        untouched = {text: line.added_by for line, one in line_owners.touch_ups(span.missing) for text in one.before}
+        yield from (untouched.get(text, NOBODY) for text in span.unknown if is_significant(text))

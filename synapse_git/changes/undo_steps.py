@@ -95,16 +95,16 @@ def plan_all(work: Work, files: Sequence[FileWork], name: str, strip: Strip, *, 
     """Take out all changes of the writer ``name``. Raises: CheckoutError."""
     plan = Plan([], [])
     chosen = by(name)
-    own = [file for file in files if any(map(chosen, file.owned.owners))]
+    own = [file for file in files if any(map(chosen, file.owned.writers))]
     unconverted = leave_unconverted(plan, work, [file.path for file in own])
     own = [file for file in own if file.path not in unconverted]
     renamed = {file.origin.file.path: file for file in own if file.origin}
     from_head = []
     for file in (file for file in own if file.path not in renamed):
-        rest = strip(file.owned.owners)
+        rest = strip(file.owned.writers)
         if any(map(chosen, rest)):
             plan.left.append(Left(file.path, "inherited"))
-        if rest == file.owned.owners:
+        if rest == file.owned.writers:
             continue
         if GITLINK in (file.mode, file.base and file.base.mode):
             plan.left.append(Left(file.path, "submodule"))
@@ -225,7 +225,7 @@ def _lines_step(plan: Plan, work: Work, file: FileWork, strip: Strip, *, force: 
         return None
     content = b"".join(line_owners.current(remainder.lines))
     if content != file.content and not force:
-        division = cross_check.Division(lines, remainder.kept, content)
+        division = cross_check.Division(remainder.before, remainder.kept, content)
         if objection := cross_check.against_head(work.tree, division, file.original):
             plan.left.append(unverified(file.path, objection))
             return None

@@ -185,7 +185,7 @@ class _File:
         mode = _others_mode(first, writes, others) if is_mode_known else now.mode
         if Blob(mode, content) == now:
             return
-        division = cross_check.Division(lines, remainder.kept, content)
+        division = cross_check.Division(remainder.before, remainder.kept, content)
         if not force and (objection := cross_check.objection(self._work.tree, division)):
             plan.left.append(unverified(path, objection))
             return

@@ -164,12 +164,20 @@ def check(context: Context, paths: tuple[str, ...], wait: float | None) -> int:
     wanted = guard_settings.of(here).unclaimed
     namespace, tree = here.namespace(), here.tree()
     verdict: dict[str, Any] = {"verdict": "allow", "conflicts": [], "unclaimed": [*map(repo_paths.to_wire, located)]}
-    until = time.monotonic() + (wait or 0.0)
+    until, remark = time.monotonic() + (wait or 0.0), ""
+    if wait:
+        from synapse_git.cli.common import holder_waits  # slow to load, and `claim` has no use for it
     while namespace or tree or wanted != "allow":  # else nobody ever claimed anything here
         verdict = hub_client.judge(context.hub, context.agent, namespace, tree, located, unclaimed=wanted).document
-        if not verdict["conflicts"] or time.monotonic() >= until:
+        holders = holder_waits.holders(context, located, verdict["conflicts"]) if wait else None
+        if not holders or not holders.awaited or time.monotonic() >= until:
+            remark = holders.remark() if holders else ""
             break
         time.sleep(_CHECK_AGAIN_S)
+    if remark and verdict["conflicts"]:
+        verdict["fix"] = remark
+    elif remark:
+        output.message(remark)
     if verdict["conflicts"]:
         first = verdict["conflicts"][0]
         shown = f"synapse-git status {texts.shell_operand(first['task_id'])}"

@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 
 import click
 
+from synapse_git.agents import agent_states
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError, Refused, UsageError
 from synapse_git.base.interruptions import interruptible
@@ -19,7 +20,8 @@ from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.command import command, complete_files, text
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.own_writer import own_writer
-from synapse_git.history.writers import NOBODY, Writers
+from synapse_git.history import line_owners
+from synapse_git.history.writers import NOBODY, YOU, Writers
 from synapse_git.repo import refs
 
 _LOCK_PATIENCE_S = 15.0
@@ -57,7 +59,8 @@ def commit(
     """Commit one writer's changes, and leave the others' lines uncommitted.
 
     It runs `git commit`, so hooks, signing and filters work as usual. New files are included, whatever is staged. What
-    others have staged stays staged. An agent may commit only its own changes.
+    others have staged stays staged. An agent may commit only its own changes, and those of an idle agent in a file
+    where one of the two has rewritten lines of the other.
 
     \b
       synapse-git commit -m "Add login"                # your own
@@ -65,8 +68,6 @@ def commit(
     """
     if messages and file:
         raise UsageError("give the message with -m or with -F, not with both")
-    for writer in writers:
-        work_access.check_own(context, writer, "commit")
     options = [f"--message={message}" for message in messages]
     options += [f"--file={file if file == '-' else os.path.join(context.directory, file)}"] if file else []
     env = {**context.env, **({"SYNAPSE_AGENT": context.agent_option} if context.agent_option else {})}
@@ -78,12 +79,28 @@ def commit(
         if work is not here:
             committing.check_writable(work.tree.git_dir, work.tree.common_dir)
         pathspecs = work_access.pathspecs(context, work, paths)
+        for writer in writers:
+            if not _is_joined(context, work, writer, writers, pathspecs):
+                work_access.check_own(context, writer, "commit")
         names = [*writers] or [own_writer(context, work)]
         planned, outcome = _commit(context, work, names, pathspecs, Invocation(options, env, edits, context.json))
         if not outcome.commit:
             raise _failure(outcome)
         _report(context, names, planned, outcome)
         work_access.mention_submodules(work, names, _typed(writers))
+
+
+def _is_joined(context: Context, work: Work, other: str, writers: Sequence[str], pathspecs: Sequence[str]) -> bool:
+    """May the acting agent commit the changes of ``other`` with its own, since one has rewritten the other's lines?
+
+    The guard lets that pass only while ``other`` is idle.
+    """
+    agent = work_access.acting_agent(context)
+    if agent not in writers or other in (agent, YOU):
+        return False
+    files = [file for file in work.files(pathspecs) if any(map(by(other), file.owners))]
+    joined = (separation.joined_with(file.owned.lines or (), by(agent)) for file in files)
+    return bool(files) and all(any(map(by(other), writers_in_file)) for writers_in_file in joined)
 
 
 def _commit(
@@ -141,6 +158,8 @@ def _check_separable(context: Context, files: Sequence[FileWork], names: Sequenc
     if others:
         detail = f"Git converts {paths} with a filter, so the changes of {_called(context, others)} cannot be left out"
         raise _only_together(context, detail, others, names)
+    if agent:
+        _check_not_joined(context, shared, agent, chosen)
     paths, others = involved(lambda file: separation.rewriters(file.owned.lines or (), chosen))
     if others:
         detail = f"in {paths}, lines of {_listed(names)} were rewritten by {_called(context, others)}"
@@ -161,6 +180,23 @@ def _check_separable(context: Context, files: Sequence[FileWork], names: Sequenc
     raise _refused(f"{detail}. Nothing was committed", fix)
 
 
+def _check_not_joined(context: Context, files: Sequence[FileWork], agent: str, chosen: Chosen) -> None:
+    """Raises: Refused, with the command that commits both, where the agent and another have rewritten each other."""
+    joined = {file.path: separation.joined_with(file.owned.lines or (), chosen) for file in files}
+    paths, others = [path for path in joined if joined[path]], NOBODY.union(*joined.values())
+    if not paths or YOU in names_of(others):
+        return
+    detail = f"in {output.listed(paths)}, your changes and those of {_called(context, others)} are in the same lines"
+    typed = " ".join(work_access.typed_path(os.path.join(context.checkout.root, path)) for path in paths)
+    together = f"{_typed([agent, *names_of(others)])} -m TEXT -- {typed}"
+    states = agent_states.read(context.hub)
+    if working := [name for name in names_of(others) if states.of(name).state == "working"]:
+        fix = f"Commit your other files: {_OTHER_FILES}. Once {_listed(working)} is idle, commit both: {together}"
+    else:
+        fix = f"Commit both together, and then the rest of yours: {together}"
+    raise _refused(f"{detail}. Nothing was committed", fix)
+
+
 def _needs(file: FileWork, first: Chosen, second: Chosen) -> bool:
     """Does a commit of the ``first`` writers need changes of the ``second`` ones?"""
     return any(map(second, file.prerequisites(first) | separation.rewriters(file.owned.lines or (), first)))
@@ -169,7 +205,7 @@ def _needs(file: FileWork, first: Chosen, second: Chosen) -> bool:
 def _only_together(context: Context, detail: str, others: Writers, names: Sequence[str]) -> Refused:
     together = _typed([*names_of(others), *names])
     if work_access.acting_agent(context):
-        fix = f"Commit your other files: {_OTHER_FILES}. The person can commit all together: {together}"
+        fix = f"Commit your other files: {_OTHER_FILES}. The user can commit all together: {together}"
     else:
         fix = f"Name only the other files, or commit all together: {together}"
     return _refused(f"{detail}. Nothing was committed", fix)
@@ -203,6 +239,7 @@ def _report(context: Context, names: Sequence[str], planned: Sequence[Part], out
                 "path": repo_paths.to_wire(part.file.path),
                 "partial": part.partial,
                 "others": names_of(part.file.others(chosen)),
+                **({"touched_up_by": names_of(writers)} if (writers := _touched_up_by(part, chosen)) else {}),
             }
             for part in planned
         ]
@@ -219,14 +256,24 @@ def _report(context: Context, names: Sequence[str], planned: Sequence[Part], out
         elif others and part.file.owned.lines is None:
             notes.append(f"{path} cannot be divided, so it went in with the changes by {whose}.")
     more = [f"The same holds for {len(notes) - _SHOWN} more files."] if len(notes) > _SHOWN else []
+    touched_up = {part.file.path: writers for part in planned if (writers := _touched_up_by(part, chosen))}
+    if touched_up:
+        whose = _called(context, NOBODY.union(*touched_up.values()))
+        more.append(f"Lines in {output.listed([*touched_up])} went in as they now read, with a touch-up by {whose}.")
     if any(part.partial for part in planned):
         more.append("To test the commit:  synapse-git alone --clean -- COMMAND")
     replaced = [
         f"The index had lines of {repo_paths.show(path)} that were not in the file. To see them: git show {blob}"
         for path, blob in outcome.unstaged
     ]
-    if notes or replaced:
+    if notes or more or replaced:
         output.result("\n".join([*notes[:_SHOWN], *more, *replaced]))
+
+
+def _touched_up_by(part: Part, chosen: Chosen) -> Writers:
+    touch_ups = line_owners.touch_ups(part.file.owned.lines or ())
+    writers = (writer for line, touch_up in touch_ups if any(map(chosen, line.added_by)) for writer in touch_up.by)
+    return frozenset(writer for writer in writers if not chosen(writer))
 
 
 def _listed(names: Sequence[str]) -> str:

@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from synapse_git.history import line_matching, line_owners
 from synapse_git.history.blobs import blob_id
 from synapse_git.history.line_owners import FRESH, Line, Undone
+from synapse_git.history.line_touch_ups import TouchUp
 from synapse_git.history.writers import NOBODY, Writer, Writers
 
 # Fingerprints of whole files begin with a NUL, which no text has. A deletion removes this one.
@@ -55,6 +56,12 @@ class Owned(NamedTuple):
     @property
     def owners(self) -> Writers:
         return self.whole | line_owners.owners(self.lines or ())
+
+    @property
+    def writers(self) -> Writers:
+        """Everybody who has something to undo in the file: its owners, and who has touched up their lines."""
+        touch_ups = line_owners.touch_ups(self.lines or ())
+        return self.owners.union(*(touch_up.by for _, touch_up in touch_ups if not touch_up.committed))
 
 
 class Step(NamedTuple):
@@ -183,6 +190,7 @@ class Run(msgspec.Struct, frozen=True, omit_defaults=True):
     added_by: Writers = NOBODY
     removed_by: Writers = NOBODY
     texts: tuple[bytes, ...] = ()
+    touch_up: TouchUp | None = None
 
 
 class Ownership(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -197,9 +205,9 @@ class Ownership(msgspec.Struct, frozen=True, omit_defaults=True):
         if owned.lines is None:
             return cls(None, owned.whole, owned.removals)
         runs = []
-        for (added_by, removed_by), group in groupby(owned.lines, lambda line: line[1:]):
+        for (added_by, removed_by, touch_up), group in groupby(owned.lines, lambda line: line[1:]):
             texts = tuple(line.text for line in group)
-            runs.append(Run(len(texts), added_by, removed_by, texts if removed_by else ()))
+            runs.append(Run(len(texts), added_by, removed_by, texts if removed_by else (), touch_up))
         return cls(tuple(runs), owned.whole)
 
     @property
@@ -213,7 +221,8 @@ class Ownership(msgspec.Struct, frozen=True, omit_defaults=True):
         lines: list[Line] = []
         at = 0
         for run in self.runs:
-            lines += [Line(text, run.added_by, run.removed_by) for text in run.texts or texts[at : at + run.count]]
+            run_texts = run.texts or texts[at : at + run.count]
+            lines += [Line(text, run.added_by, run.removed_by, run.touch_up) for text in run_texts]
             at += 0 if run.texts else run.count
         return Owned(lines, self.whole)
 
@@ -221,6 +230,14 @@ class Ownership(msgspec.Struct, frozen=True, omit_defaults=True):
         def changed(marks: Iterable[Writer]) -> Writers:
             return frozenset(map(relabel, marks))
 
-        runs = [Run(run.count, changed(run.added_by), changed(run.removed_by), run.texts) for run in self.runs or ()]
+        def of_touch_up(touch_up: TouchUp | None) -> TouchUp | None:
+            if touch_up is None:
+                return None
+            return replace(touch_up, by=changed(touch_up.by), earlier=tuple(map(of_touch_up, touch_up.earlier)))
+
+        runs = [
+            Run(run.count, changed(run.added_by), changed(run.removed_by), run.texts, of_touch_up(run.touch_up))
+            for run in self.runs or ()
+        ]
         removals = tuple(replace(hunk, owners=changed(hunk.owners)) for hunk in self.removals)
         return Ownership(None if self.runs is None else tuple(runs), changed(self.whole), removals)

@@ -15,6 +15,8 @@ _WRAPPING = b"()\\"
 _WORD = re.compile(rb"[0-9A-Za-z\x00\x80-\xff]")
 _FIRST_WORD = re.compile(rb"[0-9A-Za-z_\x80-\xff]+")
 
+DECLARATIONS = frozenset({b"var", b"let", b"const", b"val"})
+
 _SIMILAR = 0.6
 # The share of their letter pairs that a line and an edit of it have in common, at least.
 _EDITED = 0.4
@@ -171,26 +173,44 @@ def edited_pairs(old: Sequence[bytes], new: Sequence[bytes]) -> list[tuple[int, 
 def _aligned(old: Sequence[bytes], new: Sequence[bytes]) -> list[tuple[int, int]]:
     """The ascending pairs with the highest total likeness.
 
-    Unless all lines pair up, an edit has to keep the first word: `result = f(x)` is no edit of `return f(x)`.
+    Unless all lines pair up, an edit keeps the first word or the shape: `result = f(x)` is no edit of `return f(x)`.
     """
     old_letters, new_letters = [*map(_letter_pairs, old)], [*map(_letter_pairs, new)]
     in_step = [(index, index) for index in range(len(old))]
-    is_in_step = len(old) == len(new) and all(map(_likeness, old_letters, new_letters))
+    renamed = [*map(_is_renamed, old, new)] if len(old) == len(new) else []
+    if renamed and all(renamed):
+        return in_step
+    is_in_step = bool(renamed) and all(renamed[at] or _likeness(old_letters[at], new_letters[at]) for at, _ in in_step)
     if len(old) * len(new) > _MAX_ALIGNED_PAIRS:
         return in_step if is_in_step else []
     new_words = [*map(_first_word, new)]
+    old_skeletons, new_skeletons = [*map(_skeleton, old)], [*map(_skeleton, new)]
     # For each number of new lines: the best total, and its pairs.
     best: list[tuple[float, tuple[tuple[int, int], ...]]] = [(0.0, ())] * (len(new) + 1)
     for at_old, word in enumerate(map(_first_word, old)):
         row = best[:1]
         for at_new, (total, pairs) in enumerate(best[:-1]):
             choices = [row[-1], best[at_new + 1]]
-            may_pair = word == new_words[at_new] or (is_in_step and at_old == at_new)
-            if may_pair and (likeness := _likeness(old_letters[at_old], new_letters[at_new])):
+            is_alike = old_skeletons[at_old] == new_skeletons[at_new] and _is_renamed(old[at_old], new[at_new])
+            may_pair = is_alike or word == new_words[at_new] or (is_in_step and at_old == at_new)
+            at_least = _EDITED / 2 if is_alike else 0.0
+            if may_pair and (likeness := _likeness(old_letters[at_old], new_letters[at_new]) or at_least):
                 choices.append((total + likeness, (*pairs, (at_old, at_new))))
             row.append(max(choices, key=lambda choice: choice[0]))
         best = row
     return list(best[-1][1])
+
+
+def _is_renamed(old: bytes, new: bytes) -> bool:
+    """Is it the same code with other names? By their letters, short lines such as `f(x)` and `g(x)` are not alike."""
+    if _skeleton(old) != _skeleton(new):
+        return False
+    word_pairs = zip(_FIRST_WORD.findall(old), _FIRST_WORD.findall(new), strict=True)
+    return any(before == after or DECLARATIONS.issuperset((before, after)) for before, after in word_pairs)
+
+
+def _skeleton(line: bytes) -> bytes:
+    return _FIRST_WORD.sub(b"w", line).strip()
 
 
 def _letter_pairs(line: bytes) -> set[tuple[int, int]]:
@@ -205,4 +225,5 @@ def _likeness(old: set[tuple[int, int]], new: set[tuple[int, int]]) -> float:
 
 def _first_word(line: bytes) -> bytes:
     word = _FIRST_WORD.search(line)
-    return word[0].lower() if word else b""
+    first = word[0].lower() if word else b""
+    return b"var" if first in DECLARATIONS else first

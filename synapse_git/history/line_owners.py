@@ -8,25 +8,30 @@ owners from whom they were taken earlier. `line_order` says where a removed line
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import groupby, pairwise
 from typing import NamedTuple
 
 import msgspec
 
-from synapse_git.history import line_matching, line_order
-from synapse_git.history.line_matching import Hunk, fingerprint, is_significant, without_end
+from synapse_git.history import line_matching, line_order, line_touch_ups
+from synapse_git.history.line_matching import Hunk, fingerprint, is_significant, unwrapped, without_end
+from synapse_git.history.line_touch_ups import Swap, TouchUp
 from synapse_git.history.writers import NOBODY, Writer, Writers
 
 FRESH: Writers = frozenset({Writer(("\0",))})
 
 
 class Line(NamedTuple):
-    """``added_by`` is empty for a line of HEAD, and ``removed_by`` for one that is in the file now."""
+    """``added_by`` is empty for a line of HEAD, and ``removed_by`` for one that is in the file now.
+
+    ``touch_up``: the last one that another agent has made to an uncommitted line. The line is still its adder's.
+    """
 
     text: bytes
     added_by: Writers = NOBODY
     removed_by: Writers = NOBODY
+    touch_up: TouchUp | None = None
 
 
 class Undone(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -67,6 +72,13 @@ def owners(lines: Iterable[Line]) -> Writers:
     return NOBODY.union(*{marks for line in lines for marks in (line.added_by, line.removed_by)})
 
 
+def touch_ups(lines: Iterable[Line]) -> Iterator[tuple[Line, TouchUp]]:
+    """All touch-ups of the lines that are in the file."""
+    for line in lines:
+        if line.touch_up and not line.removed_by:
+            yield from ((line, touch_up) for touch_up in line.touch_up.with_earlier())
+
+
 def with_only(lines: Iterable[Line], chosen: Callable[[Writer], bool]) -> list[bytes]:
     """HEAD with the changes of the chosen writers alone."""
     texts = [
@@ -96,12 +108,15 @@ def write(lines: Sequence[Line], writer: Writer, texts: Sequence[bytes], *, exac
     lines = line_order.interleaved(lines, hunks, frozenset({writer}))
     bounds = _live_bounds(lines)
     segments = [_Segment(lines, bounds[start] + 1, bounds[end + 1], new) for start, end, new in hunks]
-    _follow_moves(segments)
+    _follow_moves(segments, writer)
+    has_foreign_lines = any(segment.foreign(writer) for segment in segments)
+    repeated = line_touch_ups.repeated_swaps(_in_step(segments)) if has_foreign_lines else set()
     result: list[Line] = []
     undone: list[Undone] = []
     done = 0
     for segment in segments:
-        segment.follow_formatting()
+        segment.follow_formatting(writer)
+        segment.follow_renames(writer, repeated)
         segment.follow_edits(writer, exact=exact)
         segment.follow_layout(NOBODY if exact else _owners_around(lines, segment, writer))
         result += [*lines[done : segment.low], *segment.lines(writer)]
@@ -157,7 +172,7 @@ def _still_uncommitted(lines: Sequence[Line]) -> list[Line]:
     kept, adders = [], NOBODY
     for line in reversed(lines):
         if not line.removed_by or (line.added_by and line_order.overlap(line.removed_by, adders)):
-            kept.append(Line(line.text, line.added_by or FRESH, line.removed_by))
+            kept.append(line._replace(added_by=line.added_by or FRESH))
             adders |= line.added_by
     return kept[::-1]
 
@@ -202,7 +217,9 @@ def settle(lines: Iterable[Line], writers: Writers, returned: Iterable[Undone] =
         return marks - FRESH | (waiting.pop(0) if waiting else writers)
 
     return [
-        Line(line.text, owned(line.added_by, line.text, adders), owned(line.removed_by, line.text, removers))
+        line._replace(
+            added_by=owned(line.added_by, line.text, adders), removed_by=owned(line.removed_by, line.text, removers)
+        )
         if line.added_by or line.removed_by
         else line
         for line in lines
@@ -294,22 +311,75 @@ class _Segment:
         self.leaving = {index: None for index, line in enumerate(old) if not line.removed_by}
         self.arriving = {index: None for index in range(len(new)) if index not in self._revived}
         self._inherited: dict[int, Writers] = {}
+        self._touch_ups: dict[int, TouchUp | None] = {}
         self._edited: set[int] = set()
 
     def inherit(self, index: int, marks: Writers) -> None:
         self._inherited[index] = marks
         del self.arriving[index]
 
-    def follow_formatting(self) -> None:
-        """Lines that were wrapped or joined keep their owners."""
+    def foreign(self, writer: Writer) -> bool:
+        """Is somebody else's line among those that are not accounted for yet?"""
+        return any(_is_foreign(self.old[index], writer) for index in self.leaving)
+
+    def note_touch_up(self, writer: Writer, old: Sequence[Line], indexes: Sequence[int]) -> None:
+        """The lines ``old`` are the new ones at ``indexes`` now. Keep what is needed to undo that."""
+        before, after = tuple(line.text for line in old), tuple(self.new[index] for index in indexes)
+        # The comma or line end that a line gets because another follows it comes and goes with that line.
+        if [text.rstrip(b",\r\n") for text in before] == [text.rstrip(b",\r\n") for text in after]:
+            self._touch_ups.update(zip(indexes, (line.touch_up for line in old), strict=True))
+            return
+        is_one_piece = len({line.added_by for line in old}) == 1 and indexes[-1] - indexes[0] < len(indexes)
+        if is_one_piece and _is_foreign(old[0], writer) and _open_parentheses(before) == _open_parentheses(after):
+            earlier = tuple(line.touch_up for line in old)
+            self._touch_ups[indexes[0]] = TouchUp(frozenset({writer}), before, after, earlier)
+
+    def follow_formatting(self, writer: Writer, renamed: Sequence[bytes] | None = None) -> None:
+        """Lines that were wrapped or joined keep their owners. ``renamed``: the leaving lines with their new names."""
         leaving, arriving = list(self.leaving), list(self.arriving)
         if not any(self.old[index].added_by for index in leaving):
             return
-        found = line_matching.rewrapped([self.old[at].text for at in leaving], [self.new[at] for at in arriving])
-        for index, sources in found.items():
-            self.inherit(arriving[index], NOBODY.union(*(self.old[leaving[at]].added_by or FRESH for at in sources)))
-            for at in sources:
+        old_texts = renamed or [self.old[at].text for at in leaving]
+        sources = line_matching.rewrapped(old_texts, [self.new[at] for at in arriving])
+        for index, pieces in sources.items():
+            self.inherit(arriving[index], NOBODY.union(*(self.old[leaving[at]].added_by or FRESH for at in pieces)))
+            for at in pieces:
                 self.leaving.pop(leaving[at], None)
+        for old_group, new_group in _wraps(sources):
+            old, new = [leaving[at] for at in old_group], [arriving[at] for at in new_group]
+            if _is_foreign(self.old[old[0]], writer):
+                self._note_wrap(writer, [*range(old[0], old[-1] + 1)], new)
+
+    def _note_wrap(self, writer: Writer, old: list[int], new: list[int]) -> None:
+        """A closing parenthesis on a line of its own belongs to the wrapped lines above it."""
+        while old[-1] + 1 in self.leaving and _is_closing(self.old[old[-1] + 1].text):
+            old.append(old[-1] + 1)
+        while new[-1] + 1 in self.arriving and _is_closing(self.new[new[-1] + 1]):
+            self.inherit(new[-1] + 1, self._inherited[new[-1]])
+            new.append(new[-1] + 1)
+        lines = [self.old[index] for index in old if not self.old[index].removed_by]
+        self.note_touch_up(writer, lines, new)
+        if self._touch_ups.get(new[0]):
+            for index in old:
+                self.leaving.pop(index, None)
+
+    def follow_renames(self, writer: Writer, repeated: Collection[Swap]) -> None:
+        """Somebody else's line in which an agent has put one name for another keeps its owners."""
+        if not self.foreign(writer):
+            return
+        leaving, arriving = list(self.leaving), list(self.arriving)
+        old_texts, new_texts = [self.old[at].text for at in leaving], [self.new[at] for at in arriving]
+        if renamed := line_touch_ups.with_names_of(new_texts, old_texts, repeated):
+            foreign = (_is_foreign(self.old[at], writer) for at in leaving)
+            self.follow_formatting(
+                writer, [text if is_foreign else b"" for text, is_foreign in zip(renamed, foreign, strict=True)]
+            )
+            return
+        for at_old, at_new in line_touch_ups.pairs(old_texts, new_texts, repeated):
+            if _is_foreign(line := self.old[leaving[at_old]], writer):
+                self.inherit(arriving[at_new], line.added_by)
+                self.note_touch_up(writer, [line], [arriving[at_new]])
+                del self.leaving[leaving[at_old]]
 
     def follow_edits(self, writer: Writer, *, exact: bool) -> None:
         """A line with a similar one in its place was edited, not undone. A guess takes over no line."""
@@ -351,11 +421,14 @@ class _Segment:
             cuts = line_order.cuts(self.old[at_old:old_end], self.new[at_new:new_end], below, frozenset({writer}))
             for (old_done, new_done), (old_cut, new_cut) in pairwise([(0, 0), *cuts]):
                 result += filter(None, (self._removed(index, writer) for index in old[old_done:old_cut]))
-                result += [Line(self.new[index], self._inherited.get(index, FRESH)) for index in new[new_done:new_cut]]
+                result += map(self._added, new[new_done:new_cut])
             if old_end < len(self.old):
                 result.append(self.old[old_end]._replace(removed_by=NOBODY))
             at_old, at_new = old_end + 1, new_end + 1
         return result
+
+    def _added(self, index: int) -> Line:
+        return Line(self.new[index], self._inherited.get(index, FRESH), NOBODY, self._touch_ups.get(index))
 
     def _removed(self, index: int, writer: Writer) -> Line | None:
         """An uncommitted line stays in the list only if another writer has built on it."""
@@ -374,6 +447,38 @@ class _Segment:
         )
 
 
+def _is_foreign(line: Line, writer: Writer) -> bool:
+    """Is it somebody else's uncommitted line to an agent? What the person changes in a line makes it the person's."""
+    is_typed = bool(line.added_by) and all(owner.how != "git" for owner in line.added_by)
+    return is_typed and bool(writer.agents) and not line_order.overlap(line.added_by, frozenset({writer}))
+
+
+def _in_step(segments: Iterable[_Segment]) -> Iterator[tuple[bytes, bytes]]:
+    """The old and new texts of the segments, line by line."""
+    for segment in segments:
+        yield from zip(current(segment.old), segment.new, strict=False)
+
+
+def _wraps(sources: Mapping[int, Sequence[int]]) -> list[tuple[list[int], list[int]]]:
+    """From `line_matching.rewrapped`, the smallest groups of old and new lines that have the same text."""
+    groups: list[tuple[list[int], list[int]]] = []
+    for new, old in sorted(sources.items()):
+        if not groups or old[0] not in groups[-1][0]:
+            groups.append(([], []))
+        groups[-1][0].extend(index for index in old if index not in groups[-1][0])
+        groups[-1][1].append(new)
+    return groups
+
+
+def _open_parentheses(texts: Iterable[bytes]) -> int:
+    return sum(text.count(b"(") - text.count(b")") for text in texts)
+
+
+def _is_closing(text: bytes) -> bool:
+    """Is it a line with only the parenthesis that ends a wrapped call?"""
+    return b")" in text and not unwrapped(text)
+
+
 def _without_final_newline_change(old: Sequence[Line], new: Sequence[bytes]) -> Sequence[Line]:
     """A line of HEAD that has only gained or lost the final newline is still HEAD's to whoever changes it next."""
     for index, (original, line) in enumerate(pairwise(old)):
@@ -384,7 +489,7 @@ def _without_final_newline_change(old: Sequence[Line], new: Sequence[bytes]) -> 
     return old
 
 
-def _follow_moves(segments: Sequence[_Segment]) -> None:
+def _follow_moves(segments: Sequence[_Segment], writer: Writer) -> None:
     """An uncommitted line that is indented anew, or moves within the file, keeps its owners."""
     leaving = defaultdict[object, list[tuple[_Segment, int]]](list)
 
@@ -400,6 +505,7 @@ def _follow_moves(segments: Sequence[_Segment]) -> None:
             if sources := leaving.get(key(segment, segment.new[index])):
                 source, at = sources.pop()
                 segment.inherit(index, source.old[at].added_by)
+                segment.note_touch_up(writer, [source.old[at]], [index])
                 del source.leaving[at]
 
 

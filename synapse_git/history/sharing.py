@@ -1,9 +1,10 @@
-"""Which files are shared: an edit does not claim them, and their line owners protect them instead."""
+"""How much of a file the agents with hooks share, by the settings."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Iterable
+from enum import IntEnum
 from functools import cache
 from typing import NamedTuple
 
@@ -26,6 +27,17 @@ _OFF = ("", "false", "no", "off", "none", "0")
 _ON = ("true", "yes", "on", "1")
 
 
+class Shared(IntEnum):
+    """In ascending order."""
+
+    # An edit claims the file, and the claim keeps everybody out.
+    NOTHING = 0
+    # An edit claims the file, and other agents with hooks may still change its other lines.
+    LINES = 1
+    # An edit does not claim the file. Its line owners protect it.
+    FILE = 2
+
+
 class Rule(NamedTuple):
     """``patterns``: None stands for the default. ``shares``: False for an exception."""
 
@@ -39,14 +51,20 @@ class Rule(NamedTuple):
 
 
 class Sharing(NamedTuple):
-    """``rules``: from Git's configuration; ``limit``: from the tracked file. In each, the last match decides."""
+    """``rules``: from Git's configuration; ``limit``: from the tracked file. In each, the last match decides.
+
+    ``auto_claim``: edits take claims. Otherwise there is none that could protect lines.
+    """
 
     rules: tuple[Rule, ...]
     limit: tuple[Rule, ...] | None = None
+    auto_claim: bool = True
 
-    def covers(self, path: str) -> bool:
-        """``path``: relative to the top of the outermost checkout."""
-        return _decide(self.rules, path) and (self.limit is None or _decide(self.limit, path))
+    def of(self, here: Checkout, path: str) -> Shared:
+        """``path``: as Git calls it in ``here``."""
+        path = f"{here.prefix}/{path}" if here.prefix else path
+        share = min(_decide(self.rules, path), Shared.FILE if self.limit is None else _decide(self.limit, path))
+        return Shared.NOTHING if share is Shared.LINES and not self.auto_claim else share
 
 
 def read(here: Checkout) -> Sharing:
@@ -61,7 +79,7 @@ def read(here: Checkout) -> Sharing:
     limit = policy.share_at_most
     if limit is not None and all(value.startswith("!") for value in limit) and limit:
         limit = ("*", *limit)
-    return Sharing(parse(["true", *values]), None if limit is None else parse(limit))
+    return Sharing(parse(["true", *values]), None if limit is None else parse(limit), policy.auto_claim)
 
 
 def parse(values: Iterable[str]) -> tuple[Rule, ...]:
@@ -78,8 +96,10 @@ def parse(values: Iterable[str]) -> tuple[Rule, ...]:
     return tuple(rules)
 
 
-def _decide(rules: tuple[Rule, ...], path: str) -> bool:
-    return next((rule.shares for rule in reversed(rules) if rule.applies_to(path)), False)
+def _decide(rules: tuple[Rule, ...], path: str) -> Shared:
+    if match := next((rule for rule in reversed(rules) if rule.applies_to(path)), None):
+        return Shared.FILE if match.shares else Shared.NOTHING
+    return Shared.LINES if any(rule.patterns is None for rule in rules) else Shared.NOTHING
 
 
 @cache

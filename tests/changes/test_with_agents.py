@@ -112,6 +112,7 @@ def test_the_person_who_commits_an_agent_s_work_gets_no_warning_about_it(box, re
 
 
 def test_a_refused_commit_of_own_lines_suggests_one_without_the_claimed_file(box, repo, one):
+    box.done("git", "config", "synapse.guard.share", "false", cwd=repo)
     two = SimulatedAgent(box, repo, "s2")
     two.edit("src/b.py", "b", "two")
     script(box.home / "format", "sed 's/line 5/Line 5/' long.txt >~/formatted && cp ~/formatted long.txt")

@@ -189,6 +189,7 @@ def test_the_work_of_an_ended_session_is_shown_until_it_is_committed(box):
 
 def test_a_refused_agent_waits_only_until_it_does_something_else(box):
     first, second = two_agents(box)
+    box.done("git", "config", "synapse.guard.share", "false")
     first.write("src/a.py", "a = 2\n")
     second.write("src/b.py", "b = 2\n")
     assert second.begin_command("git add -A && git commit -qm all").text

@@ -166,7 +166,8 @@ def _override(state: State, event: GuardOverridden) -> Iterator[Word]:
 
 def _foreign(state: State, event: ForeignEditSeen) -> Iterator[Word]:
     where = _where(state, event)
-    for owner, held in _others(event.holders, event.agent):
+    # A holder without a task has lines that were rewritten. The guard tells both sides of that itself.
+    for owner, held in _others([holder for holder in event.holders if holder.task_id], event.agent):
         namespace = held[0].namespace
         who = _called(state, event.agent, owner, namespace) if event.agent else "somebody unknown"
         about = _EDIT + event.agent + _about(held[0].key)

@@ -23,6 +23,7 @@ from synapse_hub.guard.calls.commit_hooks import CommitHooks
 from synapse_hub.guard.calls.deleted_branches import DeletedBranches
 from synapse_hub.guard.calls.edit_claims import EditClaims
 from synapse_hub.guard.calls.foreseen_commits import ForeseenCommits
+from synapse_hub.guard.calls.line_notices import LineNotices
 from synapse_hub.guard.calls.news import News
 from synapse_hub.guard.calls.open_calls import OpenCalls
 from synapse_hub.guard.calls.running_record import RunningRecords
@@ -35,8 +36,10 @@ from synapse_hub.guard.claims.after_split import AfterSplit
 from synapse_hub.guard.claims.after_undo import AfterUndo
 from synapse_hub.guard.claims.checks import ClaimChecks
 from synapse_hub.guard.claims.claim_ends import ClaimEnds
+from synapse_hub.guard.claims.claim_passing import ClaimPassing
 from synapse_hub.guard.claims.claimed_worktrees import ClaimedWorktrees
 from synapse_hub.guard.claims.guard_log import GuardLog
+from synapse_hub.guard.claims.line_claims import LineClaims
 from synapse_hub.guard.claims.loss_reports import LossReports
 from synapse_hub.guard.claims.presence import Presence
 from synapse_hub.guard.claims.publishing import Publisher
@@ -79,13 +82,16 @@ class Hooks:
         sessions = Sessions(services, state_env)
         running = RunningRecords(state_env)
         self._reports = LossReports(services.hub, checkouts, sessions, running.had_yes)
-        publisher = Publisher(services, event_loop, checkouts, self._reports)
+        line_claims = LineClaims(services, sessions)
+        publisher = Publisher(services, event_loop, checkouts, self._reports, line_claims)
         self.histories = Histories(state, os.environ, publisher.publish)
         work, authorship = WorkOwners(self.histories, sessions), Authorship(self.histories, sessions)
 
         presence = Presence(services, event_loop)
-        claims = ClaimChecks(services, event_loop, presence, state_env)
-        claim_ends = ClaimEnds(services, event_loop, work)
+        claims = ClaimChecks(services, event_loop, presence, line_claims, state_env)
+        passing = ClaimPassing(services.hub, checkouts, self.histories, sessions, claims, presence)
+        services.hub.subscribe(passing.follow)
+        claim_ends = ClaimEnds(services, event_loop, work, passing)
         guard_log = GuardLog(services, event_loop)
         after_commit = AfterCommit(services, event_loop, sessions, work, authorship, claim_ends)
         self._after_undo = AfterUndo(sessions, work, claim_ends)
@@ -95,13 +101,14 @@ class Hooks:
 
         change_checks, shared_files, briefing = (
             ChangeChecks(guard, guard_log),
-            SharedFiles(sessions, work),
+            SharedFiles(guard, passing),
             Briefing(guard),
         )
         stages = CallStages(
             guard,
             CommitHooks(),
             shared_files,
+            LineNotices(guard),
             CallChecks(guard, after_commit, ForeseenCommits(change_checks, after_commit)),
             EditClaims(claims, claim_ends, presence, work, shared_files),
             claim_ends,

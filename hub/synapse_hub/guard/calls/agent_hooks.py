@@ -114,7 +114,7 @@ class AgentHooks:
         except Objection as objection:
             if not objection.is_logged:
                 self._log.refusal(run.agent, run.home, Action.EDIT, str(objection))
-            return dialect.deny(f"synapse-git: {objection}")
+            return dialect.deny(f"synapse-git: {objection}\nNone of this call ran.")
         if not question:
             return dialect.allow()
         # Where nobody can answer the prompt, the agent reads its text as a denial.

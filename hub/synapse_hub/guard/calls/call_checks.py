@@ -2,22 +2,25 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from synapse_git.base.errors import CheckoutError
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls import staging_notes
 from synapse_hub.guard.calls.foreseen_commits import ForeseenCommits
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent import Intent
 from synapse_hub.guard.calls.staging_notes import GitSteps
+from synapse_hub.guard.claims import holders
 from synapse_hub.guard.claims.after_commit import AfterCommit
-from synapse_hub.guard.claims.checks import enforce_edit, is_decided
+from synapse_hub.guard.claims.checks import is_decided
 from synapse_hub.guard.objection import Objection
 from synapse_hub.guard.rules import advice, file_lookups, git_dir_lookups, lookup, ref_lookups, resolve
 from synapse_hub.guard.rules.decision import Allow, Ask, Deny, Verdict, decide
 from synapse_hub.guard.rules.enforcement import enforce
-from synapse_hub.guard.rules.facts import Claimed, Finding
+from synapse_hub.guard.rules.facts import Claimed, Finding, Loss
 from synapse_hub.guard.rules.scene import Guard, Scene
 from synapse_hub.guard.sessions.approvals import Approval
 from synapse_hub.guard.shell.effects import TakesStash, Unknown
@@ -54,7 +57,7 @@ class CallChecks:
                 git_steps.append((here, step))
             findings += lookup.findings(scene, step)
         try:
-            self._judge(scene, findings, git_steps, approval, hookless=run.hookless)
+            self._judge(scene, intent, findings, git_steps, approval, hookless=run.hookless)
         except Objection as objection:
             # Codex does not tell hooks in which directory a command runs.
             if event.harness == "codex" and any(step.directory == event.directory for _, step in git_steps):
@@ -78,28 +81,51 @@ class CallChecks:
         return [Finding("this edit", fact) for fact in facts]
 
     def _judge(
-        self, scene: Scene, findings: Sequence[Finding], git_steps: GitSteps, approval: Approval, *, hookless: bool
+        self,
+        scene: Scene,
+        intent: Intent,
+        findings: Sequence[Finding],
+        git_steps: GitSteps,
+        approval: Approval,
+        *,
+        hookless: bool,
     ) -> None:
         """The person is asked last, so only about a call that nothing else stops."""
-        verdict = self._with_claims(scene, findings)
-        if not isinstance(verdict, Deny):
+        verdict = self._with_claims(scene, intent, findings)
+        if isinstance(verdict, Deny):
+            text = holders.with_states(verdict.text, scene.sessions)
+            losses = [finding for finding in findings if isinstance(finding.fact, Loss)]
+            verdict = Deny(holders.with_code(text) if isinstance(decide(losses), Deny) else text)
+        else:
             staging_notes.note_names(scene, git_steps, may_not_run=isinstance(verdict, Ask) or scene.git_refuses)
             self._commits.check(scene, git_steps, approval, hookless=hookless)
         enforce(verdict, approval)
 
-    def _with_claims(self, scene: Scene, findings: Sequence[Finding]) -> Verdict:
+    def _with_claims(self, scene: Scene, intent: Intent, findings: Sequence[Finding]) -> Verdict:
         """The verdict once claims count too. What is known here needs no answer of another hub."""
         local = decide(findings)
         claimed = []
         for here, paths in scene.touched.values():
             if isinstance(local, Deny) and here.owned_elsewhere():
                 continue
-            problem = self._guard.claims.judge_edit(scene.agent, here, [*paths])
+            giving_way = () if isinstance(local, Deny) else self._giving_way(scene.agent, here, intent)
+            problem = self._guard.claims.judge_edit(
+                scene.agent, here, [path for path in paths if path not in giving_way]
+            )
             if isinstance(local, Allow):
-                enforce_edit(problem)
+                self._guard.claims.enforce_edit(problem)
             elif problem and (is_decided(problem) or isinstance(local, Ask)):
                 claimed.append(Finding("", Claimed(problem)))
         return decide([*findings, *claimed]) if claimed else local
+
+    def _giving_way(self, agent: str, here: Checkout, intent: Intent) -> set[str]:
+        """Of the files that the call names, those in which only the holder's lines are protected."""
+        work = self._guard.work
+        try:
+            files = work.files(here, [path for path in intent.named if not os.path.isdir(path)])
+            return self._guard.claims.lines.giving_way(agent, here, work.checkout(here).recorder, files)
+        except CheckoutError:  # without a history, nobody knows which lines those are
+            return set()
 
 
 def _unstashed(steps: GitSteps) -> list[str]:

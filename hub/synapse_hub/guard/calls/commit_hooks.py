@@ -38,7 +38,7 @@ class CommitHooks:
                 if time.monotonic() > deadline:
                     raise Objection(
                         "the hooks of a commit have put the uncommitted work in this checkout aside, and may drop what "
-                        "is written now. Nothing was changed. Wait until that commit is done, read the files again, "
+                        "is written now. Wait until that commit is done, read the files again, "
                         "and repeat the call"
                     )
                 waited = True

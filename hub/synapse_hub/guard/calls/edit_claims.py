@@ -10,13 +10,15 @@ from typing import NamedTuple
 
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import SynapseError
+from synapse_git.history.sharing import Shared
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.changed_paths import in_tree
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.shared_files import SharedFile, SharedFiles
-from synapse_hub.guard.claims.checks import ClaimChecks, Problem, enforce_edit
+from synapse_hub.guard.claims.checks import ClaimChecks, Problem
 from synapse_hub.guard.claims.claim_ends import ClaimEnds
 from synapse_hub.guard.claims.finished import Ending, Occasion
+from synapse_hub.guard.claims.line_claims import certain_agents
 from synapse_hub.guard.claims.presence import Presence
 from synapse_hub.guard.work.checkouts import Located
 from synapse_hub.guard.work.work_owners import WorkOwners
@@ -57,19 +59,24 @@ class EditClaims:
         }
 
     def take(self, agent: str, edited: Sequence[Located], shared: Collection[SharedFile]) -> None:
-        """Claim the files that are not shared: all of them, or none. Raises: Objection, Refused."""
-        if len(edited) > 1 or shared:
+        """Claim the files that need a claim: all of them, or none. Raises: Objection, Refused."""
+        if len(edited) > 1 or any(file.share is Shared.FILE for file in shared):
             for here, paths in edited:
-                enforce_edit(self._checks.judge_edit(agent, here, paths))
+                giving_way = self._giving_way(agent, here, shared)
+                exclusive = [path for path in paths if path not in giving_way]
+                self._checks.enforce_edit(self._checks.judge_edit(agent, here, exclusive))
         for here, paths in edited:
-            enforce_edit(self._claim(agent, here, paths, shared))
+            self._checks.enforce_edit(self._claim(agent, here, paths, shared))
 
-    def take_written(self, run: HookRun, paths: Sequence[str]) -> None:
-        """Claim the absolute ``paths`` that a command has written, unless somebody else was quicker."""
+    def take_written(self, run: HookRun, paths: Sequence[str], *, announced: bool = False) -> None:
+        """Claim those of the absolute ``paths`` in which a call has left lines, unless somebody else was quicker.
+
+        ``announced``: it was an edit, so only a file whose holder has left meanwhile is still to be claimed.
+        """
         for here, _ in run.checkouts.locate(paths):
-            recorder = self._work.checkout(here).recorder
-            states = {path: recorder.store.file(recorder.id, path) for path in self._work.files(here, paths)}
-            written = [path for path, state in states.items() if state and state.copy.mode and not state.ignored]
+            written = [path for path in self._work.files(here, paths) if self._has_lines(run.agent, here, path)]
+            if announced:
+                written = [path for path in written if not self._checks.lines.claims_on(here, path)]
             if spelled := in_tree(written, here):
                 with suppress(SynapseError):
                     if not self._claim(run.agent, here, spelled, self._shared.among([here], paths)):
@@ -89,11 +96,25 @@ class EditClaims:
             self._ends.end(here, Ending(Occasion.EDIT_NOT_MADE, agent, time.time(), files))
 
     def _claim(self, agent: str, here: Checkout, paths: Sequence[str], shared: Collection[SharedFile]) -> Problem:
-        spared = in_tree([file.path for file in shared if file.here is here], here)
+        unclaimed = in_tree([file.path for file in shared if file.here is here and file.share is Shared.FILE], here)
+        spared = {*unclaimed, *self._giving_way(agent, here, shared)}
         if spared:
-            self._presence.enter(agent, here)  # no claim keeps the checkout watched
+            self._presence.enter(agent, here)  # it has no claim that keeps the checkout watched
         exclusive = [path for path in paths if path not in spared]
         return self._checks.judge_edit(agent, here, exclusive, claims=not agent.endswith(UNIDENTIFIED))
+
+    def _giving_way(self, agent: str, here: Checkout, shared: Collection[SharedFile]) -> set[str]:
+        paths = [file.path for file in shared if file.here is here]
+        if not paths:
+            return set()
+        return self._checks.lines.giving_way(agent, here, self._work.checkout(here).recorder, paths)
+
+    def _has_lines(self, agent: str, here: Checkout, path: str) -> bool:
+        recorder = self._work.checkout(here).recorder
+        state = recorder.store.file(recorder.id, path)
+        if state is None or not state.copy.mode or state.ignored:
+            return False
+        return agent in certain_agents(state.ownership.owners)
 
     def _holds(self, agent: str, place: Located) -> bool:
         own = (claim for claim in self._ends.automatic(place.here) if claim.owner == agent)

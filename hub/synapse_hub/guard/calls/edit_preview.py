@@ -7,8 +7,8 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-from synapse_git.history import line_matching, line_owners
-from synapse_git.history.line_matching import fingerprint, is_significant, unwrapped
+from synapse_git.history import line_matching, line_owners, line_refactorings
+from synapse_git.history.line_matching import fingerprint, is_significant
 from synapse_git.history.line_owners import FRESH, Line
 from synapse_git.history.writers import Writer, Writers
 from synapse_hub.guard.dialects.agent_event import PATCH, Malformed, decode
@@ -35,11 +35,15 @@ Step = Replace | Overwrite
 
 
 class Touched(NamedTuple):
-    """An uncommitted line that the edit changes or removes; or, if ``removed``, a removed line that it brings back."""
+    """An uncommitted line that the edit changes or removes; or, if ``removed``, a removed line that it brings back.
+
+    ``rewritten``: other text takes its place.
+    """
 
     owners: Writers
     text: bytes
     removed: bool = False
+    rewritten: bool = False
 
 
 def steps(arguments: object, is_this_file: Callable[[str], bool]) -> list[Step] | None:
@@ -62,7 +66,7 @@ def steps(arguments: object, is_this_file: Callable[[str], bool]) -> list[Step] 
 
 
 def touched(lines: Sequence[Line], writer: Writer, edit: Sequence[Step]) -> list[Touched]:
-    """The uncommitted lines that ``edit`` undoes or changes, without those that it only moves or formats."""
+    """The uncommitted lines that ``edit`` undoes or changes, without those that it only moves or touches up."""
     content = b"".join(line_owners.current(lines))
     for step in edit:
         content = _applied(step, content)
@@ -77,24 +81,26 @@ def touched_by_content(lines: Sequence[Line], writer: Writer, content: bytes) ->
     for hunk in written.undone:
         found += [Touched(hunk.owners, texts[text]) for text in hunk.added]
         found += [Touched(hunk.owners, texts[text], removed=True) for text in hunk.removed]
-    return [one for one in found if is_significant(one.text)]
+    if not found:
+        return []
+    new = line_matching.split(content)
+    replaced = _replaced(line_owners.current(lines), new)
+    free = replaced.intersection(map(fingerprint, line_refactorings.free_to_replace(lines, new)))
+    return [
+        line._replace(rewritten=not line.removed and fingerprint(line.text) in replaced)
+        for line in found
+        if is_significant(line.text) and (line.removed or fingerprint(line.text) not in free)
+    ]
 
 
-def reworded(lines: Sequence[Line], before: bytes) -> list[Touched]:
-    """The uncommitted lines that have got other words since the file was ``before``.
-
-    After a write that was surely somebody's, such a line is marked as removed. After a guess it has its new text.
-    """
-    old, new = unwrapped(before), unwrapped(b"".join(line_owners.current(lines)))
-    old_lines = {*map(fingerprint, line_matching.split(before))}
-
-    def has_changed(line: Line) -> bool:
-        if line.removed_by:
-            return fingerprint(line.text) in old_lines and old != new
-        return fingerprint(line.text) not in old_lines and unwrapped(line.text) not in old
-
-    uncommitted = (line for line in lines if line.added_by and is_significant(line.text))
-    return [Touched(line.added_by, line.text) for line in uncommitted if has_changed(line)]
+def _replaced(old: Sequence[bytes], new: Sequence[bytes]) -> set[bytes]:
+    """The fingerprints of the lines that go, unless a hunk that they are in shrinks to less than half."""
+    replaced, removed = set[bytes](), set[bytes]()
+    for hunk in line_matching.hunks(old, new):
+        leaving = [*filter(is_significant, old[hunk.start : hunk.end])]
+        is_removal = 2 * sum(map(is_significant, hunk.new)) < len(leaving)
+        (removed if is_removal else replaced).update(map(fingerprint, leaving))
+    return replaced - removed
 
 
 def _applied(step: Step, content: bytes) -> bytes:

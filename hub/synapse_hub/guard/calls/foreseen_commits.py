@@ -89,9 +89,12 @@ def _is_worth_it(scene: Scene, here: Checkout, steps: Sequence[Step]) -> bool:
         one.how == "git" for state in scene.unfinished(here).values() for one in state.ownership.owners
     ):
         return True
-    added = (effect for step in steps[:-1] for effect in step.effects)
-    sweeps = any(isinstance(effect, Stages) and not effect.named for effect in added)
-    return sweeps and (bool(scene.files_of(here, "agent")) or scene.claims.anybody_else(scene.author, here))
+    added = [effect for step in steps[:-1] for effect in step.effects if isinstance(effect, Stages)]
+    others = {*scene.files_of(here, "agent")}
+    if any(not effect.named for effect in added):
+        return bool(others) or scene.claims.anybody_else(scene.author, here)
+    # Naming a file does not keep out the lines that another agent has in it.
+    return bool(added) and not others.isdisjoint(scene.files_of(here, "own"))
 
 
 def _is_unforeseeable(scene: Scene, here: Checkout, effect: Effect) -> bool:

@@ -27,6 +27,7 @@ from synapse_hub.guard.calls.edit_claims import MAX_CLAIMED_FILES, AnnouncedEdit
 from synapse_hub.guard.calls.history_record import HistoryRecord
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent import Intent, read_intent, without_command
+from synapse_hub.guard.calls.line_notices import LineNotices
 from synapse_hub.guard.calls.running_record import RunningRecords
 from synapse_hub.guard.calls.shared_files import SharedFile, SharedFiles
 from synapse_hub.guard.calls.snapshot import Snapshot
@@ -50,6 +51,7 @@ class CallStages:
     guard: Guard
     commit_hooks: CommitHooks
     shared_files: SharedFiles
+    line_notices: LineNotices
     checks: CallChecks
     edit_claims: EditClaims
     claim_ends: ClaimEnds
@@ -286,10 +288,9 @@ class ToolCall:
             self._credit(run, self._snapshot)
         if self._branch_tips:
             stages.deleted_branches.after(run.author, self._branch_tips)
-        if not intent.is_edit:
-            stages.edit_claims.take_written(run, named)
-            if run.home:
-                stages.shared_files.tell_rewordings(self.agent, run.home)
+        stages.edit_claims.take_written(run, named, announced=intent.is_edit)
+        for here in run.home_and(edited):
+            stages.line_notices.after_call(self.agent, here, self.began)
         stages.briefing.after_call(run, intent.edits, named)
         if intent.discards and run.home:
             stages.claim_ends.clean_up(self.agent, run.home)

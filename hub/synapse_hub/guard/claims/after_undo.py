@@ -1,4 +1,4 @@
-"""After an agent's changes were undone: tell it, and end its claims on the files that have none of its lines left."""
+"""After an agent's changes were undone: tell it, and end the claims on files without lines of their holders."""
 
 from __future__ import annotations
 
@@ -6,8 +6,7 @@ from collections.abc import Sequence
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.changes.undo import Outcome, Request
-from synapse_git.changes.work import by
-from synapse_git.history.writers import YOU
+from synapse_git.history.writers import YOU, names
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.changed_paths import in_tree
 from synapse_hub.guard.claims.claim_ends import ClaimEnds
@@ -32,12 +31,9 @@ class AfterUndo:
         self._tell(request, undone, outcome.turns)
         recorder = self._work.checkout(here).recorder
         states = {path: recorder.store.file(recorder.id, path) for path in undone}
-        left = [
-            path for path, state in states.items() if state and any(map(by(request.writer), state.ownership.owners))
-        ]
-        self._claim_ends.end(
-            here, Ending(Occasion.UNDO, request.writer, began, in_tree(undone, here), in_tree(left, here))
-        )
+        writers = {here.spell(path): names(state.ownership.owners) for path, state in states.items() if state}
+        ending = Ending(Occasion.UNDO, request.writer, began, in_tree(undone, here), [*writers], writers)
+        self._claim_ends.end(here, ending)
 
     def _tell(self, request: Request, undone: list[str], turns: Sequence[int]) -> None:
         if request.actor == request.writer or not self._sessions.is_live(request.writer):

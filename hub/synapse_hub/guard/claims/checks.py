@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from enum import StrEnum
 from typing import Any, NamedTuple
 
@@ -21,6 +21,8 @@ from synapse_hub.core.claim import tree_key
 from synapse_hub.core.name_ownership import impostor
 from synapse_hub.core.refusals import Rejected
 from synapse_hub.core.verdict import Question
+from synapse_hub.guard.claims import holders
+from synapse_hub.guard.claims.line_claims import LineClaims
 from synapse_hub.guard.claims.presence import Presence
 from synapse_hub.guard.objection import Objection
 from synapse_hub.guard.sessions.authors import Author
@@ -84,7 +86,10 @@ class ClaimsVerdict(NamedTuple):
 class ClaimChecks:
     """``state_env`` leads to the hub's state directory. Not for the event loop."""
 
-    def __init__(self, services: Services, loop: EventLoop, presence: Presence, state_env: Mapping[str, str]) -> None:
+    def __init__(
+        self, services: Services, loop: EventLoop, presence: Presence, lines: LineClaims, state_env: Mapping[str, str]
+    ) -> None:
+        self.lines = lines
         self._services = services
         self._loop = loop
         self._presence = presence
@@ -99,8 +104,13 @@ class ClaimChecks:
         trees = {tree_key("", here.tree()) if here.tree() else ("", ""), tree_key(namespace, "")}
         return any(holder != author.name for tree in trees if any(tree) for holder in state.holders(tree))
 
-    def judge_change(self, change: ProposedChange) -> ClaimsVerdict:
-        """What stands against a change. A refusal is logged, and the author's own leases are extended."""
+    def judge_change(self, change: ProposedChange, giving_way: Collection[str] = ()) -> ClaimsVerdict:
+        """What stands against a change. A refusal is logged, and the author's own leases are extended.
+
+        ``giving_way``: the paths, as claims spell them, on which the claims of others do not count.
+        """
+        if giving_way and self._is_impostor(change.author.name, change.author.session):
+            giving_way = ()
         self._presence.register(change.author.name, change.here, change.here.tree(), change.here.namespace())
         remarks: list[str] = []
         outranks = change.author.has_agents and change.policy.own_agents == "allow"
@@ -117,7 +127,7 @@ class ClaimChecks:
             except Rejected as rejected:
                 hub = self._services.hub
                 return ClaimsVerdict(problem_document(rejected.refusal, hub.state.seq, hub.now()), remarks)
-            near = self._near_claims(question, paths)
+            near = self._near_claims(question, [path for path in paths if path not in giving_way])
             trial.judge(near)
             finished = self._loop.start(trial.finish())
             if not near:
@@ -159,6 +169,17 @@ class ClaimChecks:
             checkout_ids.confirm(self._state_env, here.outer.common_dir, self._services.hub.hub_id)
         return {}
 
+    def enforce_edit(self, problem: Problem) -> None:
+        """Raises: Objection, if there is a problem. Refused, if the call could not be checked because of it."""
+        if not problem:
+            return
+        if not is_decided(problem):
+            raise Refused(problem)
+        lines = texts.refusal(problem)
+        if conflicts := problem.get("conflicts"):
+            lines.append(holders.advice(self._state_env, str(conflicts[0]["owner"]), wait_for="PATH"))
+        raise Objection("\n".join(lines), is_logged=True)
+
     def _wait_for_news(self, namespace: str) -> None:
         if _is_shared(namespace):
             self._loop.wait(self._services.peer_feeds.wait_for_news(namespace))
@@ -178,24 +199,6 @@ class ClaimChecks:
 def is_decided(problem: Problem) -> bool:
     """Is it a real no? Otherwise nobody could decide, as when the project's owner is unreachable."""
     return Refused(problem).exit_status == EXIT_REFUSED
-
-
-def enforce_edit(problem: Problem) -> None:
-    """Raises: Objection, if there is a problem. Refused, if the call could not be checked because of it."""
-    if problem and not is_decided(problem):
-        raise Refused(problem)
-    if problem:
-        raise Objection(edit_text(problem), is_logged=True)
-
-
-def edit_text(problem: Mapping[str, Any]) -> str:
-    """What an agent reads whose tool was refused: who works on what until when, and what it can do instead."""
-    lines = [*texts.refusal(problem), "Nothing was changed."]
-    if conflicts := problem.get("conflicts"):
-        holder = texts.shell(str(conflicts[0]["owner"]))
-        lines.append(f"Work on other files meanwhile, or ask for it:  synapse-git send --to {holder} TEXT")
-        lines.append("Wait until you can edit it:  synapse-git check --wait 100s PATH")
-    return "\n".join(lines)
 
 
 def _is_shared(namespace: str) -> bool:

@@ -14,6 +14,7 @@ from synapse_git.repo.spelling import Spelling
 from synapse_hub.checkouts.changed_paths import in_tree
 from synapse_hub.core.claim import Claim, tree_key
 from synapse_hub.core.commands import EndFinished
+from synapse_hub.guard.claims.claim_passing import ClaimPassing
 from synapse_hub.guard.claims.finished import Ending, Occasion, finished_paths
 from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.transport.event_loop import EventLoop
@@ -24,10 +25,11 @@ from synapse_hub.service.services import Services
 class ClaimEnds:
     """Paths are spelled as in claims. Methods may raise `CheckoutError`."""
 
-    def __init__(self, services: Services, loop: EventLoop, work: WorkOwners) -> None:
+    def __init__(self, services: Services, loop: EventLoop, work: WorkOwners, passing: ClaimPassing) -> None:
         self._services = services
         self._loop = loop
         self._work = work
+        self._passing = passing
 
     def automatic(self, here: Checkout) -> list[Claim]:
         """The claims that edits have taken in ``here``."""
@@ -66,6 +68,7 @@ class ClaimEnds:
             await asyncio.gather(*answers)
 
         self._loop.wait(end_finished())
+        self._passing.catch_up()
 
     def _unfinished(self, here: Checkout) -> set[str]:
         return set(in_tree([*self._work.unfinished(here)], here))

@@ -10,7 +10,6 @@ from typing import assert_never
 
 from synapse_git.agents import agent_names
 from synapse_git.base.constants import AUTOMATIC
-from synapse_git.changes.work import is_called
 from synapse_git.repo.guard_settings import Policy
 from synapse_hub.checkouts.changed_paths import Paths
 from synapse_hub.core.activity import Activity
@@ -103,7 +102,7 @@ def _candidates(claim: Claim, ending: Ending, policy: Policy) -> Sequence[str]:
             outlasts_commit = policy.release_on(AUTOMATIC) != Occasion.COMMIT.value
             return claim.scope() if is_agents_own_here and not outlasts_commit else ()
         case Occasion.UNDO:
-            return _named(claim, ending) if is_automatic and is_called(claim.owner, ending.agent) else ()
+            return _named(claim, ending) if is_automatic else ()
         case Occasion.EDIT_NOT_MADE:
             return _named(claim, ending) if is_agents_own_here else ()
         case unknown:

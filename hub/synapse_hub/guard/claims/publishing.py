@@ -7,8 +7,11 @@ from weakref import WeakKeyDictionary
 
 from synapse_git.history import losses
 from synapse_git.history.git_objects import GITLINK
-from synapse_git.history.recorder import Change
+from synapse_git.history.line_matching import unwrapped
+from synapse_git.history.recorder import Change, Recorder
+from synapse_git.repo.checkout import Checkout
 from synapse_hub.core.foreign_edits import Seen
+from synapse_hub.guard.claims.line_claims import LineClaims
 from synapse_hub.guard.claims.loss_reports import LONGEST_HOOKS_S, LossReports
 from synapse_hub.guard.transport.event_loop import EventLoop
 from synapse_hub.guard.work.checkouts import Checkouts
@@ -23,7 +26,10 @@ _RECOUNT_LOSSES_S = 300.0
 
 
 class Publisher:
-    def __init__(self, services: Services, loop: EventLoop, checkouts: Checkouts, reports: LossReports) -> None:
+    def __init__(
+        self, services: Services, loop: EventLoop, checkouts: Checkouts, reports: LossReports, lines: LineClaims
+    ) -> None:
+        self._lines = lines
         self._services = services
         self._loop = loop
         self._checkouts = checkouts
@@ -54,9 +60,25 @@ class Publisher:
         changes = [change for change in changes if _is_an_edit(change)]
         if changes and one.recorder.tree.exists():
             here = self._checkouts.at(one.root)
-            seen = [_seen(here.spell(change.path), change) for change in changes]
+            trespasses = (change for change in changes if not self._is_allowed(here, one.recorder, change))
+            seen = [_seen(here.spell(change.path), change) for change in trespasses]
             self._loop.wait(claimed_files.judge(self._services, here.namespace(), here.tree(), seen))
         return True
+
+    def _is_allowed(self, here: Checkout, recorder: Recorder, change: Change) -> bool:
+        """Has an agent written beside the holder's lines, or only formatted what another one holds by its edits?"""
+        agents, claims = change.entry.writer.agents, self._lines.claims_on(here, change.path)
+        if not agents or not claims or any(change.entry.writer.may_be(claim.owner) for claim in claims):
+            return False
+        if all(self._lines.giving_way(agent, here, recorder, [change.path]) for agent in agents):
+            return True
+        return all(self._lines.is_by_an_edit_here(claim, here) for claim in claims) and _is_layout(recorder, change)
+
+
+def _is_layout(recorder: Recorder, change: Change) -> bool:
+    copies = change.entry.before, change.entry.after
+    before, after = (recorder.store.blobs.get(copy.blob) if copy and copy.blob else None for copy in copies)
+    return before is not None and after is not None and unwrapped(before) == unwrapped(after)
 
 
 def _is_an_edit(change: Change) -> bool:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 
 from synapse_git.base import processes, repo_paths
@@ -11,6 +11,7 @@ from synapse_git.repo import git, guard_settings
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.checkouts.changed_paths import Changed, in_tree
+from synapse_hub.guard.claims import holders
 from synapse_hub.guard.claims.checks import Action, ProposedChange
 from synapse_hub.guard.claims.guard_log import GuardLog
 from synapse_hub.guard.git import refusal_text
@@ -34,12 +35,14 @@ _MAX_NAMED_FILES = 3
 class Staged(NamedTuple):
     """More about a change that is a commit. ``index_file``, ``root``: as in `Refused`.
 
-    ``work``: whose work is in it, if an agent with tool hooks commits.
+    ``work``: whose work is in it, if an agent with tool hooks commits. ``giving_way``: the files, as claims spell
+    them, that another agent holds while this one has lines in them too. There the rules decide alone.
     """
 
     index_file: str = ""
     root: str = ""
     work: Commit = Commit(())
+    giving_way: Collection[str] = ()
 
 
 _NO_COMMIT = Staged()
@@ -69,7 +72,8 @@ class ChangeChecks:
         change = ProposedChange(author, here, guard_settings.of(here), action, changed, bool(override_reason(hook.env)))
         scene = self._guard.scene(author, here) if self.has_tool_hooks(author) else None
         work = commit_lookups.committed(scene, here, changed.paths, env) if scene else Commit(())
-        remarks = self.check(hook, change, approval, Staged(index, root, work))
+        giving_way = self._giving_way(author.name, here, changed.paths) if scene else ()
+        remarks = self.check(hook, change, approval, Staged(index, root, work, giving_way))
         if scene:
             commit_lookups.note_rebase_step(scene, here, changed.paths)
         named = [file.path for file in work.files if file.named and PERSON in file.owners and not file.shared]
@@ -85,7 +89,7 @@ class ChangeChecks:
         if not paths or (reason and self._overridden.get(process, set()).issuperset(paths)):
             return []
         others = [*kept_out(staged.work)]
-        problem, remarks = self._guard.claims.judge_change(change)
+        problem, remarks = self._guard.claims.judge_change(change, staged.giving_way)
         if not problem and not others:
             return remarks
         if reason:
@@ -105,10 +109,18 @@ class ChangeChecks:
         may_ask = isinstance(verdict, Ask) and not problem
         if not (may_ask and approval.has_yes()):
             text = refusal_text.text(problem, _refused(hook, change, staged, operation, verdict, others))
+            if not change.author.person:
+                text = holders.with_states(text, self._guard.sessions)
             if problem:
                 raise Objection(text, is_logged=True)
-            enforce(Ask(text) if may_ask else Deny(text), approval)
+            enforce(Ask(text) if may_ask else Deny(holders.with_code(text)), approval)
         return remarks
+
+    def _giving_way(self, agent: str, here: Checkout, paths: Sequence[str]) -> set[str]:
+        recorder = self._guard.work.checkout(here).recorder
+        states = ((path, recorder.store.file(recorder.id, path)) for path in paths)
+        own = [path for path, state in states if state and any(owner.may_be(agent) for owner in state.ownership.owners)]
+        return self._guard.claims.lines.giving_way(agent, here, recorder, own)
 
 
 def override_reason(env: Mapping[str, str]) -> str:

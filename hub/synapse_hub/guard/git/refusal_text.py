@@ -10,7 +10,7 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
 from synapse_hub.checkouts.changed_paths import Paths
-from synapse_hub.guard.rules.advice import COMMIT_OWN_LINES
+from synapse_hub.guard.rules.advice import COMMIT_OWN_LINES, message
 from synapse_hub.guard.work.git_operation import Operation
 
 OVERRIDE = "SYNAPSE_OVERRIDE"
@@ -64,14 +64,14 @@ def text(problem: Mapping[str, Any], change: Refused) -> str:
         lines.append(_without_them(held, problem, change))
     if others:
         lines += _way_on(others, held, change)
-    if holders := list(dict.fromkeys(str(item["owner"]) for item in conflicts)):
-        ask = f"Ask {texts.said(holders[0])}:  synapse-git send --to {texts.shell(holders[0])} TEXT"
+    if conflicts:
+        ask = message(str(conflicts[0]["owner"]))
         if not others or ask not in change.objection:
             lines.append(ask)
     if not change.by_agent:
         lines += [texts.takeover(item) for item in conflicts if item.get("quiet_s")]
     if problem and change.by_agent:
-        lines.append("The person you work for can let it through.")
+        lines.append("The user can let it through.")
     elif problem:
         lines.append(f'Go ahead anyway, on record:  {OVERRIDE}="why" {change.operation.again}')
     return "\n".join(lines)

@@ -6,6 +6,7 @@ import os
 from collections.abc import Collection, Sequence
 
 from synapse_git.base import repo_paths, texts
+from synapse_hub.guard.claims import holders
 from synapse_hub.guard.rules.facts import (
     CheckedOutBranch,
     Damage,
@@ -33,7 +34,7 @@ def split(place: Place, branch: str = "") -> str:
 
 
 def message(agent: str) -> str:
-    return f"Ask {texts.said(agent)}:  synapse-git send --to {texts.shell(agent)} TEXT"
+    return holders.ask(agent)
 
 
 def spare_others(command: str, loss: Loss, hurt: Collection[str]) -> list[str]:

@@ -7,13 +7,15 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from synapse_git.base import files, repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.changes import separation
 from synapse_git.changes.work import Work
 from synapse_git.history.writers import Writer, Writers
 from synapse_git.repo import git, refs, uncommitted
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
+from synapse_hub.guard.claims import holders
 from synapse_hub.guard.rules import pathspecs
-from synapse_hub.guard.rules.facts import PERSON, Commit, Fact, PartialStaging, StagedFile
+from synapse_hub.guard.rules.facts import PERSON, Commit, Fact, Owner, PartialStaging, StagedFile
 from synapse_hub.guard.rules.scene import Scene, listed_paths
 from synapse_hub.guard.shell.effects import Stages, Unstages
 from synapse_hub.guard.work import git_operation
@@ -64,6 +66,7 @@ def committed(scene: Scene, here: Checkout, paths: Sequence[str], env: Mapping[s
     found = []
     for path in (path for path in foreign if path not in as_merged):
         whose = scene.owners(one for one in staged[path] if not _is_own(scene, one))
+        whose -= _idle_partners(scene, here, path) if any(owner.kind == "agent" for owner in whose) else set()
         if (
             path in conflicted
             and _has_markers(f"{here.root}/{path}")
@@ -92,6 +95,17 @@ def note_rebase_step(scene: Scene, here: Checkout, paths: Sequence[str]) -> None
 
 def _is_own(scene: Scene, writer: Writer) -> bool:
     return writer.may_be(scene.agent) and not writer.is_uncertain
+
+
+def _idle_partners(scene: Scene, here: Checkout, path: str) -> frozenset[Owner]:
+    """Where one agent has rewritten lines of another, neither's changes can be committed alone. So either commits both.
+
+    An agent whose session has ended counts as the person, who is asked.
+    """
+    file = Work.of(scene.work.checkout(here).recorder).file(path)
+    joined = separation.joined_with((file.owned.lines if file else None) or (), lambda writer: _is_own(scene, writer))
+    agents = (owner for owner in scene.owners(joined) if owner.kind == "agent")
+    return frozenset(owner for owner in agents if holders.is_idle(scene.sessions.env, owner.name))
 
 
 def _staged_owners(

@@ -128,6 +128,7 @@ def test_what_no_guard_covers_passes(box: Box, project: Path, tmp_path: Path) ->
 
 def test_subagents_are_agents_of_their_own_and_the_session_speaks_for_them(box: Box, project: Path) -> None:
     """Siblings do not trample each other; the session commits what they made; what one leaves goes to the session."""
+    box.done("git", "config", "synapse.guard.share", "false", cwd=project)
     session = SimulatedAgent(box, project, "s1", route=InstalledHooks)
     session.env = {"CLAUDE_CODE_SESSION_ID": "s1"}
     me = named(box, "claude", "s1")

@@ -317,6 +317,7 @@ def test_a_file_that_an_agent_removed_stays_its_work(box: Box, repo: Path) -> No
 
 def test_each_agent_takes_back_its_own_stash(box: Box, repo: Path) -> None:
     """It is told which that is, and has its files claimed again."""
+    box.done("git", "config", "synapse.guard.share", "false", cwd=repo)
     one, two = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     for agent, path in ((one, "src/a.py"), (two, "src/b.py")):
         assert agent.write(path).ok and agent.run(f"git stash push -- {path}").ok
@@ -413,6 +414,7 @@ def test_a_name_counts_for_what_the_file_was_then(box: Box, repo: Path) -> None:
 
 def test_what_an_agent_throws_away_is_free(box: Box, repo: Path) -> None:
     """For others, as if it had committed it."""
+    box.done("git", "config", "synapse.guard.share", "false", cwd=repo)
     agent, other = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     assert agent.write("src/b.py").ok and agent.write("src/a.py").ok
     assert agent.run("git checkout -q -- src/b.py").ok
@@ -432,6 +434,7 @@ def test_a_displaced_guard_comes_back(box: Box, repo: Path) -> None:
 
 def test_what_a_command_has_written_is_claimed(box: Box, repo: Path) -> None:
     """As if a tool had, until it is committed. What it only names, or what Git ignores, is not."""
+    box.done("git", "config", "synapse.guard.share", "false", cwd=repo)
     agent, other = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     written = "sed -i s/b/B/ src/b.py; cat >new.txt <<'EOF'\nx\nEOF\necho >build.log; false && echo >docs/guide.md"
     assert agent.run(f"{written}; true").ok
@@ -751,6 +754,7 @@ def test_a_command_takes_over_what_a_session_left_behind(box: Box, repo: Path) -
 
 def test_an_ignored_file_is_free_with_the_commit_of_the_rest(box: Box, repo: Path) -> None:
     """No commit will ever contain it."""
+    box.done("git", "config", "synapse.guard.share", "false", cwd=repo)
     agent, other = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     assert agent.write(".env").ok and agent.write("src/a.py").ok
     assert "is working on" in other.write(".env", check=False).refusal

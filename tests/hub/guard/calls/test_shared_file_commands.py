@@ -63,8 +63,10 @@ def test_a_command_that_rewords_another_agents_line_is_told_to_both(box, pair):
     assert "uncommitted lines" not in two.run("perl -pi -e 's/a cart/carts/; s/^/  /' CHANGELOG.md").told
     assert "uncommitted lines" not in one.run("true").told
 
+    # The text of the first command does not tell what it writes, so the line stays the first agent's.
     box.write("reword", "perl -pi -e 's/login/sign-in/' CHANGELOG.md", cwd=box.home)
-    for command in ("sh ~/reword", "perl -pi -e 's/ page/ form/' CHANGELOG.md"):
-        assert "changed uncommitted lines of claude-1 in CHANGELOG.md" in two.run(command).told
-        assert "claude-2 has changed your uncommitted lines in CHANGELOG.md" in one.run("true").told
+    box.write("generate", "#!/bin/sh\ncat ~/reword | sh", cwd=box.home).chmod(0o755)
+    for command in ("~/generate", "perl -pi -e 's/ page/ form, too/' CHANGELOG.md"):
+        assert "rewrote uncommitted lines of claude-1 in CHANGELOG.md" in two.run(command).told
+        assert "claude-2 has rewritten uncommitted lines of yours in CHANGELOG.md" in one.run("true").told
         assert "uncommitted lines" not in two.run("true").told

@@ -8,6 +8,7 @@ import threading
 import pytest
 
 from synapse_git.history import line_matching, line_owners, sharing
+from synapse_git.history.sharing import Shared
 from synapse_git.history.writers import Writer
 from synapse_git.repo import checkout, guard_settings
 from synapse_hub.guard.calls import edit_preview
@@ -19,30 +20,34 @@ DEFAULT = PATHS[:5]
 
 
 @pytest.mark.parametrize(
-    ("values", "tracked", "shared"),
+    ("values", "tracked", "shared", "by_lines"),
     [
-        ([], "", DEFAULT),
-        (["src/*.py"], "", (*DEFAULT, "src/a.py")),
-        (["a b.txt", "!*.lock, !web"], "", ("CHANGELOG.md", "docs/Changes.rst", ".gitignore", "a b.txt")),
-        (["*"], "", PATHS),
-        (["*", "false"], "", ()),
-        (["", "src"], "", ("src/a.py",)),
-        (["*"], "share = false", ()),
-        (["*"], "share = []", ()),
-        ([], 'share = "*"', DEFAULT),
-        ([], 'share = ["CHANGELOG.md", "src"]', ("CHANGELOG.md",)),
-        ([], 'share = ["!.gitignore"]', DEFAULT[:-1]),
-        (["*"], 'unclaimed = "refuse"', ()),
+        ([], "", DEFAULT, PATHS[5:]),
+        (["src/*.py"], "", (*DEFAULT, "src/a.py"), ("a b.txt",)),
+        (["!src"], "", DEFAULT, ("a b.txt",)),
+        (["a b.txt", "!*.lock, !web"], "", (*PATHS[:2], ".gitignore", "a b.txt"), ("src/a.py",)),
+        (["*"], "", PATHS, ()),
+        (["*", "false"], "", (), ()),
+        (["false", "true"], "", DEFAULT, PATHS[5:]),
+        (["", "src"], "", ("src/a.py",), ()),
+        (["*"], "share = false", (), ()),
+        (["*"], "share = []", (), ()),
+        ([], 'share = "*"', DEFAULT, PATHS[5:]),
+        ([], 'share = ["CHANGELOG.md", "src"]', ("CHANGELOG.md",), ("src/a.py",)),
+        ([], 'share = ["!.gitignore"]', DEFAULT[:-1], PATHS[5:]),
+        (["*"], 'unclaimed = "refuse"', (), ()),
     ],
 )
-def test_the_settings_choose_what_is_shared(box, values, tracked, shared):
+def test_the_settings_choose_what_is_shared(box, values, tracked, shared, by_lines):
     box.done("git", "init", "-q")
     for value in values:
         box.done("git", "config", "--add", guard_settings.SHARE, value)
     box.write(".synapse.toml", f"[guard]\n{tracked}\n")
     here = checkout.find(str(box.cwd), box.env)
     assert guard_settings.read(here).problems == []
-    assert tuple(filter(sharing.read(here).covers, PATHS)) == shared
+    shares = {path: sharing.read(here).of(here, path) for path in PATHS}
+    assert tuple(path for path in PATHS if shares[path] is Shared.FILE) == shared
+    assert tuple(path for path in PATHS if shares[path] is Shared.LINES) == by_lines
 
 
 def test_a_wrong_value_in_the_tracked_file_is_reported(box):
@@ -54,7 +59,7 @@ def test_a_wrong_value_in_the_tracked_file_is_reported(box):
 
 @pytest.mark.parametrize("path", ["changelog.py", "history/store.py", "src/news.ts", "package.json.in"])
 def test_the_default_covers_no_source_file(path):
-    assert not sharing.Sharing(sharing.parse(["true"])).covers(path)
+    assert not sharing.Rule(None).applies_to(path)
 
 
 def patch(*lines):
@@ -114,16 +119,13 @@ def test_two_agents_add_to_a_changelog_and_keep_their_lines(box, pair):
     assert box.synapse("status", "--json").json()["claims"] == []
 
     denied = two.edit("CHANGELOG.md", "- one", "- mine", check=False).refusal
-    assert "lines of claude-1 in CHANGELOG.md:\n  added: - one\n" in denied
+    assert "lines of claude-1 in CHANGELOG.md (SCOPE_CONFLICT)\n  added: - one\n" in denied
     assert "claude-1" in two.write("CHANGELOG.md", "- old\n- two\n", check=False).refusal
     assert "claude-1" in two.run("echo '- only mine' >CHANGELOG.md", check=False).refusal
     for command in ("git commit -qam two", "git commit -qm two CHANGELOG.md", "git add -A && git commit -qm two"):
         outcome = two.run(command, check=False)
         assert "CHANGELOG.md" in (outcome.refusal or outcome.result.err), command
         assert box.done("git", "show", "HEAD:CHANGELOG.md") == "- old\n", command
-
-    assert "CHANGELOG.md was changed by claude-2 since" in one.edit("CHANGELOG.md", "- one", "- first").told
-    assert one.edit("CHANGELOG.md", "- first", "- one").told == ""
 
     box.done("synapse-git", "claim", "CHANGELOG.md", "-t", "release", agent="ana")
     assert "held by ana" in one.edit("CHANGELOG.md", "- one", "- first", check=False).refusal

@@ -86,6 +86,7 @@ class Worker(threading.Thread):
 @pytest.mark.parametrize("seed", SEEDS)
 def test_no_edit_of_anybody_is_lost(box: Box, repo: Path, seed: int) -> None:
     """Every overlap is refused, every allowed edit stays until its author has committed it."""
+    box.done("git", "config", "synapse.guard.share", "false", cwd=repo)
     for path in FILES:
         box.write(path, "base\n", cwd=repo)
     box.done("git", "add", ".", cwd=repo)

@@ -89,6 +89,7 @@ def test_a_call_of_an_earlier_hub_ends_in_the_next(box, codex):
 
 
 def test_a_command_with_a_patch_is_checked_as_both(box, codex):
+    box.done("git", "config", "synapse.guard.share", "false")
     session = codex("one")
     patches(box, codex("two"), "src/b.py")
 

@@ -86,6 +86,7 @@ def test_agents_with_all_of_them(box: Box) -> None:
     make(box, TOGETHER)
     box.done("synapse-git", "install")
     box.done("synapse-git", "agents", "install", "claude")
+    box.done("git", "config", "synapse.guard.share", "false")
     ana, ben = (SimulatedAgent(box, box.cwd, name) for name in ("ana", "ben"))
     file = box.cwd / "src/b.py"
     assert ana.begin_edit(file).text == ""

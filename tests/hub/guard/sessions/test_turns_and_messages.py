@@ -77,6 +77,7 @@ def test_a_holder_hears_that_it_is_in_the_way_only_while_it_is(box, repo, claude
 
 
 def test_a_loss_in_a_claimed_file_is_told_once_to_each_side(box, repo, claude):
+    box.done("git", "config", "synapse.guard.share", "false", cwd=repo)
     victim, causer = claude("one"), claude("two")
     victim.append("src/a.py")
     victim.event("PostToolBatch")

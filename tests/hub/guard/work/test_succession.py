@@ -24,6 +24,7 @@ def name_of(session, **options):
 
 
 def test_clear_and_a_fork_keep_name_work_and_commits_beside_another_agent(box, repo, claude):
+    box.done("git", "config", "synapse.guard.share", "false", cwd=repo)
     first, other = claude("one"), claude("other")
     other.append("docs/other.md")
     first.append("src/a.py")

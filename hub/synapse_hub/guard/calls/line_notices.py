@@ -1,0 +1,135 @@
+"""After a call, tell an agent what another one has made of its uncommitted lines. A removal is reported as a loss."""
+
+from __future__ import annotations
+
+import os
+from collections import defaultdict
+from collections.abc import Collection, Sequence
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.history import line_matching, line_owners, line_refactorings, sharing
+from synapse_git.history.attribution import EDIT
+from synapse_git.history.line_matching import fingerprint, is_significant, unwrapped
+from synapse_git.history.line_owners import Line
+from synapse_git.history.line_touch_ups import Swap
+from synapse_git.history.recorder import Recorder
+from synapse_git.history.records import Entry
+from synapse_git.history.sharing import Shared
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.core.commands import RecordEvent
+from synapse_hub.core.events import ForeignEditSeen, Holder
+from synapse_hub.guard.calls.shared_files import other_live_agents
+from synapse_hub.guard.rules.scene import Guard
+
+_MAX_RECENT_ENTRIES = 1000
+# A refactoring in many calls is one piece of news. After so many notices about one agent's touch-ups there are no more.
+_MAX_TOUCH_UP_NOTICES = 2
+_MAX_NAMED_SWAPS = 3
+_MAX_NAME_CHARACTERS = 40
+
+
+class LineNotices:
+    """Methods may raise `CheckoutError`."""
+
+    def __init__(self, guard: Guard) -> None:
+        self._hub = guard.services.hub
+        self._sessions = guard.sessions
+        self._notices = guard.sessions.notices
+        self._work = guard.work
+
+    def after_call(self, agent: str, here: Checkout, began: float) -> None:
+        """``began``: the Unix time at which the call did."""
+        if not os.path.isdir(here.git_dir):
+            return
+        recorder = self._work.checkout(here).recorder
+        touched_up = defaultdict[str, dict[str, list[Swap]]](dict)
+        for path, entries in sorted(self._writes_beside_others(agent, recorder, began).items()):
+            state = recorder.store.file(recorder.id, path)
+            lines = (recorder.owned(state).lines if state else None) or ()
+            for line, touch_up in line_owners.touch_ups(lines):
+                if not touch_up.committed and any(writer.may_be(agent) for writer in touch_up.by):
+                    for owner in other_live_agents(self._sessions, agent, line.added_by):
+                        touched_up[owner].setdefault(path, []).extend(touch_up.swaps())
+            rewritten = [*_replaced_by(agent, lines), *_rewritten_by_a_guess(recorder, entries, lines)]
+            # An edit of an exclusive file is reported as one against its claim.
+            if rewritten and sharing.read(here).of(here, path) is not Shared.NOTHING:
+                self._tell_rewritten(agent, here, path, rewritten, by_edit=entries[0].reason == EDIT)
+        for owner, by_path in touched_up.items():
+            self._tell_touched_up(agent, owner, by_path)
+
+    def _writes_beside_others(self, agent: str, recorder: Recorder, since: float) -> dict[str, list[Entry]]:
+        """By path, newest first: what ``agent`` has written into files that had other live agents' lines."""
+        writes = defaultdict[str, list[Entry]](list)
+        for stored in recorder.store.recent_entries(recorder.id, after=since, among_last=_MAX_RECENT_ENTRIES):
+            entry = stored.entry
+            is_own = entry.writer.agents == (agent,) and not entry.undone
+            if is_own and other_live_agents(self._sessions, agent, entry.owners):
+                writes[stored.path].append(entry)
+        return writes
+
+    def _tell_touched_up(self, agent: str, owner: str, by_path: dict[str, list[Swap]]) -> None:
+        swaps = dict.fromkeys(swap for in_file in by_path.values() for swap in in_file)
+        changes = [*map(_shown, swaps)] or ["layout"]
+        new = [change for change in changes if self._notices.first(owner, f"{agent} touched up {change}")]
+        turns = (f"touch-up {number} of {agent}" for number in range(_MAX_TOUCH_UP_NOTICES))
+        if new and any(self._notices.first(owner, turn) for turn in turns):
+            files = texts.few([*map(repo_paths.show, by_path)])
+            text = f"{agent} touched up your lines in {files} ({texts.few(new, _MAX_NAMED_SWAPS)}). They stay yours."
+            self._notices.add(self._sessions.listener(owner), f"synapse-git: {text}")
+
+    def _tell_rewritten(self, agent: str, here: Checkout, path: str, lines: Sequence[Line], *, by_edit: bool) -> None:
+        """An edit tool has got that far only if the owner is idle. A script is not checked beforehand."""
+        shown = repo_paths.show(path)
+        for owner in other_live_agents(self._sessions, agent, (owner for line in lines for owner in line.added_by)):
+            own = [line for line in lines if any(writer.may_be(owner) for writer in line.added_by)]
+            marks = (f"{agent} rewrote {path} {hash(line.text)}" for line in own)
+            if not sum(self._notices.first(owner, mark) for mark in marks):
+                continue
+            self._log(agent, owner, here, path)
+            if by_edit and not self._notices.first(owner, f"{agent} built on {path}"):
+                continue
+            together = "The changes of both of you in that file can only be committed together."
+            to_owner = f"synapse-git: {agent} has rewritten uncommitted lines of yours in {shown}. "
+            to_agent = f"synapse-git: done. This call rewrote uncommitted lines of {owner} in {shown}. "
+            if not by_edit:
+                to_agent += "Unless the task needs that, put them back as they were. "
+            self._notices.add(self._sessions.listener(owner), f"{to_owner}Read it again. {together}")
+            self._notices.add(agent, to_agent + together)
+
+    def _log(self, agent: str, owner: str, here: Checkout, path: str) -> None:
+        """For the person. The holder has no task, since this is about lines and not about a claim."""
+        event = ForeignEditSeen(
+            at=0.0,
+            agent=agent,
+            namespace=here.namespace(),
+            worktree=here.tree(),
+            paths=(repo_paths.to_wire(here.spell(path)),),
+            paths_total=1,
+            holders=(Holder(here.namespace(), "", owner),),
+        )
+        self._hub.transact(RecordEvent(event))
+
+
+def _replaced_by(agent: str, lines: Sequence[Line]) -> list[Line]:
+    """The uncommitted lines that ``agent`` has built on, without those of a refactoring."""
+    refactored = {*line_refactorings.replaced(lines)}
+    gone = (line for index, line in enumerate(lines) if line.added_by and index not in refactored)
+    return [line for line in gone if is_significant(line.text) and any(one.may_be(agent) for one in line.removed_by)]
+
+
+def _rewritten_by_a_guess(recorder: Recorder, entries: Collection[Entry], lines: Sequence[Line]) -> list[Line]:
+    """A writer that is only a guess takes over no line, so one that it has rewritten just has a new text."""
+    touched_up = {text for _, touch_up in line_owners.touch_ups(lines) for text in touch_up.after}
+    new = set[bytes]()
+    for entry in (entry for entry in entries if entry.writer.is_guess):
+        copies = entry.before, entry.after
+        before, after = (recorder.store.blobs.get(copy.blob) if copy and copy.blob else None for copy in copies)
+        if before is not None and after is not None:
+            old_lines, old_text = {*map(fingerprint, line_matching.split(before))}, unwrapped(before)
+            added = (text for text in line_matching.split(after) if fingerprint(text) not in old_lines)
+            new.update(text for text in added if text not in touched_up and unwrapped(text) not in old_text)
+    return [line for line in lines if line.added_by and not line.removed_by and line.text in new]
+
+
+def _shown(swap: Swap) -> str:
+    return " to ".join(texts.said(name.decode(), most=_MAX_NAME_CHARACTERS) for name in swap)

@@ -1,0 +1,143 @@
+"""When an automatic claim ends on a file in which another agent has lines, that agent claims the file."""
+
+from __future__ import annotations
+
+import logging
+import os
+import threading
+import time
+from collections import defaultdict, deque
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from synapse_git.agents import agent_names
+from synapse_git.base.bounded import trim
+from synapse_git.base.constants import AUTOMATIC
+from synapse_git.base.errors import SynapseError
+from synapse_git.base.repo_paths import covers, from_wire
+from synapse_git.history import sharing
+from synapse_git.history.recorder import Recorder
+from synapse_git.history.sharing import Shared
+from synapse_git.history.store import FileSet
+from synapse_hub.checkouts.changed_paths import Paths, in_tree
+from synapse_hub.core.claim import Claim, comparable
+from synapse_hub.core.events import ClaimGranted, ClaimReleased, Event, LeaseExpired
+from synapse_hub.guard.claims.checks import ClaimChecks
+from synapse_hub.guard.claims.line_claims import certain_agents
+from synapse_hub.guard.claims.presence import Presence
+from synapse_hub.guard.sessions.registry import Sessions, top
+from synapse_hub.guard.work.checkouts import Checkouts
+from synapse_hub.threads import in_thread
+from synapse_hub.watch.histories import Histories
+from synapse_hub.writer import Hub
+
+_MAX_GIVEN_UP = 10_000
+_MAX_ENTRIES = 100
+
+log = logging.getLogger("synapse_hub")
+
+
+class _Ended(NamedTuple):
+    """``claim`` has ended on ``paths``, which are spelled as in claims, at the Unix time ``at``."""
+
+    claim: Claim
+    paths: list[str]
+    at: float
+
+
+class ClaimPassing:
+    """It follows the journal, so it does not matter why a claim ends. Safe for several threads."""
+
+    def __init__(
+        self,
+        hub: Hub,
+        checkouts: Checkouts,
+        histories: Histories,
+        sessions: Sessions,
+        checks: ClaimChecks,
+        presence: Presence,
+    ) -> None:
+        self._hub = hub
+        self._checkouts = checkouts
+        self._histories = histories
+        self._sessions = sessions
+        self._checks = checks
+        self._presence = presence
+        self._state = hub.state
+        self._ended = deque[_Ended]()
+        self._lock = threading.Lock()
+        # By agent and absolute path: when its claim ended although it still had lines in the file.
+        self._given_up: dict[tuple[str, str], float] = {}
+
+    def follow(self, events: Sequence[Event]) -> None:
+        """For `Hub.subscribe`."""
+        before, self._state = self._state, self._hub.state
+        keys = {event.key for event in events if isinstance(event, ClaimReleased | LeaseExpired)}
+        keys |= {event.claim.key for event in events if isinstance(event, ClaimGranted)}
+        for key in keys:
+            old, new = before.claims.get(key), self._state.live(key, self._hub.now())
+            if not old or not old.task_id.startswith(AUTOMATIC):
+                continue
+            if paths := {*old.scope()}.difference(new.scope() if new else ()):
+                self._ended.append(_Ended(old, [*paths], time.time()))
+                in_thread(self.catch_up)
+
+    def catch_up(self) -> None:
+        """Returns when the files of all claims that have ended are passed on. Not for the event loop."""
+        with self._lock:
+            while self._ended:
+                ended = self._ended.popleft()
+                try:
+                    for recorder in self._recorders(ended.claim):
+                        self._pass_on(ended, recorder)
+                except (SynapseError, OSError) as error:
+                    log.warning("the files of %s were not passed on: %s", ended.claim.owner, error)
+
+    def has_given_up(self, agent: str, recorder: Recorder, path: str) -> bool:
+        """Was the claim of ``agent`` on the file released, or has it expired, since the agent last wrote there?"""
+        at = self._given_up.get((agent, recorder.tree.full(path)))
+        if at is None:
+            return False
+        entries = (stored.entry for stored in recorder.store.latest_entries_of(recorder.id, path, _MAX_ENTRIES))
+        return not any(entry.at > at and entry.writer.may_be(agent) for entry in entries)
+
+    def _recorders(self, claim: Claim) -> Iterator[Recorder]:
+        """Those of the checkouts, and of their submodules, in which the claim may have been taken."""
+        worktree, session = self._hub.state.worktrees.get(claim.worktree), self._sessions.get(top(claim.owner))
+        places = [from_wire(worktree.root)] if worktree else session.places if session else ()
+        roots = [*map(os.path.realpath, places)]
+        for history in self._histories.running():
+            for watched in history.checkouts():
+                if any(covers(root, watched.root) for root in roots) and watched.recorder.tree.exists():
+                    yield watched.recorder
+
+    def _pass_on(self, ended: _Ended, recorder: Recorder) -> None:
+        changed = [*recorder.store.paths(recorder.id, FileSet.ALL)]
+        if not changed:
+            return
+        here, claim = self._checkouts.at(recorder.tree.root), ended.claim
+        if claim.worktree not in ("", here.tree()):  # a worktree inside the claim's
+            return
+        freed, compared = Paths(ended.paths), comparable(claim.worktree, in_tree(changed, here))
+        files = [path for path, spelled in zip(changed, compared, strict=True) if freed.touch(spelled)]
+        rules = sharing.read(here) if files else None
+        by_successor = defaultdict[str, list[str]](list)
+        for path in files:
+            if not rules or rules.of(here, path) is not Shared.LINES or self._checks.lines.claims_on(here, path):
+                continue
+            self._given_up[claim.owner, recorder.tree.full(path)] = ended.at
+            if successor := self._successor(claim.owner, recorder, path):
+                by_successor[successor].append(here.spell(path))
+        trim(self._given_up, _MAX_GIVEN_UP)
+        for successor, spelled in by_successor.items():
+            if not self._checks.judge_edit(successor, here, spelled, claims=True):
+                self._presence.wrote(successor, here, spelled)
+
+    def _successor(self, holder: str, recorder: Recorder, path: str) -> str:
+        """Another live agent that has lines in the file; '' if there is none."""
+        state = recorder.store.file(recorder.id, path)
+        for agent in certain_agents(state.ownership.owners) if state and not state.ignored else ():
+            is_live = self._sessions.has_hooks(agent) and self._sessions.is_live(agent)
+            if is_live and not agent_names.related(agent, holder) and not self.has_given_up(agent, recorder, path):
+                return agent
+        return ""

@@ -1,0 +1,77 @@
+"""Where an automatic claim protects only its holder's lines, so that another agent with hooks may work beside them."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from synapse_git.agents import agent_names
+from synapse_git.base.constants import AUTOMATIC
+from synapse_git.changes.work import Work
+from synapse_git.history import sharing
+from synapse_git.history.recorder import Recorder
+from synapse_git.history.sharing import Shared
+from synapse_git.history.writers import Writers
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.core.claim import Claim
+from synapse_hub.core.foreign_edits import claims_at
+from synapse_hub.guard.sessions.registry import Sessions
+from synapse_hub.service.services import Services
+
+
+class LineClaims:
+    """Paths are as Git calls them in ``here``, whose history ``recorder`` keeps. Methods may raise `CheckoutError`."""
+
+    def __init__(self, services: Services, sessions: Sessions) -> None:
+        self._services = services
+        self._sessions = sessions
+
+    def claims_on(self, here: Checkout, path: str) -> list[Claim]:
+        """The live claims on a file, also those that the project's owner has granted."""
+        services, spelled = self._services, here.spell(path)
+        namespace, tree, now = here.namespace(), here.tree(), services.hub.now()
+        claims = [*claims_at(services.hub.state, namespace, tree, now)(spelled)]
+        granting = services.team.resolve(namespace)
+        if granting.kind == "remote":
+            claims += services.leases.of(granting.owner).covering(namespace, tree, spelled, now)
+        return claims
+
+    def giving_way(self, agent: str, here: Checkout, recorder: Recorder, paths: Sequence[str]) -> set[str]:
+        """Those of ``paths`` that others hold, but whose other lines ``agent`` may change. Spelled as in claims."""
+        if not self._sessions.has_hooks(agent):
+            return set()
+        held = {path: claims for path in paths if (claims := self._of_others(agent, here, path))}
+        if not held:
+            return set()
+        rules = sharing.read(here)
+        return {
+            here.spell(path)
+            for path, claims in held.items()
+            if rules.of(here, path) is not Shared.NOTHING
+            and all(self.is_by_an_edit_here(claim, here) for claim in claims)
+            and _is_divisible(recorder, path)
+        }
+
+    def is_by_an_edit_here(self, claim: Claim, here: Checkout) -> bool:
+        """Is it an automatic claim of an agent whose hooks tell us which lines of this checkout it writes?"""
+        if not claim.task_id.startswith(AUTOMATIC) or not self._sessions.has_hooks(claim.owner):
+            return False
+        # A claim in a whole namespace may be about work in another checkout.
+        session = self._sessions.get(claim.owner)
+        return bool(claim.worktree) or (session is not None and session.places == (here.outer.root,))
+
+    def _of_others(self, agent: str, here: Checkout, path: str) -> list[Claim]:
+        return [claim for claim in self.claims_on(here, path) if not agent_names.related(claim.owner, agent)]
+
+
+def certain_agents(owners: Writers) -> list[str]:
+    """The agents among ``owners``, sorted. A line that may be by one of several is nobody's to claim."""
+    return sorted({owner.agents[0] for owner in owners if len(owner.agents) == 1 and owner.how != "git"})
+
+
+def _is_divisible(recorder: Recorder, path: str) -> bool:
+    """As `commit` and `undo` divide files. They leave out ignored ones."""
+    state = recorder.store.file(recorder.id, path)
+    if state is None:
+        return True
+    file = Work.of(recorder).file(path)
+    return state.ownership.runs is not None and file is not None and not file.is_filtered

@@ -1,0 +1,129 @@
+"""A rename or a formatter that reaches another writer's lines: whose they are, and what `commit` and `undo` do."""
+
+import random
+import re
+from itertools import compress
+
+import pytest
+
+from synapse_git.changes import separation
+from synapse_git.changes.work import by
+from synapse_git.history import line_matching, line_owners, line_touch_ups
+from synapse_git.history.file_owners import Owned, Ownership
+from synapse_git.history.writers import Writer
+from tests.changes.recorded import Recorded
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "expected"),
+    [
+        ("total = price(cart)", "total  =  price( cart );", True),
+        ("total = price(cart)", "total = cost(cart)", True),
+        ("var total = total_of(total)", "const sum = sum_of(sum)", True),
+        ("    price,", "    cost,", True),
+        ("total = price(cart)", "total = cost(order)", False),
+        ("total = price(cart)", "total = price(cart, 2)", False),
+        ("swap(left, right)", "swap(right, left)", False),
+        ("retries = 3", "retries = 4", False),
+        ("verify = True", "verify = False", False),
+        ("print(total)", "return total", False),
+        ("- login", "- logout", False),
+    ],
+)
+def test_a_touch_up_changes_only_layout_or_names(old, new, expected):
+    assert line_touch_ups.is_touch_up(old.encode(), new.encode()) == expected
+
+
+def written(lines, agent, text, *, exact=False):
+    """Through the stored form, as the history does it."""
+    writer, texts = Writer((agent,)), line_matching.split(text.encode())
+    result = line_owners.write(lines, writer, texts, exact=exact)
+    owned = Owned(line_owners.settle(result.lines, frozenset({writer})))
+    return Ownership.of(owned).with_text(texts).lines
+
+
+def text_of(lines):
+    return b"".join(line_owners.current(lines)).decode()
+
+
+def undone(lines, agent):
+    return separation.without(lines, lambda owners: owners - {Writer((agent,))})
+
+
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [
+        ("def f(old):\n    return old\n", "def f(new):\n    return new\n"),
+        ("x=f(a,b)\n", "x = f(a, b)\n"),
+        ("x = f(a, b)\n", "x = f(\n    a,\n    b,\n)\n"),
+        ("x = f(\n    a,\n    b,\n)\n", "x = f(a, b)\n"),
+        ("x = f(a, b)\n", "x = g(\n    a, b\n)\n"),
+    ],
+)
+def test_touched_up_lines_keep_their_owner_and_undo_restores_their_text(before, after):
+    lines = written(line_owners.from_head([b"top\n", b"end\n"]), "ana", f"top\n{before}end\n")
+    lines = written(lines, "ben", f"top\n{after}end\n")
+    assert line_owners.owners(lines) == {Writer(("ana",))}
+    assert text_of(undone(lines, "ben").lines) == f"top\n{before}end\n"
+    assert text_of(undone(lines, "ana").lines) == "top\nend\n"
+
+
+def test_a_touch_up_under_another_stays_until_that_is_undone():
+    lines = written(written(written([], "ana", "x=old(a)\n"), "ben", "x=new(a)\n"), "cy", "x = new(a)\n")
+    assert undone(lines, "ben").left == [(1, {Writer(("cy",))})]
+    assert text_of(undone(undone(lines, "cy").lines, "ben").lines) == "x=old(a)\n"
+
+
+def refactored(text):
+    return re.sub(r"\bvar\b", "const", text).replace("helper", "tool")
+
+
+@pytest.mark.parametrize("seed", range(60))
+def test_each_writer_commits_alone_after_a_refactoring_across_the_others_lines(seed):
+    """The oracle is a list of rows: HEAD's text, the text now, and who has written it."""
+    choose = random.Random(seed)
+
+    def statement(name):
+        return choose.choice(["var {0};", "var {0} = helper({0});", "helper({0}, 1);", "{0}.run();"]).format(name)
+
+    rows = [[text, text, ""] for number in range(14) for text in [f"{'  ' * (number % 3)}{statement(f'h{number}')}\n"]]
+    lines = line_owners.from_head([row[0].encode() for row in rows])
+    refactoring_at = choose.randrange(1, 7)
+    for step in range(7):
+        agent, at = choose.choice(["ana", "cy"]), choose.randrange(len(rows))
+        if step == refactoring_at:
+            agent, earlier = "ben", text_of(lines)
+            rows = [[head, refactored(text), owner] for head, text, owner in rows]
+            rows[at:at] = [["", "\n", "ben"]] if seed % 2 and at and not rows[at - 1][2] and not rows[at][2] else []
+        elif choose.random() < 0.5 and not rows[at][2]:
+            rows[at][1:] = rows[at][1].replace(";", f" + {step};"), agent
+        else:
+            rows.insert(at, ["", f"    {statement(f'{agent}{step}')}\n", agent])
+        lines = written(lines, agent, "".join(row[1] for row in rows), exact=agent != "ben")
+        if agent == "ben":
+            assert text_of(undone(lines, "ben").lines) == earlier
+
+    waiting, done = choose.sample(["ana", "ben", "cy"], 3), []
+    while waiting:
+        assert "ben" not in waiting or not separation.prerequisites(lines, by("ben"))
+        ready = [name for name in waiting if not separation.prerequisites(lines, by(name))]
+        if not ready:  # each has nested a line under one of the other's
+            assert sorted(waiting) == ["ana", "cy"]
+            return
+        assert not separation.rewriters(lines, by(ready[0]))
+        head = [line.text for line in compress(lines, separation.to_commit(lines, by(ready[0])))]
+        done.append(waiting.pop(waiting.index(ready[0])))
+        assert b"".join(head).decode() == "".join(now if (owner or "ben") in done else old for old, now, owner in rows)
+        lines = line_owners.rebase(lines, head)
+
+
+def test_commit_says_whose_touch_up_it_has_and_undo_takes_it_out(box):
+    repo = Recorded(box, {"a.py": "def old(): pass\n", "b.py": "top\n"})
+    repo.write("ana", "b.py", "top\nx = old()\n")
+    repo.run("ben", "perl -pi -e s/old/new/ a.py b.py")
+    assert repo.undo("ben").left == []
+    assert (repo.status(), repo.read("b.py")) == ([" M b.py"], "top\nx = old()\n")
+
+    repo.run("ben", "perl -pi -e s/old/new/ a.py b.py")
+    assert "with a touch-up by ben" in repo.synapse("commit", "-m", "x", "--of", "ana")
+    assert (repo.status(), repo.git("show", "HEAD:b.py")) == ([" M a.py"], "top\nx = new()\n")

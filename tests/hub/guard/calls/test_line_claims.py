@@ -1,0 +1,80 @@
+"""An automatic claim protects its holder's lines against other agents with hooks, and the file against the rest."""
+
+import pytest
+
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.waiting import until
+
+FILE = "src/long.py"
+COMMITTED = "".join(f"line({number})\n" for number in range(1, 13))
+
+
+@pytest.fixture
+def pair(box, repo):
+    """The first agent is working, and has changed the second line."""
+    box.write(FILE, COMMITTED)
+    box.done("sh", "-c", "git add . && git commit -qm long && synapse-git agents install claude")
+    one, two = SimulatedAgent(box, repo, "s1"), SimulatedAgent(box, repo, "s2")
+    one.edit(FILE, "line(2)\n", "send(body)\n")
+    return one, two
+
+
+def holders(box):
+    return [claim["owner"] for claim in box.synapse("status", "--json").json()["claims"]]
+
+
+def test_each_agent_commits_its_own_lines_and_the_claim_passes_on(box, pair):
+    one, two = pair
+    assert "Take it back" not in two.edit(FILE, "line(9)\n", "by two\n").told
+    assert holders(box) == ["claude-1"]
+    for agent, other in ((one, "claude-2"), (two, "claude-1")):
+        denied = agent.run(f"git add {FILE} && git commit -qm both", check=False).refusal
+        assert "SCOPE_CONFLICT" in denied and "synapse-git commit -m" in denied and f"{other} is working" in denied
+    assert box.done("git", "diff", "--cached") == ""
+
+    assert two.run(f"printf 's\\nn\\ny\\n' | git add -p {FILE} && git commit -qm two").ok
+    assert box.done("git", "show", f"HEAD:{FILE}") == COMMITTED.replace("line(9)", "by two")
+    two.edit(FILE, "line(7)\n", "more by two\n")
+    assert one.run("synapse-git commit -m one").ok
+    assert holders(box) == ["claude-2"]
+
+
+def test_a_released_file_passes_on_and_its_old_holders_lines_are_free(box, pair):
+    one, two = pair
+    two.edit(FILE, "line(9)\n", "by two\n")
+    assert one.run(f"synapse-git release {FILE}").ok
+    until(lambda: holders(box) == ["claude-2"])
+    assert "SCOPE_CONFLICT" in one.edit(FILE, "by two\n", "", check=False).refusal
+    assert two.edit(FILE, "send(body)\n", "").ok
+
+
+def test_a_rename_is_told_once_and_a_rewrite_waits_until_the_holder_is_idle(box, pair):
+    one, two = pair
+    two.edit(FILE, "send(", "post(")
+    assert f"claude-2 touched up your lines in {FILE} (send to post)" in one.run("true").told
+    two.edit(FILE, "line(9)\n", "by two\n")
+    assert "touched up" not in one.run("true").told
+
+    denied = two.edit(FILE, "(body)", "(body, retries=3)", check=False).refusal
+    assert "SCOPE_CONFLICT" in denied and "claude-1 is working" in denied and "None of this call ran" in denied
+    one.event("Stop")
+    assert "claude-1 is idle" in two.run(f"synapse-git check --wait 1h {FILE}", check=False).result.text
+    for removal in (two.edit(FILE, "post(body)\n", "", check=False), two.write(FILE, "all new\n", check=False)):
+        assert "claude-1 is idle" in removal.refusal and "synapse-git send" not in removal.refusal
+
+    assert "committed together" in two.edit(FILE, "(body)", "(body, retries=3)").told
+    assert f"claude-2 changed {FILE}" in box.done("synapse-git", "log")
+    together = two.run("synapse-git commit -m two", check=False).result.err.rpartition(": ")[2]
+    assert two.run(together).ok
+    assert box.done("git", "status", "--porcelain") == ""
+
+
+def test_an_open_command_holds_no_file_and_a_refactored_line_may_be_edited(box, pair):
+    one, two = pair
+    call = two.begin_command(f"perl -pi -e s/line/row/ {FILE} && make test")
+    two.shell(f"perl -pi -e s/line/row/ {FILE}")
+    assert one.edit(FILE, "row(5)", "row(5, wide)").ok
+    two.end(call)
+    assert one.run("synapse-git commit -m one").ok
+    assert box.done("git", "show", f"HEAD:{FILE}").count("row") == 1
+    assert two.run("git commit -qam two").ok
