@@ -8,6 +8,7 @@ from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
+from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import SynapseError
 from synapse_git.history.sharing import Shared
@@ -66,21 +67,26 @@ class EditClaims:
                 exclusive = [path for path in paths if path not in giving_way]
                 self._checks.enforce_edit(self._checks.judge_edit(agent, here, exclusive))
         for here, paths in edited:
-            self._checks.enforce_edit(self._claim(agent, here, paths, shared))
+            with self._checks.lines.claiming(here):
+                self._checks.enforce_edit(self._claim(agent, here, paths, shared))
 
     def take_written(self, run: HookRun, paths: Sequence[str], *, announced: bool = False) -> None:
         """Claim those of the absolute ``paths`` in which a call has left lines, unless somebody else was quicker.
 
         ``announced``: it was an edit, so only a file whose holder has left meanwhile is still to be claimed.
         """
+        agent = run.agent
+
+        def is_taken(here: Checkout, path: str) -> bool:
+            claims = self._checks.lines.claims_on(here, path)
+            return any(announced or not agent_names.related(claim.owner, agent) for claim in claims)
+
         for here, _ in run.checkouts.locate(paths):
-            written = [path for path in self._work.files(here, paths) if self._has_lines(run.agent, here, path)]
-            if announced:
-                written = [path for path in written if not self._checks.lines.claims_on(here, path)]
-            if spelled := in_tree(written, here):
-                with suppress(SynapseError):
-                    if not self._claim(run.agent, here, spelled, self._shared.among([here], paths)):
-                        self._presence.wrote(run.agent, here, spelled)
+            written = [path for path in self._work.files(here, paths) if self._has_lines(agent, here, path)]
+            with self._checks.lines.claiming(here), suppress(SynapseError):
+                spelled = in_tree([path for path in written if not is_taken(here, path)], here)
+                if spelled and not self._claim(agent, here, spelled, self._shared.among([here], paths)):
+                    self._presence.wrote(agent, here, spelled)
 
     def give_back(self, agent: str, edits: Mapping[str, AnnouncedEdit]) -> None:
         """The edits were declined or have failed. A changed file stays claimed: perhaps only the last hook was lost."""

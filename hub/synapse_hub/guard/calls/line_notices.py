@@ -82,7 +82,7 @@ class LineNotices:
         shown = repo_paths.show(path)
         for owner in other_live_agents(self._sessions, agent, (owner for line in lines for owner in line.added_by)):
             own = [line for line in lines if any(writer.may_be(owner) for writer in line.added_by)]
-            marks = (f"{agent} rewrote {path} {hash(line.text)}" for line in own)
+            marks = (f"{agent} rewrote {path} {hash(line)}" for line in own)
             if not sum(self._notices.first(owner, mark) for mark in marks):
                 continue
             self._log(agent, owner, here, path)

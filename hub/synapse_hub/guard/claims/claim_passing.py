@@ -19,6 +19,7 @@ from synapse_git.history import sharing
 from synapse_git.history.recorder import Recorder
 from synapse_git.history.sharing import Shared
 from synapse_git.history.store import FileSet
+from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.changed_paths import Paths, in_tree
 from synapse_hub.core.claim import Claim, comparable
 from synapse_hub.core.events import ClaimGranted, ClaimReleased, Event, LeaseExpired
@@ -120,13 +121,18 @@ class ClaimPassing:
             return
         freed, compared = Paths(ended.paths), comparable(claim.worktree, in_tree(changed, here))
         files = [path for path, spelled in zip(changed, compared, strict=True) if freed.touch(spelled)]
-        rules = sharing.read(here) if files else None
+        if files:
+            with self._checks.lines.claiming(here):
+                self._claim_for_others(ended, here, recorder, files)
+
+    def _claim_for_others(self, ended: _Ended, here: Checkout, recorder: Recorder, files: Sequence[str]) -> None:
+        rules, holder = sharing.read(here), ended.claim.owner
         by_successor = defaultdict[str, list[str]](list)
         for path in files:
-            if not rules or rules.of(here, path) is not Shared.LINES or self._checks.lines.claims_on(here, path):
+            if rules.of(here, path) is not Shared.LINES or self._checks.lines.claims_on(here, path):
                 continue
-            self._given_up[claim.owner, recorder.tree.full(path)] = ended.at
-            if successor := self._successor(claim.owner, recorder, path):
+            self._given_up[holder, recorder.tree.full(path)] = ended.at
+            if successor := self._successor(holder, recorder, path):
                 by_successor[successor].append(here.spell(path))
         trim(self._given_up, _MAX_GIVEN_UP)
         for successor, spelled in by_successor.items():

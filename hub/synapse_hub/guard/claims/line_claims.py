@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import threading
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 
 from synapse_git.agents import agent_names
 from synapse_git.base.constants import AUTOMATIC
@@ -17,6 +19,8 @@ from synapse_hub.core.foreign_edits import claims_at
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.service.services import Services
 
+_CLAIMING_S = 1.0
+
 
 class LineClaims:
     """Paths are as Git calls them in ``here``, whose history ``recorder`` keeps. Methods may raise `CheckoutError`."""
@@ -24,6 +28,21 @@ class LineClaims:
     def __init__(self, services: Services, sessions: Sessions) -> None:
         self._services = services
         self._sessions = sessions
+        self._locks: dict[str, threading.Lock] = {}
+
+    @contextmanager
+    def claiming(self, here: Checkout) -> Iterator[None]:
+        """Hold it from seeing that a file is free until it is claimed, so that a second agent sees the first's claim.
+
+        A claim that takes longer, since the project's owner is slow, does not hold up the others.
+        """
+        lock = self._locks.setdefault(here.outer.root, threading.Lock())
+        is_locked = lock.acquire(timeout=_CLAIMING_S)
+        try:
+            yield
+        finally:
+            if is_locked:
+                lock.release()
 
     def claims_on(self, here: Checkout, path: str) -> list[Claim]:
         """The live claims on a file, also those that the project's owner has granted."""
