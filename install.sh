@@ -8,7 +8,7 @@ usage() {
     cat <<'TEXT'
 usage: ./install.sh [--demo | --team | --dev | --test [PYTEST ARGUMENT…] | --uninstall | --help]
 
-  (nothing)    install or upgrade synapse-git for you, then check it with `synapse-git doctor`
+  (nothing)    install or upgrade synapse-git for you, check it, and offer to run `synapse-git setup`
   --demo       the same, then play the main job in a scratch repository
   --team       the same as nothing, with what a team's hub needs that keeps its journal in PostgreSQL
   --dev        make a development environment in .venv, with the test and lint tools; installs nothing
@@ -240,6 +240,14 @@ install_launcher(os.environ)'
     say
 }
 
+# `setup` says what it will change, and asks.
+offer_setup() {
+    [ ! -e "$state/setup/on.json" ] || return 0
+    say
+    if [ -t 0 ] && [ -t 1 ] && "$bin/synapse-git" setup; then return 0; fi
+    say "To protect every repository in which your coding agents work: synapse-git setup"
+}
+
 # Said last, where it is read.
 hint_at_path() {
     [ -n "$hint" ] || return 0
@@ -290,6 +298,7 @@ uninstall_program() {
     note=$home.uninstalled
     if [ "$by" = pipx ]; then note=$environment.uninstalled; fi
     if [ -x "$program" ]; then
+        rm -f "$state/setup/on.json"
         take_guards_off
         for name in claude codex gemini cursor copilot opencode; do
             (cd / && "$program" agents uninstall "$name" --user) >/dev/null 2>&1 </dev/null || true
@@ -409,11 +418,13 @@ case ${1-} in
     install_program
     # It is about the program, not about the repository around. What it finds to mend does not undo the installation.
     (cd / && "$bin/synapse-git" doctor) || step "synapse-git is installed; the above wants mending all the same"
+    offer_setup
     hint_at_path
     ;;
 --demo)
     install_program
     "$bin/synapse-git" demo
+    offer_setup
     hint_at_path
     ;;
 --dev) make_development_environment ;;

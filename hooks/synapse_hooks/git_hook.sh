@@ -75,8 +75,11 @@ without_program() {
 	elif [ "$name" = pre-push ] || [ "$(git config synapse.guard.hubDown)" = warn ]; then
 		answer="ok${newline}$gone It goes in."
 	else
+		switch=$(printf '%s' "${python%/bin/*}.uninstalled" | PATH=/usr/bin:/bin:$PATH sed "s/'/'\\\\''/g")
 		answer="no${newline}$gone
 Install it again, then: synapse-git install
+To remove the guard from all repositories instead: mkdir -p '${switch%/*}' && touch '$switch'
+Its hooks then only run your own. They have 'synapse-git hook' in their second line.
 To have such changes go in all the same: git config synapse.guard.hubDown warn"
 	fi
 }

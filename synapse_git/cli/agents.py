@@ -8,6 +8,7 @@ from synapse_git.cli.common import output
 from synapse_git.cli.common.command import Group
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.install import check_it_stays
+from synapse_git.repo import setup_scope
 from synapse_hooks.agents.coding_agents import CODING_AGENTS
 from synapse_hooks.agents.install import INSTRUCTIONS, act
 from synapse_hooks.agents.install import plugin_path as make_plugin
@@ -25,7 +26,10 @@ _project = click.option(
     help="For everybody who works on the project, in a file that Git tracks.",
 )
 _user = click.option(
-    "--user", "place", flag_value="user", help="In your own configuration of the agent, for all projects."
+    "--user",
+    "place",
+    flag_value="user",
+    help="In your own configuration of the agent, for all repositories with the guard.",
 )
 
 
@@ -41,12 +45,12 @@ def install(context: Context, which: tuple[str, ...], place: str | None) -> None
 
     \b
       synapse-git agents install claude         # for you, in this checkout
-      synapse-git agents install claude --user  # for all your projects
+      synapse-git agents install claude --user  # wherever the guard is installed; see also: setup
     """
     check_it_stays(context.env)
     _change(context, "install", which, place, "asks before it edits")
     here = context.checkout_if_any
-    if here and not here.installed():
+    if here and not here.installed() and not setup_scope.is_set_up(context.env):
         output.message("note: edits are not checked here before you set up the repository: synapse-git install")
 
 

@@ -29,35 +29,26 @@ COMPLETE = "_SYNAPSE_GIT_COMPLETE"
 _INTERRUPTED = 130
 
 SECTIONS = {
-    "Every day": (
-        "install",
-        "agents",
-        "status",
-        "turns",
-        "diff",
-        "commit",
-        "undo",
-        "allow",
-        "recover",
-        "land",
-        "doctor",
-    ),
-    "One writer's work": ("alone", "split"),
+    "Set up": ("setup", "doctor", "uninstall"),
+    "See and review": ("status", "diff", "turns", "log", "web"),
+    "Keep or take back": ("commit", "undo", "recover", "allow"),
+    "Test and branch": ("alone", "split", "land", "conflicts"),
+    "One repository or agent": ("install", "agents"),
     "Claims by hand": ("claim", "release", "check", "renew", "handoff", "update", "checkpoint", "heartbeat", "with"),
     "Messages": ("send", "inbox"),
-    "Repositories": ("log", "web", "conflicts", "uninstall"),
     "Agents": ("session", "names", "statusline", "mcp"),
     "Machines": ("hub", "team"),
     "This program": ("demo", "completion", "help"),
 }
-"""What `help --all` lists, in its order; `help` lists the first section."""
+"""What `help --all` lists, in its order; `help` lists the first `_EVERY_DAY` sections."""
+_EVERY_DAY = 5
+_NAME_WIDTH = 9
 HIDDEN = ("show", "ack", "note", "resource", "watch", "quarantine")
 """Earlier names, which go on working."""
 
 _MODULES = {
     **dict.fromkeys(("claim", "check", "with"), "claims"),
     **dict.fromkeys(("release", "renew", "handoff", "update", "checkpoint", "heartbeat"), "manage_claims"),
-    **dict.fromkeys(("install", "uninstall"), "install"),
     **dict.fromkeys(("status", "show", "web"), "status"),
     **dict.fromkeys(("send", "inbox", "ack", "note", "resource"), "messages"),
     **dict.fromkeys(("session", "names"), "names"),
@@ -87,9 +78,10 @@ class Program(click.Group):
         return None
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        with formatter.section("Commands"):
-            found = [(name, self.get_command(ctx, name)) for name in SECTIONS["Every day"]]
-            formatter.write_dl([(name, one.get_short_help_str(100)) for name, one in found if one])
+        for title, names in [*SECTIONS.items()][:_EVERY_DAY]:
+            commands = [(name.ljust(_NAME_WIDTH), self.get_command(ctx, name)) for name in names]
+            with formatter.section(title):
+                formatter.write_dl([(name, command.get_short_help_str(100)) for name, command in commands if command])
 
 
 @click.group(
@@ -107,11 +99,10 @@ def program(ctx: click.Context) -> int:
     """Agents and people in one Git repository, without overwriting each other.
 
     \b
-      synapse-git install                       once in a repository
-      synapse-git agents install claude --user  once for each coding agent
+      synapse-git setup  # once, for all your repositories and coding agents
 
-    Then start your agents as before. They claim files by editing them, and are kept from discarding or committing
-    others' work. Without a command it shows who works on what here.
+    Then start your agents as before. Each line that they write is recorded, and they are kept from discarding or
+    committing others' work. Without a command it shows who works on what here.
 
     To reserve files by hand, see: synapse-git help claim
     """

@@ -19,13 +19,14 @@ from synapse_git.base import hub_process, repo_paths, shared_mounts, texts
 from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS
 from synapse_git.base.errors import EXIT_REFUSED, AnotherHub, CheckoutError, SynapseError
 from synapse_git.cli import history_findings, self_test
-from synapse_git.cli.common import output, worktree_setup
+from synapse_git.cli.common import agent_setup, output, worktree_setup
 from synapse_git.cli.common.command import command
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.finding import Finding
 from synapse_git.client import hub_client
-from synapse_git.repo import checkout, checkout_ids, git, guard_settings
+from synapse_git.repo import checkout, checkout_ids, git, guard_settings, setup_scope
 from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.setup_scope import LeftAlone
 from synapse_hooks.agents.coding_agents import CODING_AGENTS
 from synapse_hooks.agents.install import act, plugin_path
 from synapse_hooks.git import hook_config
@@ -251,9 +252,12 @@ def _restore_id(context: Context, git_dir: str, kind: str) -> None:
 def _hooks(
     context: Context, found: Mapping[str, worktree_setup.Hooks], layers: Mapping[str, Sequence[str]]
 ) -> Iterator[Finding]:
-    """The hooks of all worktrees and submodules. Where they were never installed, that is the user's decision."""
+    """The hooks of all worktrees and submodules. They are expected where they were, and where agents have hooks."""
     registered = any(worktree_setup.GUARD in layers.get(root, ()) for root in found)
     wanted = registered or any(hooks.active for hooks in found.values()) or _includes_guard(context)
+    if not wanted and (unprotected := _unprotected(context)):
+        yield unprotected
+        return
     inner = worktree_setup.hooks_of(worktree_setup.submodules(found, context.env), context.env) if wanted else {}
     for root, hooks in (*found.items(), *inner.items()):
         install = f"synapse-git -C {texts.shell(root)} install"
@@ -267,6 +271,19 @@ def _hooks(
             yield Finding(None, f"the hooks in {root} have to be installed again: {hooks.wrong}", install, repair)
         else:
             yield Finding(True, f"the hooks are in {root}")
+
+
+def _unprotected(context: Context) -> Finding | None:
+    """For a repository without the guard. None if no coding agent has hooks either, so that nobody expects it."""
+    root = os.path.realpath(context.checkout.outer.root)
+    if not agent_setup.asking(root, context.env):
+        return None
+    why = setup_scope.why_left_alone(root, context.env)
+    if why is None:
+        return Finding(True, f"the guard will be installed in {root} when an agent first works there")
+    install = f"synapse-git -C {texts.shell(root)} install"
+    fix = f"{install}    For all repositories: synapse-git setup" if why is LeftAlone.NOT_SET_UP else install
+    return Finding(False, f"{root} is not protected from your agents, because {why}", fix)
 
 
 def _includes_guard(context: Context) -> bool:

@@ -1,15 +1,13 @@
-"""``install`` and ``uninstall``: the Git hooks of a repository, and what the hub knows about it."""
+"""``install``: the Git hooks of a repository, and what the hub knows about it."""
 
 from __future__ import annotations
 
 import calendar
 import os
-import shutil
 import sys
 import tempfile
 import time
 from collections.abc import Callable, Mapping
-from contextlib import suppress
 from functools import partial
 from typing import Any
 
@@ -17,20 +15,15 @@ import click
 
 from synapse_git.agents import agent_names
 from synapse_git.base import files, hub_process, repo_paths, texts
-from synapse_git.base.errors import AnotherHub, CheckoutError, HubUnreachable, Refused, SynapseError, UsageError
+from synapse_git.base.errors import AnotherHub, CheckoutError, SynapseError, UsageError
 from synapse_git.cli.common import agent_setup, output, worktree_setup
 from synapse_git.cli.common.command import command
 from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
-from synapse_git.history import location
-from synapse_git.isolation import places as private_copies
-from synapse_git.landing import state as landing_state
-from synapse_git.repo import checkout, checkout_ids
+from synapse_git.repo import checkout, checkout_ids, setup_scope
 from synapse_git.repo.checkout import Checkout
 from synapse_hooks.git import install as git_hooks
 
-_IDS = ("worktree", "repository", checkout_ids.HUB)
-_SCRATCH_FILES = ("watching", "index-behind")
 _MOST_BYTES = 4 * 1024 * 1024
 _OF_REFERENCES = ("update", "reference-transaction")
 
@@ -41,7 +34,7 @@ def install(context: Context, strict: bool) -> None:
     """Set up the Git hooks of this repository.
 
     From then on, an agent cannot commit the unfinished work of others. Hooks that are there already keep running.
-    Doing it again changes nothing, and repairs what is broken. Then add hooks to your agents: `agents install`.
+    Doing it again changes nothing, and repairs what is broken. After `setup` it is seldom needed.
 
     \b
       synapse-git install              # for this repository, all its worktrees and its submodules
@@ -53,7 +46,8 @@ def install(context: Context, strict: bool) -> None:
     here, name = context.checkout, context.agent_option
     if name:
         name = agent_names.checked(name, "--agent", context.env)
-    report = _in_submodules_too(context, here, partial(git_hooks.install, strict=strict))
+    report = in_submodules_too(context, here, partial(git_hooks.install, strict=strict))
+    setup_scope.mark(context.env, here.outer.common_dir, None)
     _choose_hub(context, here)
     worktree_setup.ensure_listed(context, here)
     if name:
@@ -61,7 +55,7 @@ def install(context: Context, strict: bool) -> None:
     worktree_setup.tell_hub_of_all(context, here)
     _record_overrides(context, here)
     done = "installed" if report["changed"] else "already installed"
-    lines = [f"{done} in {_places(here, report)}: commits are checked against the unfinished work of others"]
+    lines = [f"{done} in {places(here, report)}: commits are checked against the unfinished work of others"]
     if chained := report.get("chained"):
         lines.append(f"hooks that were here keep running: {', '.join(map(os.path.basename, chained))}")
     if name:
@@ -90,38 +84,7 @@ def way_to_keep() -> str:
     return "pipx install synapse-git" if fetched else ""
 
 
-@command()
-def uninstall(context: Context) -> None:
-    """Remove the Git hooks again.
-
-    What was there before is put back, byte for byte. Claims stay until they are released or expire.
-    """
-    here = context.checkout
-    report = _in_submodules_too(context, here, git_hooks.uninstall)
-    agent_names.forget_default_agent(here.outer.git_dir)
-    if here.tree():
-        try:
-            worktree_setup.tell_hub_of_all(context, here)
-        except (HubUnreachable, Refused) as error:
-            output.message(f"note: the hub could not be told: {error}")
-    # What is claimed in a submodule goes by the ids of its superproject.
-    kept, why = _forget_ids(context, here) if here.outer is here else ([], "")
-    told = f"there were no hooks of ours in {here.root}: nothing to do"
-    if report["changed"]:
-        told = f"uninstalled in {_places(here, report)}. To undo this: synapse-git install"
-    if kept:
-        why = why or "copies of unfinished work are in it: synapse-git recover. Remove it if you need none"
-        told += f"\nkept: {', '.join(map(repo_paths.show, kept))}\n{why}"
-    if in_use := private_copies.remove_all(context.env, here.common_dir):
-        told += f"\nCommands still run in these copies of `alone`, which stay: {output.listed(in_use)}"
-    history = location.folder(context.env, here.outer.common_dir)
-    history = history if location.exists(history) else ""
-    if history:
-        told += f"\nThe edit history stays for `synapse-git recover`. To erase it: rm -r {texts.shell(history)}"
-    context.answer(report | {"root": here.root, "kept": kept, "history": history}, told)
-
-
-def _in_submodules_too(context: Context, here: Checkout, act: Callable[..., dict[str, Any]]) -> dict[str, Any]:
+def in_submodules_too(context: Context, here: Checkout, act: Callable[..., dict[str, Any]]) -> dict[str, Any]:
     """Do it here and in every submodule, since what is claimed here is committed there. Raises: SynapseError."""
     report = act(here.root, context.env)
     report["submodules"] = []
@@ -138,7 +101,7 @@ def _roots(context: Context, here: Checkout) -> dict[str, None]:
     return dict.fromkeys([here.root, *checkout.all_of(here.root, context.env)])
 
 
-def _places(here: Checkout, report: dict[str, Any]) -> str:
+def places(here: Checkout, report: dict[str, Any]) -> str:
     inner = report["submodules"]
     return here.root + (f" and its submodules {output.listed(inner)}" if inner else "")
 
@@ -159,56 +122,6 @@ def _choose_hub(context: Context, here: Checkout) -> None:
         )
         checkout_ids.drop(common_dir, checkout_ids.HUB)
     checkout_ids.confirm(hub, common_dir, hub_id)
-
-
-# ---- what uninstall leaves ----
-
-
-def _forget_ids(context: Context, here: Checkout) -> tuple[list[str], str]:
-    """Remove from the git dirs of a repository what claims went by; what has to stay there, and why."""
-    git_dirs, why = checkout.every(here.common_dir), ""
-    try:
-        trees = {f"wt:{found}" for git_dir in git_dirs if (found := checkout_ids.lookup(git_dir, "worktree"))}
-        project = f"local:{checkout_ids.lookup(here.common_dir, 'repository')}"
-        known = hub_client.claims(context.hub)
-        if claims := [one for one in known if one["worktree"] in trees or one["namespace"] == project]:
-            who = output.listed([f"{texts.said(one['owner'])} (task {one['task_id']})" for one in claims], most=3)
-            why = f"these files serve the claims of {who}. To remove them once those end: synapse-git uninstall"
-    except SynapseError as error:
-        why = f"the hub cannot say whether anything is claimed here: {error}"
-    why = why or _remove_landing_state(here)
-    for git_dir in git_dirs:
-        agent_names.forget_default_agent(git_dir)
-        if not why:
-            for name in _IDS:
-                checkout_ids.drop(git_dir, name)
-            for name in _SCRATCH_FILES:
-                files.remove(f"{git_dir}/{checkout_ids.FOLDER}/{name}")
-        with suppress(OSError):  # unless it holds something
-            os.rmdir(f"{git_dir}/{checkout_ids.FOLDER}")
-    places = [f"{git_dir}/{checkout_ids.FOLDER}" for git_dir in git_dirs]
-    places += [checkout_ids.copies(git_dir, name)[1] for git_dir in git_dirs for name in _IDS]
-    return [path for path in places if os.path.lexists(path)], why
-
-
-def _remove_landing_state(here: Checkout) -> str:
-    """Why it has to stay; '' if it is gone."""
-    folder = landing_state.folder(here)
-    if not os.path.isdir(folder):
-        return ""
-    try:
-        with files.alone(folder, patience_s=0.0):
-            running = landing_state.read(here).running
-            if running and os.path.isdir(running.root) and not checkout.branch(checkout.at(running.root)):
-                branch = texts.shell(running.ref.removeprefix("refs/heads/"))
-                way = f"git -C {texts.shell(running.root)} switch {branch} && synapse-git uninstall"
-                return f"an interrupted landing has left a worktree off its branch. To finish: {way}"
-            shutil.rmtree(folder)
-    except CheckoutError as error:
-        return str(error)
-    except OSError as error:
-        return f"{repo_paths.show(folder)} cannot be removed: {error.strerror}"
-    return ""
 
 
 def _record_overrides(context: Context, here: Checkout) -> None:

@@ -38,6 +38,11 @@ _GENERATED = (
 )
 # Ignored files in which people keep their own settings and secrets.
 _SETTINGS = (".env*", "*.env", "*.local", "*.local.*", "*.tfvars", "*config*", "*settings*", "*secret*", "*credential*")
+# Directories into which tools clone repositories.
+_DEPENDENCIES = (
+    *("node_modules", "bower_components", ".pnpm-store", ".venv", "venv", ".tox", ".nox", "site-packages", "vendor"),
+    *("_deps", "deps", ".cache", "Caches", ".cargo", ".terraform", ".build", "Pods", "Carthage", "DerivedData"),
+)
 # What agents and editors make for a moment while they save a file, and so does `recover`.
 _TEMPORARY = re.compile(r".+\.tmp\.\d+\.\w+|\..+\.sw[a-px]|4913|\.#.+|.+___jb_(tmp|old)___|.+\.recovered-\d+")
 # Temporary directories of ours. They land in the checkout where no other place is writable.
@@ -95,6 +100,11 @@ class Selection(NamedTuple):
 
 def is_temporary(path: str) -> bool:
     return bool(_TEMPORARY.fullmatch(path.rpartition("/")[2]) or _OUR_TEMPORARY.search(path))
+
+
+def is_dependency(path: str) -> bool:
+    """Is a directory in ``path`` one that a package manager or a build fills?"""
+    return any(map(_cached_names(_DEPENDENCIES).match, path.split("/")))
 
 
 def is_scratch(root: str) -> bool:

@@ -55,7 +55,16 @@ SHARE = "synapse.guard.share"
 HISTORY_EXCLUDE = "synapse.history.exclude"
 HISTORY_REBUILDABLE = "synapse.history.rebuildable"
 LAND_TEST = "synapse.land.test"
-_OTHER_KEYS = ("synapse.namespace", "synapse.notify", SHARE, HISTORY_EXCLUDE, HISTORY_REBUILDABLE, LAND_TEST)
+SETUP_EXCLUDE = "synapse.setup.exclude"
+_OTHER_KEYS = (
+    "synapse.namespace",
+    "synapse.notify",
+    SETUP_EXCLUDE,
+    SHARE,
+    HISTORY_EXCLUDE,
+    HISTORY_REBUILDABLE,
+    LAND_TEST,
+)
 
 
 class Policy:

@@ -14,6 +14,12 @@ class _Exact(msgspec.Struct, forbid_unknown_fields=True, rename="camel"):
     """No other member than these."""
 
 
+class _Showing(_Exact, kw_only=True):
+    """Claude Code, Codex and Gemini CLI show this member to the person."""
+
+    system_message: str = ""
+
+
 class ClaudeDenial(_Exact):
     hook_event_name: Literal["PreToolUse"]
     permission_decision: Literal["deny"]
@@ -26,7 +32,7 @@ class ClaudeQuestion(_Exact):
     permission_decision_reason: str
 
 
-class ClaudeAsks(_Exact):
+class ClaudeAsks(_Showing):
     """Only Claude Code may get this: Codex would run the tool."""
 
     hook_specific_output: ClaudeQuestion
@@ -42,17 +48,17 @@ class ClaudeNote(_Exact):
     additional_context: str
 
 
-class ClaudeNoteBefore(_Exact):
+class ClaudeNoteBefore(_Showing):
     """Context without a decision, which only Claude Code takes before a tool."""
 
     hook_specific_output: ClaudeNote
 
 
-class ClaudeBefore(_Exact):
+class ClaudeBefore(_Showing):
     hook_specific_output: ClaudeDenial | None = None
 
 
-class ClaudeTold(_Exact):
+class ClaudeTold(_Showing):
     hook_specific_output: ClaudeContext | None = None
 
 
@@ -60,7 +66,7 @@ class CodexBefore(ClaudeBefore):
     """The members of its schema that are ours; it has others that change what it does."""
 
 
-class GeminiBefore(_Exact):
+class GeminiBefore(_Showing):
     decision: Literal["deny"] | None = None
     reason: str = ""
 
@@ -121,7 +127,7 @@ def read(program: str, event: str, raw: str) -> Outcome:
             return Outcome(told=note.additional_context)
         case CursorBefore(permission="allow"):
             return Outcome()
-    assert raw.strip() == "{}"
+    assert set(msgspec.json.decode(raw)) <= {"systemMessage"}
     return Outcome()
 
 

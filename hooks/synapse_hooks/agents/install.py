@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import glob
 import json
 import os
 import shutil
@@ -9,13 +10,14 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from synapse_git import __version__
-from synapse_git.base import files, repo_paths
+from synapse_git.base import files, layout, repo_paths
 from synapse_git.base.errors import CheckoutError
 from synapse_git.repo import checkout, git
 from synapse_git.repo.checkout import Directories
 from synapse_hooks.agents import agent_settings
 from synapse_hooks.agents.coding_agents import CODING_AGENTS
 from synapse_hooks.agents.configuration import (
+    RECORD,
     Configuration,
     content,
     folder,
@@ -52,6 +54,43 @@ def act(verb: str, names: Sequence[str], scope: str, cwd: str, env: Mapping[str,
             raise
         here = None
     return [_one(verb, name, scope, here, env) for name in names or CODING_AGENTS]
+
+
+def uninstall_everywhere(roots: Sequence[str], env: Mapping[str, str]) -> tuple[list[dict[str, Any]], list[str]]:
+    """Take our hooks out of the user's settings, of those of the checkouts at ``roots``, and of all that we recorded.
+
+    A file that Git tracks is the project's, and stays. Returns the files that changed, as `act` does, and the errors.
+    """
+    reports, errors = [], []
+    for root, scope in [("/", USER), *((root, CHECKOUT) for root in dict.fromkeys([*roots, *_recorded_roots(env)]))]:
+        for name in CODING_AGENTS:
+            try:
+                (status,) = act("status", [name], scope, root, env)
+                is_ours = status["state"] != "missing" and (scope == USER or not _is_tracked(status["file"]))
+                if is_ours and (status["state"] != "broken" or _mentions_us(status["file"])):
+                    reports += act("uninstall", [name], scope, root, env)
+            except CheckoutError as error:
+                errors.append(str(error))
+    return [report for report in reports if report["changed"]], [*dict.fromkeys(errors)]
+
+
+def _recorded_roots(env: Mapping[str, str]) -> list[str]:
+    """The checkouts in which `agents install` has changed a file."""
+    records = (RECORD.read(path) for path in glob.glob(f"{glob.escape(folder(env))}/agents/*.record"))
+    paths = (record["file"] for record in records if os.path.exists(record.get("file", "")))
+    return [root for path in paths if (root := next(layout.projects_around(os.path.dirname(path)), ""))]
+
+
+def _is_tracked(path: str) -> bool:
+    directory, name = os.path.split(path)
+    return bool(git.output(directory, "ls-files", "--", f":(literal){name}", ok=(0, 128)))
+
+
+def _mentions_us(path: str) -> bool:
+    try:
+        return b"synapse-git" in files.read(path, RECORD.max_bytes)
+    except OSError:
+        return True
 
 
 def is_on_path(name: str, env: Mapping[str, str]) -> bool:

@@ -16,6 +16,7 @@ from synapse_git.client.hook_protocol import ATTENDED
 from synapse_git.repo import git
 from synapse_hub.guard.calls import unchecked
 from synapse_hub.guard.calls.displaced_hooks import DisplacedHooks
+from synapse_hub.guard.calls.first_visits import FirstVisits
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.news import News
 from synapse_hub.guard.calls.open_calls import OpenCalls
@@ -52,6 +53,8 @@ class AgentHooks:
         self._news = news
         self._log = guard_log
         self._displaced = DisplacedHooks(guard.sessions.env)
+        self._first_visits = FirstVisits(guard.sessions)
+        self._notices = guard.sessions.notices
 
     def answer(self, hook: HookCall) -> str:
         """The JSON that the agent's program reads; '' if another hub is to be asked.
@@ -88,15 +91,23 @@ class AgentHooks:
             if agent := self._sessions.known_agent(event, hook):
                 self._calls.end_batch(agent)
             return encode(dialect.proceed(event.moment))
+        for_person = "\n".join(self._first_visits.protect(event))
         run = self._look_up(event, hook, dialect)
         self._sessions.follow(run)
+        if for_person and not dialect.shown:
+            self._notices.add(run.agent, f"{for_person}\nTell the user this.")
+        shown = {dialect.shown: for_person} if for_person and dialect.shown else {}
+        return encode(self._answer(run, hook, dialect, event_name) | shown)
+
+    def _answer(self, run: HookRun, hook: HookCall, dialect: Dialect, event_name: str) -> dict[str, Any]:
+        event = run.event
         if event.moment is Moment.BEFORE:
-            return encode(self._before_tool(run, hook, dialect))
+            return self._before_tool(run, hook, dialect)
         if event.moment is Moment.AFTER:
             self._calls.end(run)
             self._sessions.after_tool(run)
         news = self._news.collect(run)
-        return encode(dialect.tell("\n".join(news), event_name) if news else dialect.proceed(event.moment))
+        return dialect.tell("\n".join(news), event_name) if news else dialect.proceed(event.moment)
 
     def _look_up(self, event: AgentEvent, hook: HookCall, dialect: Dialect) -> HookRun:
         checkouts = CheckoutLookup(self._checkouts)

@@ -286,6 +286,8 @@ class ToolCall:
                 self._guard.presence.wrote(self.agent, here, paths)
         if self._snapshot:
             self._credit(run, self._snapshot)
+        if not intent.is_edit and intent.may_write:
+            self._guard.sessions.commands.add(self.agent, self.began, time.time())
         if self._branch_tips:
             stages.deleted_branches.after(run.author, self._branch_tips)
         stages.edit_claims.take_written(run, named, announced=intent.is_edit)

@@ -124,6 +124,8 @@ class Dialect:
     tells_before: ClassVar[bool] = False
     # Does the agent go on while a command still runs, with no hook to say so?
     leaves_commands: ClassVar[bool] = False
+    # The member of an answer that the agent's program shows to the person, '' if there is none.
+    shown: ClassVar[str] = ""
 
     def read(self, payload: Mapping[str, Any], event: str) -> AgentEvent:
         """Raises: Malformed."""

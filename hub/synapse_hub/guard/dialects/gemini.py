@@ -15,6 +15,7 @@ _CANCELLED = "Command cancelled by user."
 
 class Gemini(Dialect):
     name = "gemini"
+    shown = "systemMessage"
     moments: ClassVar[Mapping[str, Moment]] = {
         "BeforeTool": Moment.BEFORE,
         "AfterTool": Moment.AFTER,

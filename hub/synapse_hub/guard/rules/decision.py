@@ -30,6 +30,7 @@ from synapse_hub.guard.rules.facts import (
     Owner,
     PartialStaging,
     Privileged,
+    RemovedRepositories,
     Rewind,
     Setting,
     StagedFile,
@@ -93,6 +94,10 @@ def _judge(command: str, fact: Fact) -> Verdict:  # noqa: C901 - one case for ea
     match fact:
         case Loss():
             return _loss(command, fact)
+        case RemovedRepositories(roots, home):
+            kind = "repositories" if len(roots) > 1 else "repository"
+            what = f"the home directory, {repo_paths.show(home)}" if home else f"the Git {kind} {_few(roots)}"
+            return Ask(f"{command} would remove {what}. No copy is kept, so it could not be brought back.")
         case Commit():
             return _commit(command, fact)
         case HeadMove():

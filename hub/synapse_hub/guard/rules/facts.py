@@ -252,8 +252,16 @@ class Claimed:
     problem: Mapping[str, Any]
 
 
+class RemovedRepositories(NamedTuple):
+    """``roots``: repositories of which no history is kept. ``home``: the user's home directory, if that goes too."""
+
+    roots: tuple[str, ...]
+    home: str = ""
+
+
 Fact: TypeAlias = (
     Loss
+    | RemovedRepositories
     | Commit
     | StaleIndex
     | PartialStaging

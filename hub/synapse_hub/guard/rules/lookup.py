@@ -12,6 +12,7 @@ from synapse_hub.guard.rules import (
     file_lookups,
     git_dir_lookups,
     git_refusals,
+    other_repositories,
     ref_lookups,
     resolve,
     unbranched_commits,
@@ -66,6 +67,7 @@ def _facts(scene: Scene, step: Step, effect: Effect) -> Iterator[Fact]:
         case Removes(paths):
             yield from git_dir_lookups.changed(scene, paths, removes=True)
             yield from file_lookups.removed(scene, effect)
+            yield from other_repositories.removed(scene, effect)
         case Administers():
             yield from _administered(scene, step.directory, effect)
         case _ if here := scene.checkout(step.directory) if step.directory else None:
@@ -107,7 +109,7 @@ def _given_up(scene: Scene, here: Checkout, effect: GivesUp) -> Iterator[Fact]:
 
 def _administered(scene: Scene, directory: str, effect: Administers) -> Iterator[Fact]:
     here = scene.checkout(directory) if directory else scene.home
-    if here or effect.verb == "allow":
+    if here or effect.verb != "land":
         lands_freely = here is not None and guard_settings.read(here).policy.land_agents == "allow"
         yield Privileged(effect, granted=effect.verb == "land" and lands_freely)
 

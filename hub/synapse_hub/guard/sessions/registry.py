@@ -14,6 +14,7 @@ from synapse_git.agents import agent_names, agent_tasks
 from synapse_git.agents.agent_names import OVER, AgentSession
 from synapse_git.base.bounded import trim
 from synapse_git.base.repo_paths import from_wire
+from synapse_hub.guard.sessions.command_times import CommandTimes
 from synapse_hub.guard.sessions.notices import Notices
 from synapse_hub.service.services import Services
 
@@ -31,6 +32,7 @@ class Sessions:
         self._latest: dict[int, str] = {}
         self._ended: dict[str, None] = {}
         self.notices = Notices()
+        self.commands = CommandTimes()
         agent_names.pinned_host(self.env)
         self._resume(services)
 
@@ -147,6 +149,7 @@ class Sessions:
             agent_names.forget_session(name, self.env)
         agent_tasks.forget(self.env, name)
         self.notices.forget(name)
+        self.commands.forget(name)
         self._known.pop(name, None)
 
     def _get(self, agent: str) -> AgentSession:

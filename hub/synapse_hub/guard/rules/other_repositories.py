@@ -1,0 +1,69 @@
+"""Which repositories without the guard a removal takes with it, and whether it takes the home directory."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections import deque
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+
+from synapse_git.base import layout, repo_paths
+from synapse_git.history import selection
+from synapse_hub.guard.rules import git_dir_lookups
+from synapse_hub.guard.rules.facts import RemovedRepositories
+from synapse_hub.guard.rules.scene import Scene
+from synapse_hub.guard.shell.effects import Removes
+
+# Limits on the search. It goes breadth first, since repositories mostly lie near the top.
+_MAX_DIRECTORIES = 5000
+_MAX_SEARCH_S = 0.5
+_MAX_FOUND = 20
+# Git writes these when it makes a repository, and seldom afterwards.
+_WRITTEN_ONCE = ("description", "hooks", "info", "config")
+
+
+def removed(scene: Scene, effect: Removes) -> Iterator[RemovedRepositories]:
+    """What lies in a guarded checkout is left to its history, which knows whose it is."""
+    if effect.moved_to:
+        return
+    paths = git_dir_lookups.unlinked(effect.paths)
+    folders = [path for path in paths if os.path.isdir(path) and not os.path.islink(path)]
+    home = os.path.realpath(os.path.expanduser("~"))
+    if any(repo_paths.covers(folder.rstrip("/"), home) for folder in folders):
+        yield RemovedRepositories((), home)
+        return
+    # `rm -r repo.git/*` and `find -delete` name what is in a git dir.
+    emptied = [os.path.dirname(path) for path in paths if os.path.basename(path) in ("HEAD", "objects")]
+    starts = [*filter(_is_git_dir, dict.fromkeys(emptied)), *folders]
+    git_dirs = _git_dirs([path for path in starts if not selection.is_dependency(path)])
+    foreign = (git_dir for git_dir in git_dirs if not scene.sessions.commands.ran_at(scene.agent, _made_at(git_dir)))
+    if roots := tuple(dict.fromkeys(git_dir.removesuffix("/.git") for git_dir in foreign)):
+        yield RemovedRepositories(roots)
+
+
+def _git_dirs(folders: Sequence[str]) -> list[str]:
+    deadline = time.monotonic() + _MAX_SEARCH_S
+    waiting = deque(folder for folder in folders[:_MAX_DIRECTORIES] if not layout.is_below_guard(folder))
+    git_dirs: list[str] = []
+    for _ in range(_MAX_DIRECTORIES):
+        if not waiting or len(git_dirs) >= _MAX_FOUND or time.monotonic() > deadline:
+            break
+        folder = waiting.popleft()
+        if git_dir := next(filter(_is_git_dir, (folder, f"{folder}/.git")), ""):
+            git_dirs.append(git_dir)
+            continue
+        with suppress(OSError), os.scandir(folder) as entries:
+            inner = (entry for entry in entries if entry.is_dir(follow_symlinks=False))
+            waiting.extend(entry.path for entry in inner if not selection.is_dependency(entry.name))
+    return git_dirs
+
+
+def _is_git_dir(path: str) -> bool:
+    return os.path.isfile(f"{path}/HEAD") and os.path.isdir(f"{path}/objects") and not os.path.islink(path)
+
+
+def _made_at(git_dir: str) -> float:
+    """In Unix seconds. Python cannot read a file's birth time on Linux, and moving a directory keeps these times."""
+    paths = (f"{git_dir}/{name}" for name in _WRITTEN_ONCE)
+    return min((os.lstat(path).st_ctime for path in paths if os.path.lexists(path)), default=0.0)

@@ -1,0 +1,138 @@
+"""Which repositories get the guard by themselves after `setup`, and which are left alone."""
+
+from __future__ import annotations
+
+import glob
+import math
+import os
+import re
+from collections.abc import Iterator, Mapping
+from enum import StrEnum
+from fnmatch import fnmatchcase
+
+from synapse_git.base import files, hub_process, layout
+from synapse_git.base.versioned_files import Format
+from synapse_git.repo import git
+from synapse_git.repo.guard_settings import SETUP_EXCLUDE
+
+_FILE = Format(version=1, max_bytes=4 << 20)
+_MAX_MARKS = 5000
+# Settings with which Git starts a program while it reads a checkout, or reads another directory.
+_STARTS_A_PROGRAM = re.compile(
+    r"filter\..*\.(clean|smudge|process)|merge\..*\.driver|core\.(fsmonitor|worktree)|hook\..*"
+)
+_KNOWN_VALUE = re.compile(r"git-lfs (clean -- %f|smudge -- %f|filter-process)|true|false")
+
+
+class LeftAlone(StrEnum):
+    """Each value completes the sentence "The guard is not installed here, because …"."""
+
+    NOT_SET_UP = "setup was not run"
+    UNINSTALLED = "it was uninstalled here"
+    MADE_BY_AGENT = "an agent has made this repository"
+    HOME = "this repository is your home directory, or an installation"
+    OTHER_USER = "this repository belongs to another user"
+    NESTED = "this repository lies inside another one, where an agent could have configured it"
+    CHANGED = "this repository was configured while the agent was running"
+    EXCLUDED = f"{SETUP_EXCLUDE} covers this repository"
+    PROGRAMS = "this repository's own configuration names a program, which the hub would run"
+
+
+def is_set_up(env: Mapping[str, str]) -> bool:
+    return os.path.exists(_switch(env))
+
+
+def switch(env: Mapping[str, str], *, on: bool) -> None:
+    """Raises: NewerFormat, OSError."""
+    if on:
+        _make_folder(env)
+        _FILE.write(_switch(env), {})
+    else:
+        _FILE.remove(_switch(env))
+
+
+def mark(env: Mapping[str, str], common_dir: str, why: LeftAlone | None) -> None:
+    """Remember that the repository is to be left alone; with None, forget that. Raises: CheckoutError, OSError."""
+    key = os.path.realpath(common_dir)
+    if _marks(env).get(key) == (why and why.name):
+        return
+    with files.alone(_make_folder(env)):
+        marks = {path: name for path, name in _marks(env).items() if path != key}
+        marks |= {key: why.name} if why else {}
+        _FILE.write(_marks_file(env), {"repositories": dict([*marks.items()][-_MAX_MARKS:])})
+
+
+def why_left_alone(root: str, env: Mapping[str, str], agent_began: float = math.inf) -> LeftAlone | None:
+    """None if the guard is to be installed in the checkout at ``root``, whose links are resolved.
+
+    ``agent_began``: the Unix time since which the agent that works there has been running.
+
+    Raises: CheckoutError, OSError.
+    """
+    if not is_set_up(env):
+        return LeftAlone.NOT_SET_UP
+    git_dir = layout.git_dir_of(root)
+    common_dir = os.path.realpath(layout.common_dir(git_dir))
+    if (marked := _marks(env).get(common_dir)) in LeftAlone.__members__:
+        return LeftAlone[marked]
+    around = [*layout.projects_around(root)]
+    if root not in around:
+        return LeftAlone.HOME
+    if any(os.lstat(path).st_uid != os.geteuid() for path in (root, f"{root}/.git", git_dir, common_dir)):
+        return LeftAlone.OTHER_USER
+    if any(os.path.realpath(layout.common_dir(layout.git_dir_of(outer))) != common_dir for outer in around):
+        return LeftAlone.NESTED
+    if os.stat(f"{common_dir}/config").st_ctime > agent_began:
+        return LeftAlone.CHANGED
+    settings = [*_settings(root, env, "--show-scope")]
+    patterns = [os.path.expanduser(value).rstrip("/") for _, key, value in settings if key == SETUP_EXCLUDE]
+    places = [*layout.upwards(root), *layout.upwards(common_dir)]
+    if any(fnmatchcase(place, spelled) for pattern in patterns for spelled in _spellings(pattern) for place in places):
+        return LeftAlone.EXCLUDED
+    own = [(key, value) for scope, key, value in settings if scope in ("local", "worktree")]
+    own += _settings_of_submodules(common_dir, env)
+    if any(_STARTS_A_PROGRAM.fullmatch(key) and not _KNOWN_VALUE.fullmatch(value) for key, value in own):
+        return LeftAlone.PROGRAMS
+    return None
+
+
+def _spellings(pattern: str) -> set[str]:
+    """A pattern without a slash matches a directory's name at any depth."""
+    return {pattern, os.path.realpath(pattern)} if pattern.startswith("/") else {f"*/{pattern}"}
+
+
+def _settings_of_submodules(common_dir: str, env: Mapping[str, str]) -> Iterator[tuple[str, str]]:
+    for depth in range(1, 5):
+        for config in glob.glob(f"{glob.escape(common_dir)}/modules/{'*/' * depth}config"):
+            settings = _settings("/", env, "--show-scope", "--includes", "--file", config)
+            yield from ((key, value) for _, key, value in settings if key != "core.worktree")
+
+
+def _settings(directory: str, env: Mapping[str, str], *options: str) -> Iterator[tuple[str, str, str]]:
+    """The scope, key and value of each. Listing them starts no program."""
+    listed = git.run(["-C", directory, "config", "-z", "--list", *options], git.scrubbed(env))
+    fields = os.fsdecode(listed).split("\0")
+    for scope, entry in zip(fields[::2], fields[1::2], strict=False):
+        key, _, value = entry.partition("\n")
+        yield scope, key, value or "true"
+
+
+def _marks(env: Mapping[str, str]) -> dict[str, str]:
+    """By git dir, the name of a `LeftAlone`."""
+    marks = _FILE.read(_marks_file(env)).get("repositories")
+    return marks if isinstance(marks, dict) else {}
+
+
+def _make_folder(env: Mapping[str, str]) -> str:
+    folder = os.path.dirname(_switch(env))
+    for path in (os.path.dirname(folder), folder):
+        os.makedirs(path, mode=0o700, exist_ok=True)
+    return folder
+
+
+def _switch(env: Mapping[str, str]) -> str:
+    return f"{hub_process.state_dir(env)}/setup/on.json"
+
+
+def _marks_file(env: Mapping[str, str]) -> str:
+    return f"{hub_process.state_dir(env)}/setup/left-alone.json"

@@ -1,0 +1,111 @@
+"""`setup` protects each repository in which an agent works, and `uninstall --all` takes it all out."""
+
+import json
+import os
+import time
+
+import pytest
+
+from synapse_git.base import layout
+from synapse_git.repo import setup_scope
+from synapse_git.repo.setup_scope import LeftAlone
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import InstalledHooks
+
+
+@pytest.fixture
+def set_up(box):
+    (box.home / ".claude").mkdir()
+    (box.home / ".claude/settings.json").write_text('{"model": "x"}')
+    assert "claude: hooks installed" in box.done("synapse-git", "setup", "--yes", cwd=box.home)
+
+
+def is_guarded(root):
+    return bool(layout.guarded_root(str(root)))
+
+
+def hook_says(agent, event, **payload):
+    raw = json.dumps({"session_id": agent.session, "cwd": str(agent.cwd), "hook_event_name": event, **payload})
+    return json.loads(agent.fire(event, raw.encode())[0].out or "{}").get("systemMessage", "")
+
+
+def test_setup_asks_first_and_needs_an_agent(box):
+    nobody = box.synapse("setup", "--yes", cwd=box.home, env={"PATH": os.path.dirname(box.done("which", "synapse-git"))})
+    assert nobody.code == 2 and "no coding agent was found" in nobody.err
+    (box.home / ".gemini").mkdir()
+    unasked = box.synapse("setup", cwd=box.home)
+    assert unasked.code == 2 and "--yes" in unasked.err and ".gemini/settings.json" in unasked.out
+    assert not setup_scope.is_set_up(box.env) and not os.listdir(box.home / ".gemini")
+
+
+def test_the_guard_comes_with_the_first_agent_and_goes_with_uninstall_all(box, set_up):
+    box.cwd = first = box.init("first")
+    second, untouched = box.init("second"), box.init("untouched")
+    box.write("src/a.py", "the person's\n")
+    box.write("src/a.py", "the person's\n", cwd=second)
+    assert box.synapse("doctor").code == 0 and not is_guarded(first)
+    agent = SimulatedAgent(box, first, route=InstalledHooks)
+    assert f"{first} is protected from now on" in hook_says(agent, "SessionStart", source="startup")
+    assert "src/a.py" in agent.dry_run("git reset --hard").refusal
+    assert "src/a.py" in agent.dry_run(f"cd {second} && git reset --hard").refusal
+    agent.run(f"cd {untouched} && git log --oneline")
+    agent.run("git init -q ../scratch && cd ../scratch && touch a")
+    agent.run("cd ../scratch && touch b")
+    assert not is_guarded(untouched) and not is_guarded(first.parent / "scratch")
+    later = SimulatedAgent(box, first.parent / "scratch", route=InstalledHooks)
+    assert "because an agent has made this repository" in hook_says(later, "SessionStart", source="startup")
+    assert box.done("git", "status", "--short") == " M src/a.py"
+
+    box.done("synapse-git", "agents", "install", "gemini", cwd=second)
+    assert "uninstall" in SimulatedAgent(box, box.home).dry_run("synapse-git uninstall --all").refusal
+    box.done("synapse-git", "uninstall", "--all", cwd=box.home)
+    assert not is_guarded(first) and not is_guarded(second) and not setup_scope.is_set_up(box.env)
+    assert (box.home / ".claude/settings.json").read_text() == '{"model": "x"}'
+    assert not (second / ".gemini").exists()
+
+
+def test_a_repository_stays_without_the_guard_after_uninstall_and_doctor_says_so(box, set_up):
+    box.cwd = root = box.init()
+    box.done("synapse-git", "uninstall")
+    SimulatedAgent.started(box, root).run("touch new")
+    doctor = box.synapse("doctor")
+    assert not is_guarded(root) and doctor.code == 1 and "because it was uninstalled here" in doctor.out
+    box.done("synapse-git", "install")
+    assert setup_scope.why_left_alone(str(root), box.env) is None
+
+
+def test_the_person_hears_of_a_failed_installation_and_the_agent_goes_on(box, set_up):
+    root = box.init()
+    (root / ".git/hooks").rename(root / ".git/old")
+    (root / ".git/hooks").write_text("no directory")
+    agent = SimulatedAgent(box, root, route=InstalledHooks)
+    assert f"{root} is not protected: " in hook_says(agent, "SessionStart", source="startup")
+    agent.run("touch new")
+
+
+def test_which_repositories_are_left_alone(box, monkeypatch):
+    def why(root, began=float("inf")):
+        return setup_scope.why_left_alone(str(root), box.env, began)
+
+    monkeypatch.setenv("HOME", str(box.home))
+    box.cwd = root = box.init()
+    assert why(root) is LeftAlone.NOT_SET_UP
+    setup_scope.switch(box.env, on=True)
+    box.done("git", "init", "-q", box.home)
+    box.done("git", "init", "-q", "inner")
+    box.done("git", "worktree", "add", "-q", ".claude/worktrees/one")
+    box.done("git", "config", "filter.lfs.clean", "git-lfs clean -- %f")
+    assert why(root) is None and why(root / ".claude/worktrees/one") is None
+    assert why(box.home) is LeftAlone.HOME
+    assert why(root / "inner") is LeftAlone.NESTED
+    assert why(root, began=time.time() - 60) is LeftAlone.CHANGED
+    with monkeypatch.context() as patched:
+        patched.setattr(os, "geteuid", lambda: os.stat(root).st_uid + 1)
+        assert why(root) is LeftAlone.OTHER_USER
+    for pattern in (f"{root.parent}/", root.name[:2] + "*"):
+        box.done("git", "config", "--global", "synapse.setup.exclude", pattern)
+        assert why(root) is LeftAlone.EXCLUDED
+    box.done("git", "config", "--global", "synapse.setup.exclude", "~/elsewhere")
+    box.write(".git/more", "[filter 'x']\n\tclean = ./run\n".replace("'", '"'))
+    box.done("git", "config", "include.path", "more")
+    assert why(root) is LeftAlone.PROGRAMS
