@@ -121,6 +121,7 @@ class _Write(NamedTuple):
 def undo(recorder: Recorder, request: Request, cause_of: CauseOf) -> Outcome:
     """Nobody else may use ``recorder`` meanwhile. ``cause_of``: for other writers' changes. Raises: CheckoutError."""
     work = Work.of(recorder)
+    work.take_uncertain([request.writer], request.pathspecs)
     # An agent discards what it has inherited only by name.
     named = bool(request.pathspecs) and repo_paths.ROOT not in request.pathspecs
     inherited = named or not request.actor

@@ -10,6 +10,8 @@ from functools import cache, cached_property
 from itertools import compress
 from typing import TYPE_CHECKING, NamedTuple
 
+from msgspec.structs import replace
+
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
@@ -65,6 +67,12 @@ def names_of(writers: Iterable[Writer]) -> list[str]:
 
 def _name_of(writer: Writer) -> str:
     return GIT if writer.how == "git" else " or ".join(sessions_of(writer.agents)) or YOU
+
+
+def _taken(writer: Writer, names: Sequence[str]) -> Writer:
+    """An uncertain ``writer`` as its first candidate among ``names``, if it has one."""
+    candidates = [agent for agent in writer.agents if any(is_called(agent, name) for name in names)]
+    return replace(writer, agents=(candidates[0],)) if candidates and writer.is_uncertain else writer
 
 
 def matches(path: str, pathspecs: Collection[str]) -> bool:
@@ -242,6 +250,7 @@ class Work:
         self.store = store
         self.worktree = worktree
         self.tree = tree
+        self._takers: dict[str, Sequence[str]] = {}
 
     @classmethod
     def of(cls, recorder: Recorder) -> Work:
@@ -255,6 +264,19 @@ class Work:
     def file(self, path: str) -> FileWork | None:
         state = self.store.file(self.worktree, path)
         return next(iter(self._visible({path: state})), None) if state and not state.ignored else None
+
+    def take_uncertain(self, names: Sequence[str], paths: Iterable[str]) -> None:
+        """These writers have named ``paths``, which gives them the uncertain lines there. Nothing is stored."""
+        self._takers |= dict.fromkeys(paths, names)
+
+    def uncertain(self, names: Sequence[str], pathspecs: Collection[str] = ()) -> dict[str, list[str]]:
+        """The paths with changes that `by` leaves out although they may be theirs, by uncertain writer."""
+        chosen = by(*names)
+        paths: dict[str, list[str]] = {}
+        for file in self.files(pathspecs):
+            for name in names_of(owner for owner in file.others(chosen) if _taken(owner, names) != owner):
+                paths.setdefault(name, []).append(file.path)
+        return paths
 
     def counts(self, files: Iterable[FileWork] | None = None) -> dict[str, Counts]:
         """By writer's name, in all files or in these. It reads no content but that of deleted files."""
@@ -322,10 +344,15 @@ class Work:
         deleted = cache(self._deleted)
         filtered = cache(lambda: filters.with_clean_filter(self.tree.root, states))
         return [
-            FileWork(path, state, self._mode(state), self.store.blobs.get, deleted, filtered)
+            FileWork(path, self._with_takers(path, state), self._mode(state), self.store.blobs.get, deleted, filtered)
             for path, state in states.items()
             if path not in hidden and not self._is_nobodys(path, state)
         ]
+
+    def _with_takers(self, path: str, state: FileState) -> FileState:
+        if names := self._takers.get(path):
+            return replace(state, ownership=state.ownership.relabelled(lambda writer: _taken(writer, names)))
+        return state
 
     def _deleted(self) -> list[Origin]:
         states = self.store.files(self.worktree, FileSet.WITHOUT_BLOB_NOT_IGNORED)

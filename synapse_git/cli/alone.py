@@ -12,7 +12,7 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError, UsageError
 from synapse_git.base.interruptions import interruptible
 from synapse_git.changes import commit as committing
-from synapse_git.changes.work import by, names_of
+from synapse_git.changes.work import Work, by, names_of
 from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.command import command, text
 from synapse_git.cli.common.context import Context
@@ -68,7 +68,7 @@ def alone(context: Context, words: tuple[str, ...], writers: tuple[str, ...], cl
             copy = PrivateCopy(folder, root, context.env, output.message)
             copy.refresh(layers)
             prepared = launch.prepare(copy, words, context.directory, context.env)
-            notes = [*_notes(context, layers, names), *copy.warnings, *prepared.warnings]
+            notes = [*_notes(context, work, layers, names), *copy.warnings, *prepared.warnings]
         for note in notes:
             output.message(f"note: {note}")
         status = _run(prepared, quiet=context.json)
@@ -85,11 +85,13 @@ def alone(context: Context, words: tuple[str, ...], writers: tuple[str, ...], cl
     return status
 
 
-def _notes(context: Context, layers: Sequence[Layer], names: Sequence[str]) -> Iterator[str]:
+def _notes(context: Context, work: Work, layers: Sequence[Layer], names: Sequence[str]) -> Iterator[str]:
     """Where the copy is not exactly what the caller may expect. Raises: CheckoutError."""
     chosen = by(*names)
     if names and not any(layer.parts for layer in layers):
         yield f"there are no uncommitted changes by {' and '.join(map(texts.said, names))}, so this runs on HEAD"
+    for name, paths in work.uncertain(names).items():
+        yield f"the copy lacks changes in {output.listed(paths)} that {texts.said(name)} made"
     for layer in layers:
         for part in (part for part in layer.parts if part.file.others(chosen)):
             path = repo_paths.show(layer.prefix + part.file.path)

@@ -83,10 +83,12 @@ def commit(
             if not _is_joined(context, work, writer, writers, pathspecs):
                 work_access.check_own(context, writer, "commit")
         names = [*writers] or [own_writer(context, work)]
+        work.take_uncertain(names, pathspecs)
         planned, outcome = _commit(context, work, names, pathspecs, Invocation(options, env, edits, context.json))
         if not outcome.commit:
             raise _failure(outcome)
         _report(context, names, planned, outcome)
+        work_access.mention_uncertain(work, names, pathspecs, f"{_typed(writers)} -m TEXT")
         work_access.mention_submodules(work, names, _typed(writers))
 
 
@@ -132,6 +134,7 @@ def _plan(context: Context, work: Work, names: Sequence[str], pathspecs: Sequenc
         raise CheckoutError(f"{detail}. Run it outside the sandbox, or name the other files: -- PATH")
     planned = committing.parts(files, chosen)
     if not planned:
+        work_access.mention_uncertain(work, names, pathspecs, f"{_typed(names)} -m TEXT")
         work_access.mention_submodules(work, names, _typed(names))
         work_access.mention_worktrees(work, names, _typed(names))
         where = " in those paths" if pathspecs else ""

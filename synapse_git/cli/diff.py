@@ -57,7 +57,8 @@ def diff(
 def _show_uncommitted(context: Context, work: Work, writer: str | None, paths: Sequence[str], *, stat: bool) -> None:
     typed = f"synapse-git diff {texts.shell(writer)}" if writer else "synapse-git diff"
     work = work_access.where_lines_are(context, work, [writer] if writer else [], typed)
-    files = work.files(work_access.pathspecs(context, work, paths))
+    pathspecs = work_access.pathspecs(context, work, paths)
+    files = everybodys = work.files(pathspecs)
     if writer:
         files = [file for file in files if any(map(by(writer), file.owners))]
         if not files:
@@ -75,6 +76,8 @@ def _show_uncommitted(context: Context, work: Work, writer: str | None, paths: S
     work_access.mention_unreadable(unreadable)
     if not unreadable and not shown and sys.stdout.isatty():
         output.message(f"No uncommitted changes{f' by {work_access.called(context, writer)}' if writer else ''}.")
+    if writer and any(owner.is_uncertain for file in everybodys for owner in file.owners):
+        work_access.mention_uncertain(work, [writer], pathspecs)
     work_access.mention_submodules(work, [writer] if writer else [], typed)
     if writer or not shown:
         work_access.mention_worktrees(work, [writer] if writer else [], typed)

@@ -78,6 +78,7 @@ def undo(context: Context, writer: str, paths: tuple[str, ...], **options: Any) 
         for root in target.other_roots:
             output.message(f"It has also changed files in another checkout: {typed} -C {work_access.typed_path(root)}")
         if not any(choice.values()):
+            work_access.mention_uncertain(work, [writer], target.pathspecs, typed)
             work_access.mention_submodules(work, [writer], typed)
             work_access.mention_worktrees(work, [writer], typed)
     tolerated = _EXPECTED if answer["undone"] else ("shared",)

@@ -18,6 +18,7 @@ from synapse_git.cli.common.context import Context
 from synapse_git.cli.install import in_submodules_too, places
 from synapse_git.client import hub_client
 from synapse_git.history import location
+from synapse_git.isolation import places as private_copies
 from synapse_git.landing import state as landing_state
 from synapse_git.repo import checkout, checkout_ids, setup_scope
 from synapse_git.repo.checkout import Checkout

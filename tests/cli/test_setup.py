@@ -30,7 +30,9 @@ def hook_says(agent, event, **payload):
 
 
 def test_setup_asks_first_and_needs_an_agent(box):
-    nobody = box.synapse("setup", "--yes", cwd=box.home, env={"PATH": os.path.dirname(box.done("which", "synapse-git"))})
+    nobody = box.synapse(
+        "setup", "--yes", cwd=box.home, env={"PATH": os.path.dirname(box.done("which", "synapse-git"))}
+    )
     assert nobody.code == 2 and "no coding agent was found" in nobody.err
     (box.home / ".gemini").mkdir()
     unasked = box.synapse("setup", cwd=box.home)
@@ -39,8 +41,8 @@ def test_setup_asks_first_and_needs_an_agent(box):
 
 
 def test_the_guard_comes_with_the_first_agent_and_goes_with_uninstall_all(box, set_up):
-    box.cwd = first = box.init("first")
-    second, untouched = box.init("second"), box.init("untouched")
+    first, second, untouched = map(box.init, ("first", "second", "untouched"))
+    box.cwd = first
     box.write("src/a.py", "the person's\n")
     box.write("src/a.py", "the person's\n", cwd=second)
     assert box.synapse("doctor").code == 0 and not is_guarded(first)

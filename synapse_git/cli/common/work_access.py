@@ -31,6 +31,7 @@ from synapse_git.repo.checkout import Checkout
 
 # The hub may have to scan a large checkout.
 _SYNC_PATIENCE_S = 60.0
+_MAX_TYPED_PATHS = 10
 _MAX_WORKTREES = 5
 _MAGIC = {"/": "top", "!": "exclude", "^": "exclude"}
 
@@ -159,6 +160,15 @@ def mention_submodules(work: Work, writers: Sequence[str], typed: str) -> None:
     for path in work.submodules_with(by(*writers) if writers else lambda _: True):
         directory = typed_path(work.tree.full(path))
         output.message(f"There are more changes in the submodule {repo_paths.show(path)}: {typed} -C {directory}")
+
+
+def mention_uncertain(work: Work, writers: Sequence[str], specs: Sequence[str], typed: str = "") -> None:
+    """Say which lines were left out although they may be theirs. ``typed``: a command that can take them."""
+    for name, paths in work.uncertain(writers, specs).items():
+        files = " ".join(typed_path(work.tree.full(path)) for path in paths[:_MAX_TYPED_PATHS])
+        way = f"To see them: synapse-git diff {texts.shell(name)}"
+        way += f"    To take them, name the files: {typed} -- {files}" if typed else ""
+        output.message(f"Left out: changes in {output.listed(paths)} that {texts.said(name)} made. {way}")
 
 
 def mention_worktrees(work: Work, writers: Sequence[str], typed: str) -> None:

@@ -6,7 +6,7 @@ import os
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from synapse_git.base import files, repo_paths
-from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES, PRIVATE_INDEX
 from synapse_git.changes import separation
 from synapse_git.changes.work import Work
 from synapse_git.history.writers import Writer, Writers
@@ -63,6 +63,7 @@ def committed(scene: Scene, here: Checkout, paths: Sequence[str], env: Mapping[s
     conflicted = changed_paths.conflicted(here.root) if picked else frozenset()
     as_merged = changed_paths.staged_as_merged(env, picked) - conflicted if picked else set()
     named = set(scene.work.named(scene.agent, here, [*foreign]))
+    index_name = os.path.basename(env.get("GIT_INDEX_FILE", "index"))
     found = []
     for path in (path for path in foreign if path not in as_merged):
         whose = scene.owners(one for one in staged[path] if not _is_own(scene, one))
@@ -79,8 +80,10 @@ def committed(scene: Scene, here: Checkout, paths: Sequence[str], env: Mapping[s
             if shared
             else scene.work.was_created_by(scene.agent, here, path)
         )
+        if index_name.startswith(PRIVATE_INDEX):  # `synapse-git commit` takes uncertain lines only by name
+            whose -= {Owner("either")}
         found.append(StagedFile(path, whose, path in named, touched_up, shared))
-    as_it_is = os.path.basename(env.get("GIT_INDEX_FILE", "index")) == "index"
+    as_it_is = index_name == "index"
     return Commit(tuple(found), as_it_is and scene.work.staging.is_the_persons(here, scene.agent, paths))
 
 

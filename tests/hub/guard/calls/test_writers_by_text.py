@@ -82,3 +82,25 @@ def test_the_texts_outlast_the_hub_and_are_not_stored_as_text(box, repo, agents)
     box.done("synapse-git", "hub", "start")
     agents[1].end(calls[1])
     assert added(box) == {"claude-1": ["item_d = load(3, cache=True)"]}
+
+
+def test_an_uncertain_line_is_nobodys_until_a_candidate_names_its_file(box, repo, agents):
+    calls = [begin(agent, "make") for agent in agents]
+    for path in ("one.gen", "two.gen"):
+        box.write(path, f"generated {path}\n")
+    for agent, call in zip(agents, calls, strict=True):
+        agent.end(call)
+    first, second = agents
+    first.write("src/own.py")
+    assert added(box) == {"claude-1": ["mine"], "claude-1 or claude-2": ["generated one.gen", "generated two.gen"]}
+    assert "Left out: changes in one.gen" in box.synapse("diff", "claude-2").err
+    assert "one.gen" in first.dry_run("git clean -f").question
+    sweeping = first.run("git add -A && git commit -m all", check=False)
+    assert sweeping.status and "one.gen" in sweeping.text
+    box.done("git", "reset", "-q")
+    assert "synapse-git commit -m TEXT -- one.gen two.gen" in first.run("synapse-git commit -m own").text
+    assert "Left out" in box.synapse("undo", "claude-2").err
+    assert box.done("git", "status", "--short") == "?? one.gen\n?? two.gen"
+    second.run("synapse-git commit -m generated -- one.gen")
+    box.done("synapse-git", "undo", "claude-1", "--", "two.gen")
+    assert box.done("git", "status", "--short") == "" and (repo / "one.gen").exists()
