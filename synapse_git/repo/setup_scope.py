@@ -73,7 +73,7 @@ def why_left_alone(root: str, env: Mapping[str, str], agent_began: float = math.
         return LeftAlone.NOT_SET_UP
     git_dir = layout.git_dir_of(root)
     common_dir = os.path.realpath(layout.common_dir(git_dir))
-    if (marked := _marks(env).get(common_dir)) in LeftAlone.__members__:
+    if (marked := _marks(env).get(common_dir, "")) in LeftAlone.__members__:
         return LeftAlone[marked]
     around = [*layout.projects_around(root)]
     if root not in around:
