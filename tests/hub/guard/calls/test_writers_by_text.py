@@ -100,7 +100,7 @@ def test_an_uncertain_line_is_nobodys_until_a_candidate_names_its_file(box, repo
     box.done("git", "reset", "-q")
     assert "synapse-git commit -m TEXT -- one.gen two.gen" in first.run("synapse-git commit -m own").text
     assert "Left out" in box.synapse("undo", "claude-2").err
-    assert box.done("git", "status", "--short") == "?? one.gen\n?? two.gen"
+    assert box.done("git", "status", "--short") == "?? one.gen\n?? two.gen\n"
     second.run("synapse-git commit -m generated -- one.gen")
     box.done("synapse-git", "undo", "claude-1", "--", "two.gen")
     assert box.done("git", "status", "--short") == "" and (repo / "one.gen").exists()
