@@ -155,8 +155,10 @@ class SharedFiles:
         way = "Read the file again. You may change all other lines"
         if all(holders.is_idle(self._sessions.env, owner) for owner in owners):
             way += ", and build on those with an edit tool that quotes them, but not remove them."
+        elif any(line.rewritten for line in foreign):
+            way += f", and build on those with an edit tool once {' and '.join(owners)} is idle."
         else:
-            way += f", and build on those once {' and '.join(owners)} is idle."
+            way += "."
         raise self._objection(agent, file, owners, why, [*(_quoted(foreign).splitlines() if quote else ()), way])
 
     def _objection(self, agent: str, file: SharedFile, owners: Sequence[str], why: str, ways: list[str]) -> Objection:

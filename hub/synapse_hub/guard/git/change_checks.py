@@ -150,6 +150,7 @@ def _refused(
         by_agent=not change.author.person,
         others=others,
         objection="" if isinstance(verdict, Allow) else verdict.text,
+        giving_way=staged.giving_way,
         nameable=isinstance(verdict, Ask) and not shared,
         new=set(git.output(here.root, "ls-files", "-z", "--others", "--exclude-standard").split("\0")),
         unstaged=set(git.output(here.root, "ls-files", "-z", "--modified").split("\0")),

@@ -28,6 +28,7 @@ class Refused(NamedTuple):
     author's; ``new``: files that Git does not track yet; ``unstaged``: those that differ from the index;
     ``conflicted``: those at which the operation has stopped; ``brought``: all that it has changed.
     ``objection``: what the rules say of ``others``; ``nameable``: they may go in if the agent names them.
+    ``giving_way``: those of ``spelled`` on which no claim counts, since the agent has lines in them too.
     """
 
     operation: Operation
@@ -45,6 +46,7 @@ class Refused(NamedTuple):
     here: Checkout | None = None
     objection: str = ""
     nameable: bool = False
+    giving_way: Collection[str] = ()
 
 
 def text(problem: Mapping[str, Any], change: Refused) -> str:
@@ -182,6 +184,7 @@ def _held(conflicts: Sequence[Mapping[str, Any]], change: Refused) -> dict[str, 
     return {
         name: None
         for name, path in zip(change.listed, change.spelled, strict=True)
+        if path not in change.giving_way
         if own.touch(path) or shared.touch(repo_paths.fold(path, case=True, compose=True))
     }
 

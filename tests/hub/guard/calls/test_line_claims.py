@@ -30,6 +30,8 @@ def test_each_agent_commits_its_own_lines_and_the_claim_passes_on(box, pair):
     for agent, other in ((one, "claude-2"), (two, "claude-1")):
         denied = agent.run(f"git add {FILE} && git commit -qm both", check=False).refusal
         assert "SCOPE_CONFLICT" in denied and "synapse-git commit -m" in denied and f"{other} is working" in denied
+    one.edit("src/a.py", "a", "only by one")
+    assert "synapse-git commit -m" in two.run("git commit -qam all", check=False).result.err
     assert box.done("git", "diff", "--cached") == ""
 
     assert two.run(f"printf 's\\nn\\ny\\n' | git add -p {FILE} && git commit -qm two").ok
