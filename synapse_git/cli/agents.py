@@ -5,6 +5,7 @@ from __future__ import annotations
 import click
 
 from synapse_git.cli.common import output
+from synapse_git.cli.common.agent_setup import title
 from synapse_git.cli.common.command import Group
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.install import check_it_stays
@@ -48,7 +49,7 @@ def install(context: Context, which: tuple[str, ...], place: str | None) -> None
       synapse-git agents install claude --user  # wherever the guard is installed; see also: setup
     """
     check_it_stays(context.env)
-    _change(context, "install", which, place, "asks before it edits")
+    _change(context, "install", which, place, "hooks installed")
     here = context.checkout_if_any
     if here and not here.installed() and not setup_scope.is_set_up(context.env):
         output.message("note: edits are not checked here before you set up the repository: synapse-git install")
@@ -60,14 +61,15 @@ def install(context: Context, which: tuple[str, ...], place: str | None) -> None
 @_user
 def uninstall(context: Context, which: tuple[str, ...], place: str | None) -> None:
     """Take these hooks out again. The rest of the configuration stays as it is."""
-    _change(context, "uninstall", which, place, "does not ask any more")
+    _change(context, "uninstall", which, place, "hooks removed")
 
 
 def _change(context: Context, verb: str, which: tuple[str, ...], place: str | None, done: str) -> None:
     found, lines = act(verb, which, place or "checkout", context.directory, context.env), []
     for one in found:
-        copy = f" (as it was: {one['copy']})" if one["copy"] else ""
-        lines.append(f"{one['name']} {done if one['changed'] else 'is unchanged'}: {one['file']}{copy}")
+        copy = f"; backup: {one['copy']}" if one["copy"] else ""
+        result = done if one["changed"] else "the configuration is unchanged"
+        lines.append(f"{title(one['name'])}: {result} ({one['file']}{copy})")
         lines += [f"  {note}"] if (note := one.get("note")) else []
     context.answer({"agents": found}, "\n".join(lines))
 
@@ -77,9 +79,9 @@ def _change(context: Context, verb: str, which: tuple[str, ...], place: str | No
 @_project
 @_user
 def status(context: Context, which: tuple[str, ...], place: str | None) -> None:
-    """Show which coding agents ask before they edit.
+    """Show which coding agents have our hooks.
 
-    Of the others it says what keeps them from it.
+    Where hooks are installed but do not run, it says why.
     """
     places = [place] if place else ["checkout", "user"] if context.checkout_if_any else ["user"]
     found = [one for each in places for one in act("status", which, each, context.directory, context.env)]

@@ -20,6 +20,7 @@ from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS
 from synapse_git.base.errors import EXIT_REFUSED, AnotherHub, CheckoutError, SynapseError
 from synapse_git.cli import history_findings, self_test
 from synapse_git.cli.common import agent_setup, output, worktree_setup
+from synapse_git.cli.common.agent_setup import title
 from synapse_git.cli.common.command import command
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.finding import Finding
@@ -320,13 +321,13 @@ def _agents(context: Context, here: Checkout) -> Iterator[Finding]:
             name, install = one["name"], f"synapse-git agents install {one['name']}"
             if one["state"] == "installed":
                 explained.add(name)
-                yield Finding(True, f"{name} asks before it edits ({one['file']})")
+                yield Finding(True, f"{title(name)}: hooks installed ({one['file']})")
                 if name == "gemini" and not hook_config.git_reads_hooks(context.env):
                     what = "Gemini CLI has Git run no hooks: its commits are checked, its merges, picks and rebases not"
                     yield Finding(None, what, "install Git 2.54 or newer, which runs them there as well")
             elif one["state"] == "off":
                 explained.add(name)
-                what = f"{name} does not ask before it edits ({one['file']}): {one['detail']}"
+                what = f"{title(name)}: the hooks do not run ({one['file']}): {one['detail']}"
                 yield Finding(None if name == "codex" and not _uses_codex(one, context.env) else False, what)
             elif one["state"] in ("outdated", "broken"):
                 what = f"the hooks of {name} have to be installed again: {one['file']}: {one['detail']}"
@@ -336,7 +337,7 @@ def _agents(context: Context, here: Checkout) -> Iterator[Finding]:
                     again = partial(act, "install", (name,), place, here.root, context.env)
                     yield Finding(False, what, install + " --user" * (place == "user"), again)
             elif place == "user" and one["found"] and name not in explained:
-                yield Finding(None, f"{name} does not ask before it edits; its commits are checked", install)
+                yield Finding(None, f"{title(name)}: no hooks, so only its commits are checked", install)
 
 
 def _uses_codex(status: Mapping[str, Any], env: Mapping[str, str]) -> bool:

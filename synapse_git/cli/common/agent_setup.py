@@ -7,6 +7,20 @@ from collections.abc import Mapping
 from synapse_hooks.agents.coding_agents import CODING_AGENTS
 from synapse_hooks.agents.install import act, is_on_path
 
+_TITLES = {
+    "claude": "Claude Code",
+    "codex": "Codex",
+    "copilot": "Copilot CLI",
+    "cursor": "Cursor",
+    "gemini": "Gemini CLI",
+    "opencode": "OpenCode",
+}
+
+
+def title(name: str) -> str:
+    """What its makers call a coding agent."""
+    return _TITLES.get(name, name)
+
 
 def asking(root: str, env: Mapping[str, str]) -> list[str]:
     """The coding agents that ask before they edit in the checkout at ``root``."""

@@ -72,7 +72,7 @@ def test_doctor_knows_the_plugin_for_claude(box, repo):
 
     (box.home / ".local/share/synapse-git/agent-hook").unlink()
     said = box.done("synapse-git", "doctor", "--fix")
-    assert "fixed: the hooks of claude" in said and "ok    claude asks before it edits" in said
+    assert "fixed: the hooks of claude" in said and "ok    Claude Code: hooks installed" in said
     assert json.loads(settings.read_text()) == PLUGIN
 
     settings.write_text(json.dumps(PLUGIN | {"disableAllHooks": True}))
