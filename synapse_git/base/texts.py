@@ -49,6 +49,12 @@ def said(text: object, *, most: int | None = _REPEATED) -> str:
     return (repo_paths.show(words[:most]) if words else "") + cut
 
 
+def first_line(text: str) -> str:
+    """`said` for the start of a message."""
+    first, _, rest = text.strip("\n").partition("\n")
+    return said(first + " …" * bool(rest))
+
+
 def for_person(text: str) -> str:
     """A refusal or a question, which is written for an agent, as the person reads it: "the user" becomes "you"."""
     for to_agent, to_person in _ADDRESSES:

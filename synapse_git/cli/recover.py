@@ -11,13 +11,14 @@ from typing import Any
 
 import click
 
+from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import EXIT_CHECKOUT, CheckoutError, UsageError
 from synapse_git.cli.common import output, patterns
 from synapse_git.cli.common.command import command
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.history_access import Opened, OpenHistories, current_directory, history_at
-from synapse_git.history import old_copies, periods, selection, upkeep
+from synapse_git.history import activity, old_copies, periods, selection, upkeep
 from synapse_git.history.git_objects import GITLINK
 from synapse_git.history.recover import Archive, Outcome, Recovered
 from synapse_git.history.store import FileSet
@@ -162,6 +163,7 @@ def _bring_back(context: Context, paths: Sequence[str], at: float) -> None:
             time.sleep(1 - time.time() % 1)  # people name a copy by its second, so no other may share it
         if recovered:
             histories.record_changes()
+            _record_activity(context, places, recovered)
         deleted = [(one, _still_deleted(one, recovered)) for one in places if not at]
     hints = [_restore_hint(place, files) for place, files in deleted if files]
     failed = [one for outcome in outcomes for one in outcome.failed]
@@ -180,6 +182,13 @@ def _bring_back(context: Context, paths: Sequence[str], at: float) -> None:
     if problems:
         output.message("\n".join(problems))
         raise click.exceptions.Exit(EXIT_CHECKOUT)
+
+
+def _record_activity(context: Context, places: Sequence[Opened], recovered: Sequence[Recovered]) -> None:
+    actor = agent_names.who(None, context.env) if agent_names.by_agent(context.env) else ""
+    for root, place in {place.root: place for place in places}.items():
+        if paths := {one.version.path for one in recovered if one.root == root}:
+            activity.record(_archive(place).store, activity.Action.RECOVERY, actor, paths)
 
 
 def _still_deleted(place: Opened, recovered: Sequence[Recovered]) -> list[str]:

@@ -6,6 +6,7 @@ import hashlib
 import os
 import re
 from collections.abc import Mapping
+from contextlib import suppress
 
 from synapse_git.base import hub_process
 
@@ -26,6 +27,16 @@ def folder(env: Mapping[str, str], common_dir: str) -> str:
     real = os.path.realpath(common_dir)
     name = re.sub(r"[^\w-]", "_", os.path.basename(real.removesuffix("/.git")), flags=re.ASCII)[:40]
     return f"{top(env)}/{name}-{hashlib.sha256(os.fsencode(real)).hexdigest()[:16]}"
+
+
+def stamp(path: str) -> list[tuple[int, int]]:
+    """Changes with every write to the history."""
+    states = []
+    for suffix in ("", "-wal"):
+        with suppress(OSError):
+            status = os.stat(f"{path}/{DATABASE}{suffix}")
+            states.append((status.st_mtime_ns, status.st_size))
+    return states
 
 
 def exists(path: str) -> bool:

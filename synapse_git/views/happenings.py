@@ -1,0 +1,107 @@
+"""What happened in a repository and is not in the journal: turns, commits, undos, recoveries and landings."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Mapping
+from contextlib import closing, suppress
+from enum import StrEnum
+from functools import lru_cache
+from typing import NamedTuple
+
+from synapse_git.base import files, texts
+from synapse_git.history import activity, location, turns
+from synapse_git.history.activity import Action
+from synapse_git.history.store import Store
+from synapse_git.landing import results
+from synapse_git.repo import git
+from synapse_git.views.reader import Reader
+
+_MAX_COMMITS = 1000
+
+
+class Kind(StrEnum):
+    TURN = "turn"
+    COMMIT = "commit"
+    UNDO = "undo"
+    RECOVERY = "recovery"
+    LANDING = "landing"
+    FAILED_LANDING = "failed_landing"
+
+
+class Happening(NamedTuple):
+    """``text`` goes on after ``subject``, which is an agent, the person or a branch. ``at``: in Unix seconds.
+
+    ``prompt``: that of a turn. It is apart from the text, since it must not leave this machine.
+    """
+
+    at: float
+    kind: Kind
+    subject: str
+    text: str
+    prompt: str = ""
+
+
+def read(env: Mapping[str, str], common_dir: str, reader: Reader) -> list[Happening]:
+    """Oldest first. Raises: CheckoutError."""
+    happenings = list(_landings(common_dir))
+    folder = location.folder(env, common_dir)
+    if location.exists(folder):
+        with closing(Store(folder)) as store:
+            happenings += [*_turns(store), *_commits(store, common_dir, reader), *_activities(store, reader)]
+    return sorted(happenings)
+
+
+def stamp(env: Mapping[str, str], common_dir: str) -> object:
+    """Changes whenever `read` may give something else."""
+    return location.stamp(location.folder(env, common_dir)), files.written_at(results.path(common_dir))
+
+
+def _landings(common_dir: str) -> Iterator[Happening]:
+    for result in results.read(common_dir):
+        branch, into = texts.said(result.branch), texts.said(result.into)
+        if result.failure:
+            yield Happening(result.at, Kind.FAILED_LANDING, branch, f"did not land: {texts.said(result.failure)}")
+        else:
+            yield Happening(result.at, Kind.LANDING, branch, f"landed on {into}")
+
+
+def _turns(store: Store) -> Iterator[Happening]:
+    for agent, own_turns in turns.by_agent(store).items():
+        for turn in own_turns:
+            yield Happening(turn.start, Kind.TURN, texts.said(agent), f"began turn {turn.number}", turn.prompt)
+
+
+def _activities(store: Store, reader: Reader) -> Iterator[Happening]:
+    for done in activity.read(store):
+        actor = reader.name(done.actor)
+        if done.action is Action.RECOVERY:
+            yield Happening(done.at, Kind.RECOVERY, actor, f"recovered {done.files}")
+        else:
+            what = f"{reader.whose(done.writer)} {done.part or 'changes'}"
+            yield Happening(done.at, Kind.UNDO, actor, f"undid {what} in {done.files}")
+
+
+def _commits(store: Store, common_dir: str, reader: Reader) -> Iterator[Happening]:
+    """Those that the hub saw being made. A copy by a rebase is not told again."""
+    made = []
+    for commit, raw in store.facts("commit").items():
+        with suppress(ValueError, LookupError, TypeError):  # an earlier release may have stored no time
+            fact = json.loads(raw)
+            made.append((float(fact["at"]), commit, str(fact["agent"])))
+    made = sorted(made)[-_MAX_COMMITS:]
+    descriptions = _describe(common_dir, tuple(commit for _, commit, _ in made)) if made else {}
+    told = set()
+    for at, commit, agent in made:
+        if (description := descriptions.get(commit)) and description not in told:
+            told.add(description)
+            subject = texts.said(description.partition(" ")[2])
+            yield Happening(at, Kind.COMMIT, reader.name(agent), f'committed {commit[:7]}: "{subject}"')
+
+
+@lru_cache(maxsize=16)
+def _describe(common_dir: str, commits: tuple[str, ...]) -> dict[str, str]:
+    """The author's time and the subject of each commit that still exists."""
+    options = ("--no-walk=unsorted", "--ignore-missing", "--no-commit-header", "--format=%H %at %s")
+    listed = git.output(common_dir, "rev-list", *options, "--end-of-options", *commits, "--")
+    return {commit: rest for commit, _, rest in (line.partition(" ") for line in listed.split("\n"))}

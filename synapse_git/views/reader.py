@@ -1,0 +1,47 @@
+"""What to call the person: "you", or "the user" if a coding agent reads the text."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from synapse_git.agents import agent_names
+from synapse_git.base import texts
+from synapse_git.base.errors import CheckoutError
+from synapse_git.client.caller import Caller
+
+
+class Reader(NamedTuple):
+    """``person``: the name under which the person claims, such as ``ana@laptop``."""
+
+    person: str = ""
+    is_agent: bool = False
+
+    @classmethod
+    def of(cls, caller: Caller) -> Reader:
+        try:
+            return cls(agent_names.person(caller.hub), agent_names.is_session(caller.agent))
+        except CheckoutError:  # the checkout's ids are damaged
+            return cls(agent_names.person(caller.env))
+
+    def is_person(self, name: str) -> bool:
+        return name in (self.person, "you", "")
+
+    def name(self, name: str) -> str:
+        """A writer's or a claim holder's."""
+        if self.is_person(name):
+            return "the user" if self.is_agent else "you"
+        return texts.said(name)
+
+    def whose(self, name: str) -> str:
+        """``your``, ``claude-1's``."""
+        return "your" if self.name(name) == "you" else f"{self.name(name)}'s"
+
+    def work_of(self, names: Sequence[str]) -> str:
+        """``your work``, ``work of claude-1 and you``."""
+        shown = [self.name(name) for name in sorted(names, key=self.is_person)]
+        return "your work" if shown == ["you"] else f"work of {' and '.join(shown)}"
+
+    def quote(self, text: str) -> str:
+        """Of a refusal, which was written for an agent."""
+        return text if self.is_agent else texts.for_person(text)

@@ -1,0 +1,12 @@
+"""One refused call can leave two events in the journal: that of the claim in its way, then that of the rule."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+_SAME_CALL_S = 1.0
+
+
+def is_same_call(seconds_later: float, holders: Iterable[str], reason: str) -> bool:
+    """Does a refusal for ``reason`` only explain the same agent's previous one, which these ``holders`` caused?"""
+    return seconds_later < _SAME_CALL_S and any(holder in reason for holder in holders)

@@ -1,0 +1,120 @@
+"""What the live view and the page offer for review: a writer's uncommitted changes, its branch, and its turns.
+
+All is as last recorded. Functions may raise `SynapseError`.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Mapping
+from contextlib import closing, contextmanager
+from functools import cache
+from typing import Any, NamedTuple
+
+from synapse_git.base import layout, repo_paths, texts
+from synapse_git.base.errors import CheckoutError, UsageError
+from synapse_git.changes import turn_review, work_summary
+from synapse_git.history import location, turns
+from synapse_git.history.git_objects import GitObjects
+from synapse_git.history.store import Store
+from synapse_git.history.working_tree import WorkingTree
+from synapse_git.landing import branch_review
+from synapse_git.repo import checkout, guard_settings
+
+UNCOMMITTED = "uncommitted"
+BRANCH = "branch"
+"""The parts besides the turns, which go by their numbers."""
+
+_MAX_TURNS = 30
+# Neither a browser nor a person gets through more.
+_MAX_PATCH_BYTES = 300_000
+
+
+class Patch(NamedTuple):
+    """``cut``: it is only the beginning. ``note``: what else changed, and is not in it."""
+
+    text: str = ""
+    cut: bool = False
+    note: str = ""
+
+
+def turns_of(env: Mapping[str, str], root: str, writer: str) -> list[dict[str, Any]]:
+    """The latest, newest first, as `{number, at, prompt, files, added, removed}`."""
+    with _history(env, root) as store:
+        if store is None or not (recorded := turns.of(store, writer)[-_MAX_TURNS:]):
+            return []
+        shows_prompts = guard_settings.read(checkout.find(root, env)).policy.show_task
+        with turn_review.opened(store, os.path.realpath(root)) as review:
+            summaries = review.summaries(recorded, _not_hidden(), writer)
+    return [
+        {
+            "number": summary.turn.number,
+            "at": int(summary.turn.start),
+            "prompt": summary.turn.prompt if shows_prompts else "",
+            "files": len(summary.files),
+            "added": summary.added,
+            "removed": summary.removed,
+        }
+        for summary in reversed(summaries)
+    ]
+
+
+def patch(env: Mapping[str, str], root: str, writer: str, part: str) -> Patch:
+    """Of `UNCOMMITTED`, `BRANCH` or a turn's number. It never has the content of ignored, hidden or binary files."""
+    root, note = os.path.realpath(root), ""
+    with _history(env, root) as store:
+        if store is None:
+            return Patch()
+        if part == UNCOMMITTED:
+            raw = work_summary.patch(store, root, writer)
+        elif part == BRANCH:
+            here = checkout.find(root, env)
+            raw = branch_review.patch(store, here, branch_review.of_worktree(here, root))
+        elif part.isascii() and part.isdigit() and len(part) < 10:
+            raw, note = _of_turn(store, root, writer, int(part))
+        else:
+            raise UsageError(f"{texts.said(part)} is neither {UNCOMMITTED}, {BRANCH} nor the number of a turn")
+    return Patch(raw[:_MAX_PATCH_BYTES].decode("utf-8", "replace"), len(raw) > _MAX_PATCH_BYTES, note)
+
+
+def _of_turn(store: Store, root: str, writer: str, number: int) -> tuple[bytes, str]:
+    with turn_review.opened(store, root) as review:
+        (summary,) = review.summaries([turn_review.find(store, writer, number)], _not_hidden(), writer)
+        raw = b"".join(map(review.patch, summary.parts))
+    left_out = {
+        "Ignored files are not shown": [path for part in summary.parts for path in part.ignored],
+        "No copy was kept": [path for part in summary.parts for path in part.not_kept],
+        "Changed by this agent or another": [path for part in summary.parts for path in part.uncertain],
+    }
+    notes = [f"{why}: {texts.few([*map(repo_paths.show, paths)])}." for why, paths in left_out.items() if paths]
+    if not summary.is_complete:
+        notes.append("The history may have dropped some of this turn's changes.")
+    return raw, " ".join(notes)
+
+
+def _not_hidden() -> turn_review.Wanted:
+    """People mark a file assume-unchanged or skip-worktree to keep a local secret in it."""
+
+    @cache
+    def hidden_in(root: str) -> frozenset[str]:
+        if not os.path.lexists(f"{root}/.git"):
+            return frozenset()
+        git_dir = checkout.at(root)
+        with closing(GitObjects(checkout.shared(git_dir))) as objects:
+            return WorkingTree(root, git_dir, objects).hidden_paths()
+
+    return lambda root, path: path not in hidden_in(root)
+
+
+@contextmanager
+def _history(env: Mapping[str, str], root: str) -> Iterator[Store | None]:
+    """None for a checkout without the guard or a history."""
+    git_dir = checkout.at(root)
+    folder = location.folder(env, checkout.shared(git_dir))
+    if not layout.has_guard(git_dir) or not location.exists(folder):
+        yield None
+        return
+    with closing(Store(folder)) as store:
+        if not store.writable:  # `diff` leaves out the files that a sandbox may not read, and this does not
+            raise CheckoutError("changes are not shown here in a sandbox. Use: synapse-git diff")
+        yield store

@@ -1,0 +1,90 @@
+"""What all views say of a worktree in its row: its name, its progress, and how much it needs the person."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from enum import StrEnum
+from typing import Any
+
+from synapse_git.base import repo_paths
+from synapse_git.views.branch_states import BranchState
+
+Document = Mapping[str, Any]
+
+
+class Need(StrEnum):
+    """The most urgent comes first, and so do its rows."""
+
+    ANSWER = "answer"
+    LOSS = "loss"
+    FAILURE = "failure"
+    CONFLICT = "conflict"
+    REVIEW = "review"
+    WORKING = "working"
+    NOTHING = ""
+
+
+def summary(branch: BranchState, agents: Sequence[Document], *, conflicts: bool, losses: bool) -> dict[str, Any]:
+    """`BranchState.document` with ``need`` and ``progress``. ``agents``: each with ``state``, ``asks`` and ``work``."""
+    need = _need(branch, agents, conflicts=conflicts, losses=losses)
+    words = [f"{branch.ahead} ahead"] if branch.ahead else []
+    if branch.operation:
+        words.append(branch.operation)
+    elif branch.has_landed:
+        words.append("landed")
+    elif branch.has_failed:
+        words.append("did not land")
+    elif branch.landing and not conflicts:
+        words.append("failed before")
+    words += ["conflicts"] * conflicts
+    return branch.document() | {"need": need, "progress": ", ".join(words)}
+
+
+def _need(branch: BranchState, agents: Sequence[Document], *, conflicts: bool, losses: bool) -> Need:
+    working = [agent for agent in agents if agent["state"] == "working"]
+    has_finished_work = any(agent["state"] in ("idle", "ended") and agent["work"]["files"] for agent in agents)
+    applies = {
+        Need.ANSWER: any(agent["asks"] for agent in agents),
+        Need.LOSS: losses,
+        Need.FAILURE: branch.has_failed and not working,
+        Need.CONFLICT: conflicts,
+        Need.REVIEW: has_finished_work or (branch.ahead and not branch.has_landed and not working),
+        Need.WORKING: working,
+    }
+    return next((need for need, holds in applies.items() if holds), Need.NOTHING)
+
+
+def by_urgency(rows: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
+    """Rows that are equally urgent keep their order."""
+    return sorted(rows, key=lambda row: list(Need).index(row["need"]))
+
+
+def agents_by_urgency(agents: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
+    """Who asks the person comes first. After the agents come uncertain lines, the person, and mere visitors."""
+
+    def rank(agent: Document) -> tuple[bool, bool, bool, bool, str]:
+        is_known = agent["state"] or agent["work"]["files"] or agent.get("tasks") or agent.get("waits")
+        padded = re.sub(r"\d+", lambda number: number[0].zfill(9), agent["name"])  # claude-10 after claude-9
+        return not agent["asks"], not is_known, agent["name"] == "you", is_uncertain(agent["name"]), padded
+
+    return sorted(agents, key=rank)
+
+
+def is_uncertain(writer: str) -> bool:
+    """Is it the name of lines that one of several agents wrote, such as ``claude-1 or claude-2``?"""
+    return " or " in writer
+
+
+def short_names(roots: Collection[str]) -> dict[str, str]:
+    """For display: each directory's own name, with as many of its parents as tell it from the others."""
+    parts = {root: root.split("/") for root in roots}
+    names: dict[str, str] = {}
+    depth = 0
+    while len(names) < len(parts):
+        depth += 1
+        endings = {root: "/".join(steps[-depth:]) for root, steps in parts.items()}
+        uses = Counter(endings.values())
+        names = {root: repo_paths.show(ending) for root, ending in endings.items() if uses[ending] == 1} | names
+    return names
