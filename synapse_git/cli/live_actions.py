@@ -5,16 +5,21 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from contextlib import suppress
 
-from synapse_git.agents import agent_names, pending_calls
+from synapse_git.agents import pending_calls
 from synapse_git.base import repo_paths, texts
-from synapse_git.base.errors import SynapseError
+from synapse_git.base.errors import EXIT_REFUSED, SynapseError
 from synapse_git.cli.common import output
 from synapse_git.cli.common.confirmation import confirm
 from synapse_git.cli.common.context import Context
-from synapse_git.cli.live_screen import Row, Screen
+from synapse_git.cli.live_selection import Part, Selected, root_of
+from synapse_git.cli.worktree_table import Document, Row
 from synapse_git.repo import git
+from synapse_git.views.reader import Reader
+from synapse_git.views.review import BRANCH
+from synapse_git.views.worktree_rows import is_uncertain
 
 _PROGRAM = (sys.executable, "-I", "-m", "synapse_git")
 _NOTHING_DONE = "Nothing was changed"
@@ -25,102 +30,134 @@ class Actions:
 
     def __init__(self, context: Context) -> None:
         self._context = context
-
-    def press(self, key: str, screen: Screen, selected: Row | None) -> str:
-        """``screen`` and ``selected``: what the person saw when they pressed it."""
-        on_agent = {
+        self._on_selected: dict[str, Callable[[Row, Selected], str]] = {
             "d": self._diff,
             "c": self._commit,
             "u": self._undo,
-            "s": self._send,
-            "h": self._hand_over,
-            "r": self._release,
+            "U": self._undo_since,
+            "L": self._land,
         }
+        self._on_agent = {"s": self._send, "h": self._hand_over, "r": self._release}
+
+    def takes(self, key: str) -> bool:
+        return key in ("a", "l", *self._on_selected, *self._on_agent)
+
+    def press(self, key: str, worktrees: Sequence[Document], selected: Selected) -> str:
+        """``worktrees`` and ``selected``: what the person saw when they pressed it."""
+        row = selected.row
         try:
             if key == "a":
-                return self._allow(screen, selected)
+                return self._allow(worktrees, row.agent if row else None)
             if key == "l":
-                return self._losses(screen)
-            return on_agent[key](selected) if selected and key in on_agent else ""
+                return _losses(worktrees)
+            if key in self._on_agent:
+                return self._on_agent[key](row.agent) if row and row.agent else ""
+            return self._on_selected[key](row, selected) if row and row.worktree["root"] else ""
         except (EOFError, KeyboardInterrupt):
             output.result("")
             return "Cancelled"
         except SynapseError as error:
             return texts.said(error, most=None)
 
-    # ---- uncommitted work ----
+    # ---- changes ----
 
-    def _diff(self, row: Row) -> str:
-        name, root = row.agent["name"], _root(row)
+    def _diff(self, row: Row, selected: Selected) -> str:
+        root, agent, part = root_of(row.worktree), row.agent, selected.part
         env = dict(self._context.env) | {"LESS": "R"}  # else it would end at once where all fits on the screen
-        if row.agent["work"]["files"] or (agent_names.is_session(name) and agent_names.SUBAGENT in name):
-            command = [*_PROGRAM, "-C", root, "diff", name]
-        elif root and row.agent["tasks"] and not row.agent["state"]:
+        if part and part.name == BRANCH:
+            command = _command(row, "diff", "--branch", *_paths(selected))
+        elif part:
+            command = _command(row, "diff", row.name, *_turn("--turn", part), *_paths(selected))
+        elif agent and agent["tasks"] and not agent["state"]:
             # No hooks tell what it wrote, so this shows all changes to what it has claimed.
             env = git.scrubbed(env)
             diff = [git.program(env), "-C", root, "--literal-pathspecs", "--paginate", "diff", "HEAD"]
-            command = [*diff, "--", *([] if row.agent["everything"] else row.agent["paths"])]
+            command = [*diff, "--", *([] if agent["everything"] else agent["paths"])]
         else:
-            return _no_changes(name)
+            return _no_changes(row)
         # Git starts its pager even for an empty diff.
-        if not row.agent["work"]["files"] and not _has_output(command, env):
-            return _no_changes(name)
+        if not selected.files and not _has_output(command, env):
+            return "No changes"
         ended = subprocess.run(command, env=env, stderr=subprocess.PIPE, text=True, errors="replace", check=False)
         return _first_line(ended.stderr)
 
-    def _commit(self, row: Row) -> str:
-        if not row.agent["work"]["files"]:
-            return _no_changes(row.agent["name"])
-        if not self._confirm_changes(row, "Commit"):
+    def _commit(self, row: Row, selected: Selected) -> str:
+        if not row.agent or not row.agent["work"]["files"]:
+            return _no_changes(row)
+        paths = _paths(selected)
+        if not self._confirm_uncommitted(row, paths, "Commit"):
             return _NOTHING_DONE
         message = input("Message (empty opens your editor): ").strip()
-        return self._run(row, "commit", f"--of={row.agent['name']}", *([f"-m{message}"] if message else []))
+        return self._run(row, "commit", f"--of={row.name}", *([f"-m{message}"] if message else []), *paths)
 
-    def _undo(self, row: Row) -> str:
-        if not row.agent["work"]["files"]:
-            return _no_changes(row.agent["name"])
-        return self._run(row, "undo", row.agent["name"]) if self._confirm_changes(row, "Undo") else _NOTHING_DONE
+    def _undo(self, row: Row, selected: Selected) -> str:
+        part, paths = selected.part, _paths(selected)
+        if part is None:
+            return _no_changes(row)
+        if part.name == BRANCH:
+            return "A whole branch is not undone here. Select a turn, or the uncommitted changes"
+        if part.is_turn:
+            return self._undo_turns(row, [*_turn("--turn", part), *paths], f"turn {part.name}")
+        return (
+            self._run(row, "undo", row.name, *paths) if self._confirm_uncommitted(row, paths, "Undo") else _NOTHING_DONE
+        )
 
-    def _confirm_changes(self, row: Row, verb: str) -> bool:
-        """Shows the changes as they are now: the screen may have been behind."""
-        name = texts.said(row.agent["name"])
-        output.result(f"\nUncommitted, by {name}, in {row.worktree['place']}:")
-        output.flush()
-        listing = [*_PROGRAM, "-C", _root(row), "diff", "--stat", row.agent["name"]]
-        if subprocess.run(listing, env=dict(self._context.env) | {"GIT_PAGER": "cat"}, check=False).returncode:
+    def _undo_since(self, row: Row, selected: Selected) -> str:
+        if selected.part is None or not selected.part.is_turn:
+            return "Select the first turn to undo: press Tab, then the arrows"
+        words = [*_turn("--since", selected.part), *_paths(selected)]
+        return self._undo_turns(row, words, f"turn {selected.part.name} and all later ones")
+
+    def _undo_turns(self, row: Row, words: Sequence[str], which: str) -> str:
+        output.result(f"\nUndoing {which} of {texts.said(row.name)} would change this:")
+        # A dry run that would leave some places exits with 1, and lists them.
+        if self._preview(row, "undo", "--dry-run", row.name, *words) > EXIT_REFUSED:
+            _pause()
+        elif _confirm(row, f"Undo {which}? Everybody else's changes stay as they are."):
+            return self._run(row, "undo", row.name, *words)
+        return _NOTHING_DONE
+
+    def _land(self, row: Row, _: Selected) -> str:
+        branch = row.worktree["branch"]
+        if not branch or not row.worktree["ahead"]:
+            return "Nothing to land: no commit is ahead of main" if branch else "Nothing to land: HEAD is on no branch"
+        output.result("")
+        if self._preview(row, "land", "--dry-run", "--", branch):
+            _pause()
+        elif _confirm(row, f"Land {texts.said(branch)}, with its {texts.count(row.worktree['ahead'], 'commit')}?"):
+            return self._run(row, "land", "--", branch)
+        return _NOTHING_DONE
+
+    def _confirm_uncommitted(self, row: Row, paths: Sequence[str], verb: str) -> bool:
+        output.result(f"\nUncommitted, by {texts.said(row.name)}, in {row.worktree['place']}:")
+        if self._preview(row, "diff", "--stat", row.name, *paths):
             _pause()
             return False
-        if row.agent["state"] == "working":
-            output.result(f"{name} is still working.")
-        return confirm(f"{verb} these changes? Everybody else's stay as they are.")
+        return _confirm(row, f"{verb} these changes? Everybody else's stay as they are.")
+
+    def _preview(self, row: Row, *words: str) -> int:
+        """Show things as they are now, since the screen may have been behind. Returns the exit status."""
+        output.flush()
+        env = dict(self._context.env) | {"GIT_PAGER": "cat"}
+        return subprocess.run(_command(row, *words), env=env, check=False).returncode
 
     def _run(self, row: Row, *words: str) -> str:
         """On the terminal, since it may open an editor, and all that it prints matters."""
-        ended = subprocess.run([*_PROGRAM, "-C", _root(row), *words], env=dict(self._context.env), check=False)
+        with subprocess.Popen(_command(row, *words), env=dict(self._context.env)) as process:
+            while process.returncode is None:
+                with suppress(KeyboardInterrupt):  # the command gets it too, and needs time to put things back
+                    process.wait()
         _pause()
-        return f"{words[0]} ended with status {ended.returncode}" if ended.returncode else ""
-
-    def _losses(self, screen: Screen) -> str:
-        found = [(worktree, one) for worktree in screen.worktrees for one in worktree["losses"]]
-        if not found:
-            return "No recent losses. For older ones: synapse-git recover"
-        for worktree, one in found:
-            whose = " and ".join("yours" if name == "you" else name for name in one["of"])
-            output.result(f"\n{one['by']} took away work of {whose} in {worktree['place']}:")
-            for path in one["paths"]:
-                output.result(f"  {path}")
-            if one["total"] > len(one["paths"]):
-                output.result(f"  and {one['total'] - len(one['paths'])} more")
-            output.result(one["fix"])
-        _pause()
-        return ""
+        return f"{words[0]} ended with status {process.returncode}" if process.returncode else ""
 
     # ---- calls that need a yes ----
 
-    def _allow(self, screen: Screen, selected: Row | None) -> str:
+    def _allow(self, worktrees: Sequence[Document], selected: Document | None) -> str:
         """The selected agent's oldest call, else the oldest of all that are shown."""
-        rows = [selected] if selected and selected.agent["asks"] else screen.rows()
-        ids = {one["id"] for row in rows for one in row.agent["asks"]}
+        everybody = [agent for worktree in worktrees for agent in worktree["agents"]]
+        ids = {
+            ask["id"] for agent in ([selected] if selected and selected["asks"] else everybody) for ask in agent["asks"]
+        }
         call = next((call for call in pending_calls.waiting(self._context.hub) if call.id in ids), None)
         if call is None:
             return "Nobody needs your yes"
@@ -128,7 +165,7 @@ class Actions:
         output.result(f"\n{agent} wants to run, in {texts.said(call.directory, most=None)}:")
         for line in call.command.split("\n"):
             output.result(f"  | {texts.said(line, most=None)}")
-        for line in call.reason.split("\n"):
+        for line in texts.for_person(call.reason).split("\n"):
             output.result(texts.said(line, most=None))
         if not confirm("Allow it once?"):
             return "Not allowed"
@@ -137,19 +174,20 @@ class Actions:
 
     # ---- messages and claims ----
 
-    def _send(self, row: Row) -> str:
-        name = row.agent["name"]
-        text = input(f"Tell {name}: ").strip() if name != "you" else ""
+    def _send(self, agent: Document) -> str:
+        name = agent["name"]
+        text = input(f"Tell {name}: ").strip() if name != "you" and not is_uncertain(name) else ""
         return self._quietly(["send", "--to", name, "--", text]) if text else ""
 
-    def _hand_over(self, row: Row) -> str:
-        name, tasks = row.agent["name"], _tasks(row)
-        to = input(f"Hand over what {name} has claimed to: ").strip() if tasks else ""
-        return self._quietly(*(["handoff", "-t", task, "--agent", name, "--", to] for task in tasks)) if to else ""
+    def _hand_over(self, agent: Document) -> str:
+        name, tasks = agent["name"], _tasks(agent)
+        to = input(f"Hand over the claims of {name} to: ").strip() if tasks else ""
+        handoffs = (["handoff", "-t", task["task"], "--agent", task["owner"], "--", to] for task in agent["tasks"])
+        return self._quietly(*handoffs) if to else ""
 
-    def _release(self, row: Row) -> str:
-        name, tasks = row.agent["name"], _tasks(row)
-        if not tasks or name == self._context.agent:
+    def _release(self, agent: Document) -> str:
+        name, tasks = agent["name"], _tasks(agent)
+        if not tasks or agent["tasks"][0]["owner"] == self._context.agent:
             return self._quietly(*(["release", "-t", task] for task in tasks))
         reason = input(f"Take it away from {name}, who is told why. Reason: ").strip()
         forced = (["release", "-t", task, "--force", "--reason", reason] for task in tasks)
@@ -164,6 +202,41 @@ class Actions:
         return said
 
 
+def _command(row: Row, *words: str) -> list[str]:
+    return [*_PROGRAM, "-C", root_of(row.worktree), *words]
+
+
+def _turn(option: str, part: Part) -> list[str]:
+    return [option, part.name] if part.is_turn else []
+
+
+def _paths(selected: Selected) -> list[str]:
+    """The arguments that limit a command to the selected file, under both names if it was renamed."""
+    paths = [selected.file.path, selected.file.old_path] if selected.file else []
+    return ["--", *(os.fsdecode(repo_paths.to_bytes(path)) for path in paths if path)] if paths else []
+
+
+def _confirm(row: Row, question: str) -> bool:
+    if row.agent and row.agent["state"] == "working":
+        output.result(f"{texts.said(row.name)} is still working.")
+    return confirm(question)
+
+
+def _losses(worktrees: Sequence[Document]) -> str:
+    losses = [(worktree, loss) for worktree in worktrees for loss in worktree["losses"]]
+    if not losses:
+        return "No recent losses. For older ones: synapse-git recover"
+    for worktree, loss in losses:
+        output.result(f"\n{loss['by']} took away {Reader().work_of(loss['of'])} in {worktree['place']}:")
+        for path in loss["paths"]:
+            output.result(f"  {path}")
+        if loss["total"] > len(loss["paths"]):
+            output.result(f"  and {loss['total'] - len(loss['paths'])} more")
+        output.result(loss["fix"])
+    _pause()
+    return ""
+
+
 def _pause() -> None:
     output.flush()
     input("\nPress Enter to go back. ")
@@ -174,17 +247,13 @@ def _has_output(command: Sequence[str], env: dict[str, str]) -> bool:
         return bool(process.stdout and process.stdout.read(1))
 
 
-def _no_changes(name: str) -> str:
-    return f"No uncommitted changes by {texts.said(name)}"
+def _no_changes(row: Row) -> str:
+    return f"No uncommitted changes by {texts.said(row.name)}" if row.name else "No uncommitted changes"
 
 
 def _first_line(text: str) -> str:
     return texts.said(text.strip().partition("\n")[0], most=None)
 
 
-def _root(row: Row) -> str:
-    return os.fsdecode(repo_paths.to_bytes(repo_paths.from_wire(row.worktree["root"])))
-
-
-def _tasks(row: Row) -> list[str]:
-    return [one["task"] for one in row.agent["tasks"]]
+def _tasks(agent: Document) -> list[str]:
+    return [one["task"] for one in agent["tasks"]]

@@ -1,189 +1,203 @@
-"""What ``status --watch`` draws on a terminal, from the hub's overview. Pure, apart from the time zone."""
+"""What ``status --watch`` draws: the worktrees above, and below them the selected changes beside their diff."""
 
 from __future__ import annotations
 
-import time
-from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, NamedTuple
+import textwrap
+from collections.abc import Sequence
+from enum import Enum, auto
+from itertools import zip_longest
+from typing import NamedTuple
 
 from rich.text import Text
 
-from synapse_git.base import texts
+from synapse_git.base import repo_paths, texts
+from synapse_git.cli import live_diff, live_keys, live_notices, worktree_table
+from synapse_git.cli.common import columns
+from synapse_git.cli.live_selection import Pane, Selected, key_of
+from synapse_git.cli.worktree_table import Column, Document, Row
+from synapse_git.views.reader import Reader
+from synapse_git.views.worktree_rows import Need
 
-_MARKS = {"refused": ("✕", "red"), "conflict": ("◆", "red"), "override": ("▲", "yellow")}
-_STATES = {"working": "green", "idle": "", "ended": "dim"}
-_MAX_NAME = 20
-_MIN_NEWS = 4
-_MAX_FILES = 5
-_MAX_LOSSES = 2
-
-Document = Mapping[str, Any]
-
-
-class Row(NamedTuple):
-    """An agent in a worktree."""
-
-    worktree: Document
-    agent: Document
-
-    @property
-    def key(self) -> tuple[str, str]:
-        return self.worktree["worktree"] or self.worktree["project"], self.agent["name"]
+_STATES = {"working": "green", "ended": "dim", "asks you": "bold yellow", "waits": "yellow"}
+_PROGRESS = {Need.FAILURE: "red", Need.CONFLICT: "yellow", Need.NOTHING: "dim"}
+_MAX_NOTICES = 3
+# In a narrower terminal the lists and the diff take turns.
+_SIDE_BY_SIDE = 72
+_DIVIDER = " │ "
 
 
-class Screen(NamedTuple):
-    """``worktrees``, ``news``: from the overview. ``ahead``: how far the hub's clock is ahead of this one."""
+class Page(Enum):
+    """What the lower part shows."""
 
-    worktrees: Sequence[Document]
-    news: Sequence[Document]
-    ahead: float
-    width: int
-    height: int
+    REVIEW = auto()
+    EVENTS = auto()
+    HELP = auto()
+
+
+class View(NamedTuple):
+    """The overview, as far as it is about this repository. ``ahead``: how far the hub's clock is ahead of this one."""
+
+    worktrees: Sequence[Document] = ()
+    news: Sequence[Document] = ()
+    activity: Sequence[Document] = ()
+    ahead: float = 0.0
 
     def rows(self) -> list[Row]:
-        return [Row(worktree, agent) for worktree in self.worktrees for agent in worktree["agents"]]
-
-    def title(self) -> Text:
-        agents = [row.agent for row in self.rows()]
-        waiting = len({one["name"] for one in agents if one["waits"] or one["asks"]})
-        agents = [one for one in agents if not one["waits"] and not one["asks"]]
-        busy = len({one["name"] for one in agents if one["state"] == "working" or (one["tasks"] and not one["state"])})
-        idle = len({one["name"] for one in agents if one["state"] == "idle"})
-        title = Text(f"{busy} at work" if busy else "Nobody is at work", style="bold")
-        title.append(f", {idle} idle" if idle else "")
-        return title.append(f", {waiting} wait{'s' * (waiting == 1)}" if waiting else "", "yellow")
-
-    def keys(self, selected: Row | None) -> Text:
-        """Those that do something now, the most useful first."""
-        keys = [("q", "quit"), ("↑↓", "select")]
-        keys += [("a", "allow")] if any(row.agent["asks"] for row in self.rows()) else []
-        keys += [("l", "losses")] if any(worktree["losses"] for worktree in self.worktrees) else []
-        if selected:
-            keys += [("d", "diff")]
-            keys += [("c", "commit"), ("u", "undo")] if selected.agent["work"]["files"] else []
-            keys += [("s", "send")] if selected.agent["name"] != "you" else []
-            keys += [("r", "release"), ("h", "hand over")] if selected.agent["tasks"] else []
-        shown = [Text.assemble((key, "bold"), f" {does}") for key, does in keys]
-        if sum(len(one) + 2 for one in shown) > self.width:
-            del shown[1]  # the arrows need no hint
-        return Text("  " if sum(len(one) + 2 for one in shown) <= self.width else " ").join(shown)
-
-    def lines(self, title: Text, selected: Row | None, foot: Text) -> list[Text]:
-        """The whole screen."""
-        listed = list(self._listing(selected))
-        at = next((number for number, (_, is_selected) in enumerate(listed) if is_selected), 0)
-        room = max(self.height - 3, 1)
-        news = [Text(), Text("What happened", style="bold"), *map(self._news, reversed(self.news))] if self.news else []
-        files = _files(selected.agent) if selected else []
-        files = files if len(files) <= room // 2 else []
-        news = news[: min(max(room - len(listed) - len(files), _MIN_NEWS), room // 2 if listed else room)]
-        news = news if len(news) > 2 else []
-        listed_room = max(room - len(files) - len(news), 1)
-        first = max(0, min(at - listed_room // 2, len(listed) - listed_room))
-        shown = [line for line, _ in listed[first : first + listed_room]]
-        shown = [*(shown or [Text("Whoever edits a file here is shown.", "dim")]), *files, *news][:room]
-        page = [title, Text(), *shown, *[Text()] * (room - len(shown)), foot]
-        for line in page:
-            line.no_wrap, line.overflow = True, "ellipsis"
-        return page
-
-    def _listing(self, selected: Row | None) -> Iterator[tuple[Text, bool]]:
-        """Each line, and whether it is the selected one."""
-        name_width = min(max((len(row.agent["name"]) for row in self.rows()), default=0), _MAX_NAME)
-        count_width = max((len(_counts(row.agent["work"])) for row in self.rows()), default=0)
-        for number, worktree in enumerate(self.worktrees):
-            if number:
-                yield Text(), False
-            place = texts.said(worktree["place"] or worktree["project"], most=None)
-            yield Text.assemble((place, "bold"), "  ", (texts.said(worktree["branch"]), "cyan")), False
-            yield from ((line, False) for line in self._warnings(worktree))
-            for agent in worktree["agents"]:
-                is_selected = selected is not None and Row(worktree, agent).key == selected.key
-                yield self._agent(agent, name_width, count_width, selected=is_selected), is_selected
-
-    def _warnings(self, worktree: Document) -> Iterator[Text]:
-        if worktree["problem"]:
-            yield Text(f"  {texts.said(worktree['problem'], most=None)}", style="red")
-        for one in worktree["losses"][:_MAX_LOSSES]:
-            whose = " and ".join("yours" if name == "you" else name for name in one["of"])
-            more = f" and {one['total'] - 1} more" if one["total"] > 1 else ""
-            what = f"{one['by']} took away work of {whose} in {one['paths'][0]}{more}"
-            yield Text(f"  ◆ {self._clock(one['at'])} {what}", style="red")
-        if (earlier := len(worktree["losses"]) - _MAX_LOSSES) > 0:
-            yield Text(f"    and {earlier} earlier", style="red")
-        for one in worktree["conflicts"]:
-            yield Text(f"  would conflict with {one['with']} in {texts.few(one['paths'], 2)}", style="yellow")
-
-    def _agent(self, agent: Document, name_width: int, count_width: int, *, selected: bool) -> Text:
-        name = Text(texts.said(agent["name"]), style="bold" if selected else "")
-        name.truncate(name_width, overflow="ellipsis", pad=True)
-        state = Text(agent["state"], style=_STATES.get(agent["state"], ""))
-        if not state and agent["since"]:
-            state = Text(texts.span(time.time() + self.ahead - agent["since"]), style="dim")
-        state.align("left", len("working"))
-        counts = _counts(agent["work"])
-        counts.align("left", count_width)
-        line = Text.assemble(("▌ " if selected else "  ", "green"), name, "  ", state, "  ", counts)
-        line.append("  " if count_width else "")
-        flags = _flags(agent)
-        about = _about(agent)
-        about.truncate(max(self.width - 1 - line.cell_len - flags.cell_len, 1), overflow="ellipsis")
-        return Text.assemble(line, about, flags)
-
-    def _news(self, one: Document) -> Text:
-        mark, style = _MARKS.get(one["kind"], (" ", ""))
-        moment = self._clock(one["at"])
-        return Text.assemble("  ", (moment, "dim"), " ", (mark, style), " ", (one["agent"], "bold"), " ", one["text"])
-
-    def _clock(self, at: float) -> str:
-        return time.strftime("%H:%M", time.localtime(at - self.ahead))
+        return worktree_table.rows_of(self.worktrees)
 
 
-def _counts(work: Document) -> Text:
-    if not work["added"] and not work["removed"]:
-        return Text()
-    return Text.assemble((f"+{work['added']}", "green"), " ", (f"-{work['removed']}", "red"))
+class Frame(NamedTuple):
+    """``scroll``: as far as the text allows it. ``page_size``: how many of its lines are visible."""
+
+    lines: list[Text]
+    scroll: int
+    page_size: int
 
 
-def _about(agent: Document) -> Text:
-    """Its task, or else the file it is working on."""
-    if agent["prompt"]:
-        return Text(texts.said(agent["prompt"], most=None))
-    if agent["everything"]:
-        return Text("everything", style="dim")
-    paths = [one["path"] for one in agent["work"]["first"]] or agent["paths"]
-    if not paths:
-        return Text("nothing unfinished", style="dim")
-    folder, slash, file = paths[0].rpartition("/")
-    others = (agent["work"]["files"] or agent["files"]) - 1
-    return Text.assemble((folder + slash, "dim"), file, (f" and {others} more" if others else "", "dim"))
+class Screen:
+    """It keeps the lines of the last diff, since wrapping a long one takes a while."""
+
+    def __init__(self) -> None:
+        self._diff_of: tuple[object, object, int] = (None, None, 0)
+        self._diff: list[Text] = []
+
+    def draw(
+        self, view: View, selected: Selected, focus: Pane, page: Page, scroll: int, size: tuple[int, int]
+    ) -> Frame:
+        """All but the first and the last line of a terminal of this width and height."""
+        width, height = size[0], max(size[1] - 2, 3)
+        top = _table(view.rows(), selected.row, focus, width, max(height // 3, 2))
+        notices = live_notices.notices(view.worktrees)
+        most = min(_MAX_NOTICES, height // 5)
+        if len(notices) > most > 1:
+            notices[most - 1 :] = [Text(f"and {len(notices) - most + 1} more. Press e", "yellow")]
+        top += [Text.assemble("  ", notice) for notice in notices[:most]]
+        room = max(height - len(top) - 1, 1)
+        has_lists = page is Page.REVIEW and bool(selected.parts) and (width >= _SIDE_BY_SIDE or focus is not Pane.DIFF)
+        left = 0 if not has_lists else min(max(width * 3 // 8, 28), 48) if width >= _SIDE_BY_SIDE else width
+        right = width - left - len(_DIVIDER) if left else width
+        heading, text = self._text(view, selected, page, right) if right > 0 else ("", [])
+        scroll = max(0, min(scroll, len(text) - room))
+        if len(text) > room:
+            heading += f", {scroll + 1}–{scroll + room} of {len(text)}"
+        rule, body = _rule(heading, right + 1, has_focus=focus is Pane.DIFF), text[scroll : scroll + room]
+        if left:
+            whose = f"Changes by {texts.said(selected.row.name)}" if selected.row and selected.row.name else "Changes"
+            rule = Text.assemble(_rule(whose, left + 1, has_focus=focus is Pane.CHANGES), ("┬", "dim"), rule)
+            lists = _lists(selected, focus, left, room)
+            body = [Text.assemble(one, (_DIVIDER, "dim"), other or "") for one, other in zip_longest(lists, body)]
+        lines = [*top, rule, *body, *[Text()] * (room - len(body))]
+        return Frame(lines[:height], scroll, room)
+
+    def _text(self, view: View, selected: Selected, page: Page, width: int) -> tuple[str, list[Text]]:
+        """The heading and the lines of the pane that scrolls."""
+        if page is Page.HELP:
+            return "Keys", live_keys.help_lines()
+        if page is Page.EVENTS or not selected.part:
+            events = live_notices.events(view.news, view.activity, view.ahead) or [Text("Nothing yet.", "dim")]
+            first = live_notices.notices(view.worktrees) if page is Page.EVENTS else _why_nothing(selected)
+            return "What happened today", [*first, *[Text()] * bool(first), *events]
+        note = [Text(line, "yellow") for line in textwrap.wrap(selected.note, width)]
+        if not selected.files:
+            return selected.part.label, note or [Text("Loading …" if selected.files is None else "No changes.", "dim")]
+        files, file, drawn_width = self._diff_of
+        if files is not selected.files or file is not selected.file or drawn_width != width:
+            self._diff_of = selected.files, selected.file, width
+            self._diff = live_diff.draw([selected.file] if selected.file else selected.files, width)
+        return selected.part.label, [*note, *self._diff]
 
 
-def _flags(agent: Document) -> Text:
-    flags = Text()
-    if agent["asks"]:
-        flags.append("  needs your yes", "bold yellow")
-    if agent["wanted"]:
-        flags.append(f"  {texts.few(agent['wanted'], 2)} wait{'s' * (len(agent['wanted']) == 1)}", "yellow")
-    for one in agent["waits"][:1]:
-        flags.append(f"  waits for {one['for']}", "yellow")
-    if agent["messages"]:
-        flags.append(f"  {agent['messages']} unread", "cyan")
-    return flags
+def _why_nothing(selected: Selected) -> list[Text]:
+    if selected.note:
+        return [Text(selected.note, "red")]
+    agent = selected.row.agent if selected.row else None
+    if agent and agent["tasks"] and not agent["state"]:
+        return [
+            Text(f"No hooks tell what {texts.said(agent['name'])} writes. Press d for the changes to its files.", "dim")
+        ]
+    return [Text("Nothing to review here.", "dim")] if selected.row else []
 
 
-def _files(agent: Document) -> list[Text]:
-    """The selected agent's changed files."""
-    work = agent["work"]
-    if not work["files"]:
-        return []
-    shown = work["first"][:_MAX_FILES]
-    width = max(len(_counts(one)) for one in shown)
-    lines = [Text(), Text(f"Uncommitted, by {texts.said(agent['name'])}", style="bold")]
-    for one in shown:
-        counts = _counts(one)
-        counts.align("left", width)
-        lines.append(Text.assemble("  ", counts, "  ", one["path"]))
-    if work["files"] > len(shown):
-        lines.append(Text(f"  and {work['files'] - len(shown)} more", style="dim"))
-    return lines
+def _table(rows: Sequence[Row], selected: Row | None, focus: Pane, width: int, most: int) -> list[Text]:
+    if not rows:
+        return [Text("Whoever edits a file here is shown.", "dim")]
+    headings, *cells = worktree_table.lay_out(rows, Reader(), width - 2)
+    at = [*map(key_of, rows)].index(key_of(selected)) if selected else 0
+    lines = []
+    for number, (row, texts_of_row) in enumerate(zip(rows, cells, strict=True)):
+        styled = Text(columns.GAP).join(_cell(column, text, row) for column, text in texts_of_row.items())
+        lines.append(_item(styled, width, is_selected=number == at, has_focus=focus is Pane.AGENTS))
+    return [Text("  " + columns.GAP.join(headings.values()), "dim"), *_window(lines, at, most, width)]
+
+
+def _cell(column: str, text: str, row: Row) -> Text:
+    if column == Column.UNCOMMITTED:
+        cell = Text(text)
+        cell.highlight_regex(r"\+\d+", "green")
+        cell.highlight_regex(r"-\d+", "red")
+        return cell
+    styles: dict[str, str] = {
+        Column.BRANCH: "cyan",
+        Column.STATE: _STATES.get(text.strip(), ""),
+        Column.COMMITS: _PROGRESS.get(row.worktree["need"], ""),
+    }
+    return Text.assemble((text, styles.get(column, "")))
+
+
+def _lists(selected: Selected, focus: Pane, width: int, height: int) -> list[Text]:
+    """The changes, and below them the files. Exactly ``height`` lines."""
+    files = selected.files or ()
+    changes = [
+        _item(
+            _counted(part.label, part.added, part.removed, width),
+            width,
+            is_selected=part == selected.part,
+            has_focus=focus is Pane.CHANGES,
+        )
+        for part in selected.parts
+    ]
+    labels = [
+        _counted("All files", sum(file.added for file in files), sum(file.removed for file in files), width),
+        *(_counted(repo_paths.show(file.path), file.added, file.removed, width, keep_end=True) for file in files),
+    ]
+    at = next((number for number, file in enumerate(files, 1) if file is selected.file), 0)
+    listed = [
+        _item(label, width, is_selected=number == at, has_focus=focus is Pane.FILES)
+        for number, label in enumerate(labels)
+    ]
+    lines = _window(changes, selected.parts.index(selected.part) if selected.part else 0, max(height // 2, 1), width)
+    if files and height - len(lines) > 1:
+        lines.append(_rule(texts.count(len(files), "file"), width, has_focus=focus is Pane.FILES))
+        lines += _window(listed, at, height - len(lines), width)
+    return [*lines, *[Text(" " * width)] * (height - len(lines))]
+
+
+def _counted(label: str, added: int, removed: int, width: int, *, keep_end: bool = False) -> Text:
+    counts = live_diff.counts(added, removed)
+    room = max(width - 3 - len(counts), 1)
+    return Text.assemble(columns.padded(label, room, keep_end=keep_end), " ", counts)
+
+
+def _item(text: Text, width: int, *, is_selected: bool, has_focus: bool) -> Text:
+    """The mark differs with the focus, so that it shows without colours too."""
+    mark = ("▶ " if has_focus else "▌ ", "blue" if has_focus else "dim") if is_selected else "  "
+    line = Text.assemble(mark, text, style="bold" if is_selected else "")
+    line.truncate(width, overflow="ellipsis", pad=True)
+    return line
+
+
+def _window(lines: list[Text], at: int, most: int, width: int) -> list[Text]:
+    """At most so many lines, around the one ``at``. The last says how many are hidden."""
+    if len(lines) <= most:
+        return lines
+    visible = most - 1 if most > 2 else most
+    first = max(0, min(at - visible // 2, len(lines) - visible))
+    hidden = {"↑": first, "↓": len(lines) - first - visible}
+    hint = "  ".join(f"{arrow} {number} more" for arrow, number in hidden.items() if number)
+    return [*lines[first : first + visible], Text(columns.padded(f"  {hint}", width), "dim")][:most]
+
+
+def _rule(heading: str, width: int, *, has_focus: bool) -> Text:
+    label = f" {columns.cut(heading, max(width - 4, 1))} "
+    rest = "─" * (width - 1 - columns.width_of(label))
+    return Text.assemble(("─", "dim"), (label, "bold blue" if has_focus else "bold"), (rest, "dim"))

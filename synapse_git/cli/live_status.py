@@ -1,4 +1,4 @@
-"""``status --watch`` on a terminal: who works on what, as it happens, with keys for what one does about it."""
+"""``status --watch`` on a terminal: who works on what, as it happens, with their changes and keys to act on them."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ import termios
 import threading
 import time
 import tty
-from collections.abc import Set
+from contextlib import suppress
 from typing import Any
 
 from rich.console import Console
@@ -19,35 +19,43 @@ from rich.control import Control
 from rich.text import Text
 
 from synapse_git.base.errors import HubUnreachable
+from synapse_git.cli import live_keys, live_notices
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.live_actions import Actions
-from synapse_git.cli.live_screen import Row, Screen
+from synapse_git.cli.live_screen import Page, Screen, View
+from synapse_git.cli.live_selection import Pane, Selected, Selection
 from synapse_git.cli.log import hub_grants
 from synapse_git.client import hub_client
+from synapse_git.repo.checkout import Checkout
 
-_MOVES = {"\x1b[A": -1, "k": -1, "\x1b[B": 1, "j": 1}
-_ENDS = ("q", "\x03", "\x04", "")
+_PAGE_KEYS = {"?": Page.HELP, "e": Page.EVENTS, live_keys.ESCAPE: Page.REVIEW}
 _REFRESH_S = 15.0
 _LOOK_S = 0.5
 
 
-def watch(context: Context, trees: Set[str] | None) -> None:
-    """Show it until somebody presses q. ``trees``: the worktrees and the project that it is about, None for all."""
-    _View(context, trees).run()
+def watch(context: Context, here: Checkout | None) -> None:
+    """Show it until somebody presses q: the repository of ``here``, or with None all."""
+    _LiveView(context, here).run()
 
 
-class _View:
-    def __init__(self, context: Context, trees: Set[str] | None) -> None:
+class _LiveView:
+    def __init__(self, context: Context, here: Checkout | None) -> None:
         self._context = context
-        self._trees = trees
+        self._here = here
         self._console = Console(color_system=None if context.env.get("NO_COLOR") else "auto", highlight=False)
-        self._view: dict[str, Any] = {}
-        self._ahead = 0.0
+        self._view: View | None = None
         self._connected = True
         self._said = ""
-        # The selection follows the agent, not its position, so that a key never acts on one that slid into its place.
-        self._selected: tuple[str, str] | None = None
-        self._woken, self._wake = os.pipe()
+        self._woken, self._waker = os.pipe()
+        os.set_blocking(self._waker, False)
+        self._selection = Selection(context.env, self._wake)
+        self._screen = Screen()
+        self._page = Page.REVIEW
+        self._page_size = 1
+
+    def _wake(self) -> None:
+        with suppress(BlockingIOError):  # nobody has looked for a long time, as during a question
+            os.write(self._waker, b".")
 
     def _follow(self) -> None:
         """Beside the keys: take what the hub tells, over its restarts."""
@@ -55,79 +63,91 @@ class _View:
             try:
                 for event in hub_client.stream(self._context.hub, "/v2/overview?follow=true"):
                     told = json.loads(event["data"])
-                    self._ahead, self._view = told["now"] - time.time(), told["view"]
+                    self._view = self._of_this_repository(told["view"], told["now"] - time.time())
                     self._connected = True
-                    os.write(self._wake, b".")
+                    self._wake()
             except HubUnreachable:
                 pass  # the screen says so
             self._connected = False
-            os.write(self._wake, b".")
+            self._wake()
             while not hub_grants(self._context):
                 time.sleep(_LOOK_S)
 
-    # ---- keys ----
+    def _of_this_repository(self, overview: dict[str, Any], ahead: float) -> View:
+        worktrees, news, activity = overview["worktrees"], overview["news"], overview["activity"]
+        if self._here:
+            repository = os.fsencode(self._here.outer.common_dir).decode("utf-8", "replace")
+            project = self._here.namespace() or None
+            worktrees = [one for one in worktrees if one["repository"] == repository or one["project"] == project]
+            trees = {"", self._here.tree(), *(worktree["worktree"] for worktree in worktrees)}
+            news = [event for event in news if event["worktree"] in trees]
+            activity = [event for event in activity if event["repository"] == repository]
+        return View(worktrees, news, activity, ahead)
 
     def run(self) -> None:
         threading.Thread(target=self._follow, daemon=True).start()
-        signal.signal(signal.SIGWINCH, lambda *_: os.write(self._wake, b"."))
+        signal.signal(signal.SIGWINCH, lambda *_: self._wake())
         actions = Actions(self._context)
         while True:
-            key, shown = self._show()
-            if key in _ENDS:
+            key, view, selected = self._show(actions)
+            if key in live_keys.ENDS:
                 return
-            self._said = actions.press(key, shown, self._selection(shown))
+            self._said = actions.press(key, view.worktrees, selected)
 
-    def _show(self) -> tuple[str, Screen]:
-        """Draw until a key is pressed that does more than select. Returns that key, and what was shown then."""
+    def _show(self, actions: Actions) -> tuple[str, View, Selected]:
+        """Draw until a key is pressed that acts or quits. Returns that key, and what was shown then."""
         before = termios.tcgetattr(sys.stdin)
         tty.setcbreak(sys.stdin, termios.TCSADRAIN)
         try:
             with self._console.screen() as screen:
                 while True:
-                    self._console.control(Control.home())
-                    shown = self._screen()
-                    screen.update(*self._lines(shown))
+                    view = self._view or View()
+                    selected = self._selection.resolve(view.rows(), view.activity)
+                    with self._console:  # one write, so that nothing flickers
+                        self._console.control(Control.home())
+                        screen.update(*self._lines(view, selected))
                     ready, _, _ = select.select([sys.stdin, self._woken], [], [], _REFRESH_S)
                     if not ready:
                         self._said = ""
                     if self._woken in ready:
-                        os.read(self._woken, 4096)
+                        os.read(self._woken, 65536)
                     if sys.stdin in ready:
-                        key = os.read(sys.stdin.fileno(), 1).decode("latin-1")
-                        if key == "\x1b" and select.select([sys.stdin], [], [], 0)[0]:
-                            key += os.read(sys.stdin.fileno(), 2).decode("latin-1")
-                        if key not in _MOVES:
-                            return key, shown
-                        self._move(shown, _MOVES[key])
+                        key = live_keys.read(sys.stdin.fileno())
+                        if key in live_keys.ENDS or actions.takes(key):
+                            return key, view, selected
+                        self._navigate(key, view, selected)
         finally:
             termios.tcsetattr(sys.stdin, termios.TCSADRAIN, before)
 
-    def _selection(self, shown: Screen) -> Row | None:
-        return next((row for row in shown.rows() if row.key == self._selected), None)
+    def _navigate(self, key: str, view: View, selected: Selected) -> None:
+        selection, self._said = self._selection, ""
+        panes = len(Pane) if selected.parts else 1
+        if key in _PAGE_KEYS:
+            self._page, selection.scroll = Page.REVIEW if self._page is _PAGE_KEYS[key] else _PAGE_KEYS[key], 0
+        elif key in live_keys.PAGES:
+            selection.scroll += live_keys.PAGES[key] * max(self._page_size - 1, 1)
+        elif self._page is not Page.REVIEW:
+            selection.scroll += live_keys.MOVES.get(key, 0)
+        elif key in live_keys.MOVES:
+            selection.move(live_keys.MOVES[key], view.rows(), selected)
+        elif key in live_keys.TABS:
+            selection.focus = Pane((selection.focus + live_keys.TABS[key]) % panes)
+        elif key in live_keys.FOCUS_MOVES:
+            selection.focus = Pane(min(max(selection.focus + live_keys.FOCUS_MOVES[key], 0), panes - 1))
 
-    def _move(self, shown: Screen, step: int) -> None:
-        self._said = ""
-        keys = [row.key for row in shown.rows()]
-        if self._selected in keys:
-            self._selected = keys[min(max(keys.index(self._selected) + step, 0), len(keys) - 1)]
+    def _lines(self, view: View, selected: Selected) -> list[Text]:
+        selection, size = self._selection, self._console.size
+        if not selected.parts:
+            selection.focus = Pane.AGENTS
+        frame = self._screen.draw(view, selected, selection.focus, self._page, selection.scroll, size)
+        selection.scroll, self._page_size = frame.scroll, frame.page_size
+        foot = Text(self._said, "yellow") if self._said else live_keys.hints(view.worktrees, selected, size.width)
+        lines = [self._title(view), *frame.lines, foot]
+        for line in lines:
+            line.no_wrap, line.overflow = True, "ellipsis"
+        return lines
 
-    # ---- what is seen ----
-
-    def _screen(self) -> Screen:
-        view = self._view
-        worktrees = [one for one in view.get("worktrees", ()) if self._concerns(one["worktree"], one["project"])]
-        news = [one for one in view.get("news", ()) if not one["worktree"] or self._concerns(one["worktree"])]
-        return Screen(worktrees, news, self._ahead, self._console.width, self._console.height)
-
-    def _concerns(self, *trees: str) -> bool:
-        return self._trees is None or not self._trees.isdisjoint(trees)
-
-    def _lines(self, shown: Screen) -> list[Text]:
-        selected = self._selection(shown) or next(iter(shown.rows()), None)
-        self._selected = selected.key if selected else None
-        return shown.lines(self._title(shown), selected, Text(self._said) if self._said else shown.keys(selected))
-
-    def _title(self, shown: Screen) -> Text:
+    def _title(self, view: View) -> Text:
         if not self._connected:
             return Text("The hub does not answer. This goes on when it runs again.", style="red")
-        return shown.title() if self._view else Text("Looking …", style="dim")
+        return live_notices.title(view.worktrees) if self._view else Text("Looking …", style="dim")

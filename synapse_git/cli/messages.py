@@ -16,7 +16,7 @@ from synapse_git.agents import agent_names
 from synapse_git.base import files, hub_process, repo_paths, texts
 from synapse_git.base.constants import HUB_AGENT
 from synapse_git.base.errors import UsageError
-from synapse_git.cli import legacy, log
+from synapse_git.cli import legacy, log, log_lines
 from synapse_git.cli.common import output, path_display
 from synapse_git.cli.common.command import Group, command, complete_tasks, duration, text
 from synapse_git.cli.common.context import Context
@@ -221,7 +221,7 @@ def add_note(context: Context, words: tuple[str, ...], task: str | None) -> None
 def list_notes(context: Context, task: str | None) -> None:
     """Show the notes of this project; outside of any checkout, of all."""
     reply = context.query("/v2/notes", namespace=_project(context), task_id=task or "")
-    lines = [log.note(one, reply.document["now"]) for one in reply.document["notes"]]
+    lines = [log_lines.note(one, reply.document["now"]) for one in reply.document["notes"]]
     context.answer(reply.body, "\n".join(lines) or "no notes. Leave one: synapse-git send --task TASK TEXT")
 
 

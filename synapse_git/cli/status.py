@@ -1,49 +1,59 @@
-"""``status`` and ``web``: who works on what, until when, and whether commits are checked."""
+"""``status`` and ``web``: who works on what in each worktree, who holds what, and whether commits are checked."""
 
 from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any, NamedTuple
 
 import click
 
-from synapse_git.agents import agent_names
 from synapse_git.base import hub_process, repo_paths, texts
-from synapse_git.base.constants import NAMES_TREE
+from synapse_git.base.constants import AUTOMATIC, NAMES_TREE
 from synapse_git.base.errors import CheckoutError
-from synapse_git.cli import legacy, log, status_agents, status_warnings, team
-from synapse_git.cli.common import agent_setup, output, path_display, worktree_setup
+from synapse_git.cli import (
+    legacy,
+    log,
+    log_lines,
+    status_agents,
+    status_warnings,
+    status_worktrees,
+    team,
+    worktree_table,
+)
+from synapse_git.cli.common import agent_setup, columns, output, path_display, worktree_setup
 from synapse_git.cli.common.command import command, complete_tasks, text
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.output import refused
 from synapse_git.cli.common.own_claims import claim_on
+from synapse_git.cli.status_agents import Writers
+from synapse_git.cli.status_worktrees import Listed, Worktree
 from synapse_git.client import hub_client
 from synapse_git.repo import checkout, checkout_ids
 from synapse_git.repo.checkout import Checkout
+from synapse_git.views import worktree_rows
+from synapse_git.views.reader import Reader
 
-TOOLS = "tools"
-WATCHER = "watcher"
-Worktree = Mapping[str, Any]
+_NEXT_LINE = "\n  "
 
 
 @command()
 @click.argument("task", metavar="[TASK]", type=text, required=False, shell_complete=complete_tasks)
 @click.option("--all", "everywhere", is_flag=True, help="All repositories on this machine.")
 @click.option("--all-hosts", is_flag=True, help="Also what is claimed on the other machines of the team.")
-@click.option("--watch", is_flag=True, help="Go on as things happen, on a terminal with keys.")
+@click.option("--watch", is_flag=True, help="Go on as things happen. On a terminal, with diffs and keys.")
 def status(context: Context, task: str | None, everywhere: bool, all_hosts: bool, watch: bool) -> None:
-    """Show who works on what here, and until when.
+    """Show each worktree with its branch, its agents and their work.
 
-    With TASK, all about that one: who works on it, every path, notes. It shows this repository;
-    outside of any, this machine.
+    Those that need you come first, and the claims follow. It shows this repository; outside of any, this machine. With
+    TASK, all about that claim: who works on it, every path, notes.
 
     \b
       synapse-git status          # in this repository
       synapse-git status login    # all about one task
       synapse-git status --all    # on this machine
-      synapse-git status --watch  # and again whenever something happens
+      synapse-git status --watch  # live, to review, undo, commit and land
       synapse-git status --json   # for programs
     """
     if task:
@@ -52,8 +62,7 @@ def status(context: Context, task: str | None, everywhere: bool, all_hosts: bool
     if watch and not context.json and output.on_terminal(sys.stdout, context.env) and sys.stdin.isatty():
         from synapse_git.cli import live_status
 
-        here = None if everywhere else context.checkout_if_any
-        live_status.watch(context, {*_trees(here), here.namespace()} if here else None)
+        live_status.watch(context, None if everywhere else context.checkout_if_any)
         return
     seq = _show(context, everywhere, all_hosts)
     for event in log.follow(context, str(seq)) if watch else ():
@@ -62,15 +71,20 @@ def status(context: Context, task: str | None, everywhere: bool, all_hosts: bool
 
 
 class Overview(NamedTuple):
-    """What is shown, and its ``seq``: the newest event that is in it. ``tree``, ``namespace``: where it was asked."""
+    """What is shown. ``listed``: the hub's worktrees. ``tree``, ``namespace``: where it was asked."""
 
     claims: list[dict[str, Any]]
-    worktrees: list[dict[str, Any]]
+    listed: list[dict[str, Any]]
+    rows: list[dict[str, Any]]
     machines: list[dict[str, Any]] | None
     tree: str
     namespace: str
     now: float
-    seq: int
+
+    @property
+    def names(self) -> dict[str, str]:
+        """The short names of the worktrees, by id."""
+        return {row["worktree"]: row["name"] for row in self.rows}
 
 
 def _show(context: Context, everywhere: bool, all_hosts: bool) -> int:
@@ -96,27 +110,36 @@ def _show(context: Context, everywhere: bool, all_hosts: bool) -> int:
         known = [item for item in known if item["worktree"] in ids]
         shared = [(namespace, ""), (namespace, NAMES_TREE)]
         claims = [one for one in claims if one["worktree"] in ids or (one["namespace"], one["worktree"]) in shared]
-    deleted = {item["worktree"] for item in known if _is_deleted(item)}
+    listed = status_worktrees.as_they_stand(context, known, here)
+    deleted = {item["worktree"] for item in listed if item["gone"] and _is_deleted(item)}
     claims = [one for one in claims if one["worktree"] not in deleted]
+    claimed = {tree, *(claim["worktree"] for claim in claims)}
+    shown = [item for item in listed if not item["gone"] or item["worktree"] in claimed]
+    shown.sort(key=lambda item: (item["worktree"] != tree, item["namespace"] != namespace, str(item["root"])))
+    worktrees = status_worktrees.with_branches(shown, here)
+    writers = status_agents.find(context, worktrees)
+    warnings = status_warnings.find(context, here)
+    warnings.texts.extend({f"lost work cannot be recovered: {why}" for item in listed if (why := _why_no_copies(item))})
+    used = {item["repository"] for item in shown if item["worktree"] in claimed or status_worktrees.matters(item)}
+    wanted = [worktree for worktree in worktrees if here or worktree.repository in used]
+    rows = _rows(wanted, writers, warnings.roots_with_losses)
     machines = team.other_machines(context) if all_hosts else None
-    found = Overview(claims, _as_they_stand(context, known), machines, tree, namespace, reply["now"], reply["seq"])
-    writers = status_agents.find(context, found.worktrees)
-    warnings = status_warnings.find(here, context.env)
-    warnings += {f"lost work cannot be recovered: {why}" for one in found.worktrees if (why := _why_no_copies(one))}
     if context.json:
-        worktrees = [item | legacy.worktree_keys(item, context.env) for item in found.worktrees]
-        document = {"agents": writers, "claims": found.claims, "warnings": warnings, "worktrees": worktrees}
+        document = {
+            "agents": status_agents.documents(worktrees, writers),
+            "branches": rows,
+            "claims": claims,
+            "warnings": warnings.texts,
+            "worktrees": [item | legacy.worktree_keys(item, context.env) for item in listed],
+        }
         output.structure(document | ({} if machines is None else {"hosts": machines}))
     else:
-        status_agents.show(writers, {item["worktree"]: output.place(item["root"], context.env) for item in known})
-        _print(context, found, here, writers)
-        for warning in warnings:
-            output.result(f"\nwarning: {warning}")
+        _print(context, Overview(claims, shown, rows, machines, tree, namespace, reply["now"]), here, warnings.texts)
     output.flush()
-    return found.seq
+    return int(reply["seq"])
 
 
-def _why_no_copies(item: Worktree) -> str:
+def _why_no_copies(item: Listed) -> str:
     return "" if item["gone"] else str(item["watch"]["copies"])
 
 
@@ -124,47 +147,133 @@ def _trees(here: Checkout) -> set[str]:
     return {f"wt:{checkout_ids.lookup(one, 'worktree')}" for one in checkout.every(here.outer.common_dir)}
 
 
-def _print(context: Context, found: Overview, here: Checkout | None, writers: Sequence[status_agents.Row]) -> None:
-    for items in (found.claims, found.worktrees):
-        items.sort(key=lambda one: (one["worktree"] != found.tree, one["namespace"] != found.namespace))
-    shared = found.machines is None and _is_shared(context, here)
-    if found.claims:
-        places = {item["worktree"]: output.place(item["root"], context.env) for item in found.worktrees}
-        output.claims_table(
-            found.claims,
-            lambda one: places.get(one["worktree"], one["worktree"]) or f"shared: {one['namespace']}",
-            found.now,
-            lambda one: status_agents.task_of(one, writers),
+def _is_deleted(item: Listed) -> bool:
+    """Is it gone from a repository that is still there? Then the hub is about to end its claims."""
+    return os.path.isdir(item["repository"]) and not os.path.lexists(repo_paths.from_wire(item["root"]))
+
+
+def _rows(
+    worktrees: Sequence[Worktree], writers: Mapping[str, Writers], roots_with_losses: Collection[str]
+) -> list[dict[str, Any]]:
+    """One for each worktree, the most urgent first. One that was deleted gets a row only for its claims or commits."""
+    worktrees = [
+        worktree for worktree in worktrees if worktree.root in writers or worktree.is_gone or worktree.branch.ahead
+    ]
+    names = worktree_rows.short_names({worktree.root for worktree in worktrees})
+    rows = []
+    for worktree in worktrees:
+        is_gone = worktree.is_gone or worktree.root not in writers
+        agents, is_slow = Writers([]) if is_gone else writers[worktree.root]
+        conflicts = worktree.listed["conflicts"] if worktree.listed else []
+        has_losses = worktree.root in roots_with_losses
+        rows.append(
+            {
+                "worktree": worktree.listed["worktree"] if worktree.listed else "",
+                "root": repo_paths.to_wire(repo_paths.from_bytes(os.fsencode(worktree.root))),
+                "name": names[worktree.root],
+                "branch": os.fsencode(worktree.branch.branch).decode("utf-8", "replace"),
+                "gone": is_gone,
+                "slow": is_slow,
+                "agents": agents,
+                "conflicts": conflicts,
+                **worktree_rows.summary(worktree.branch, agents, conflicts=bool(conflicts), losses=has_losses),
+            }
         )
-    elif not any(machine["claims"] for machine in found.machines or ()):
-        by = " by agents of this machine" if shared else ""
-        output.result(f"nothing is claimed{by}. Agents claim files by editing them")
-    if found.machines is not None:
-        team.show_other_machines(found.machines, found.now)
-    elif shared:
-        output.message("note: what is claimed on other machines: synapse-git status --all-hosts")
-    claimed = {found.tree, *(one["worktree"] for one in found.claims)}
-    if shown := [item for item in found.worktrees if item["worktree"] in claimed or _matters(item)]:
-        _print_worktrees(context, shown, found.tree)
-        for edit in (one for item in shown for one in item["foreign_edits"]):
-            output.result(f"\n{texts.span(found.now - edit['at'])} ago {log.foreign_edit(edit)}")
-        _print_conflicts(found.worktrees)
-        if (
-            here
-            and not found.claims
-            and any(_lacks_agent_hooks(item) for item in shown if item["worktree"] == found.tree)
-        ):
-            output.result(f"\n{agent_setup.next_step(here.root, context.env)}")
-    elif here and not here.installed():
+    return worktree_rows.by_urgency(rows)
+
+
+# ---- for people ----
+
+
+def _print(context: Context, overview: Overview, here: Checkout | None, warnings: Sequence[str]) -> None:
+    reader, width = Reader.of(context), columns.output_width()
+    listed = [item for item in overview.listed if item["worktree"] in overview.names]
+    failures = list(worktree_table.failed_landings(overview.rows))
+    # A warning names a failed branch that has no worktree.
+    told = tuple(f"{texts.said(row['branch'])} did not land " for row in overview.rows)
+    attention = [
+        *_questions(overview.rows, reader),
+        *(f"{what}{' ' if len(what + way) < width else _NEXT_LINE}{way}" for what, way in failures),
+        *_conflicts(overview.rows),
+        *(
+            f"{texts.span(overview.now - edit['at'])} ago {log_lines.foreign_edit(edit, reader)}"
+            for item in listed
+            for edit in item["foreign_edits"]
+        ),
+        *(f"warning: {warning}" for warning in warnings if not warning.startswith(told)),
+    ]
+    for section in filter(None, (_table(overview, reader, width, here), attention)):
+        output.result("\n".join(section) + "\n")
+    _print_claims(context, overview, here, reader, width)
+    for offer in context.query("/v2/resources", namespace=overview.namespace if here else "").document["resources"]:
+        output.result(output.offer(offer))
+    for line in status_worktrees.checks(listed, overview.names, overview.tree if here else ""):
+        output.result(line)
+    own = next((item for item in listed if item["worktree"] == overview.tree), None)
+    if here and own and not overview.claims and status_worktrees.lacks_agent_hooks(own):
+        output.result(agent_setup.next_step(here.root, context.env))
+    elif here and not listed and not here.installed():
         output.result("commits are not checked here yet: synapse-git install")
-    for one in context.query("/v2/resources", namespace=found.namespace if here else "").document["resources"]:
-        output.result(f"\n{output.offer(one)}")
     if here:
         _warn_of_no_owner(here)
 
 
-def _lacks_agent_hooks(item: Worktree) -> bool:
-    return worktree_setup.GUARD in item["layers"] and not item["tools"]
+def _table(overview: Overview, reader: Reader, width: int, here: Checkout | None) -> list[str]:
+    def marked(row: Mapping[str, Any]) -> Mapping[str, Any]:
+        is_here = row["worktree"] == overview.tree if overview.tree else bool(here and row["root"] == here.outer.root)
+        return {**row, "name": row["name"] + (" (gone)" if row["gone"] else " (here)" * is_here)}
+
+    rows = worktree_table.rows_of([marked(row) for row in overview.rows])
+    lines = worktree_table.lay_out(rows, reader, width) if rows else []
+    return [columns.GAP.join(cells.values()).rstrip() for cells in lines]
+
+
+def _questions(rows: Sequence[Mapping[str, Any]], reader: Reader) -> list[str]:
+    names = dict.fromkeys(agent["name"] for row in rows for agent in row["agents"] if agent["asks"])
+    return [f"{reader.name(name)} waits for {reader.whose('you')} yes: synapse-git allow" for name in names]
+
+
+def _conflicts(rows: Sequence[Mapping[str, Any]]) -> list[str]:
+    names = {row["worktree"]: texts.said(row["branch"]) or row["name"] for row in rows if row["worktree"]}
+    lines = set()
+    for row in rows:
+        for conflict in row["conflicts"]:
+            pair = sorted((names[row["worktree"]], names.get(conflict["with"], "the main branch")))
+            files = output.listed([*map(repo_paths.from_wire, conflict["paths"])], most=3)
+            lines.add(f"{' and '.join(pair)} conflict in {files}. See: synapse-git conflicts")
+    return sorted(lines)
+
+
+def _print_claims(context: Context, overview: Overview, here: Checkout | None, reader: Reader, width: int) -> None:
+    """A table of those that somebody made by hand, and a line for what each agent holds here by having edited it."""
+    claims = sorted(
+        overview.claims,
+        key=lambda claim: (claim["worktree"] != overview.tree, claim["namespace"] != overview.namespace),
+    )
+    is_shared = overview.machines is None and _is_shared(context, here)
+    if by_hand := [claim for claim in claims if not claim["task_id"].startswith(AUTOMATIC)]:
+        output.claims_table(
+            [claim | {"owner": reader.name(claim["owner"])} for claim in by_hand],
+            lambda claim: _where(claim, overview.names),
+            overview.now,
+            width,
+        )
+        output.result("")
+    for claim in claims:
+        if claim["task_id"].startswith(AUTOMATIC) and (not here or claim["worktree"] in (overview.tree, "")):
+            output.result(columns.cut(f"held by {reader.name(claim['owner'])}: {output.paths(claim, most=3)}", width))
+    if not claims and not any(machine["claims"] for machine in overview.machines or ()):
+        by = " by agents of this machine" if is_shared else ""
+        output.result(f"nothing is claimed{by}. Agents claim files by editing them")
+    if overview.machines is not None:
+        team.show_other_machines(overview.machines, overview.now)
+    elif is_shared:
+        output.message("note: what is claimed on other machines: synapse-git status --all-hosts")
+
+
+def _where(claim: Mapping[str, Any], names: Mapping[str, str]) -> str:
+    worktree: str = claim["worktree"]
+    return names.get(worktree, worktree) if worktree else f"shared: {claim['namespace']}"
 
 
 def _is_shared(context: Context, here: Checkout | None) -> bool:
@@ -189,114 +298,6 @@ def _warn_of_no_owner(here: Checkout) -> None:
         output.message(f"note: there is no team {shared} yet, so claims count on this machine only. Start it: {typed}")
 
 
-def _matters(item: Worktree) -> bool:
-    """Is anybody in the worktree, or are our hooks? What was removed or left long ago does not matter."""
-    return not item["gone"] and bool(item["agents"] or item["layers"] or item["displaced"])
-
-
-# ---- worktrees as they are now ----
-
-
-def _as_they_stand(context: Context, known: Sequence[dict[str, Any]]) -> list[dict[str, Any]]:
-    """What the hub was told, with hooks, tools and branch as they are now.
-
-    ``gone``: does it stand there no more? ``displaced``: why hooks that were installed do not run. ``tools``: the
-    coding agents that ask before they edit.
-    """
-    env = context.env
-    updated = []
-    for item in known:
-        root = _standing(item)
-        layers = [layer for layer in item["layers"] if layer not in (worktree_setup.GUARD, TOOLS)]
-        now = worktree_setup.hooks(root, env) if root else worktree_setup.Hooks(False, "")
-        displaced = now.wrong if root and not now.active and worktree_setup.GUARD in item["layers"] else ""
-        # Without our hooks no edit is judged, whoever asks.
-        asking = agent_setup.asking(root, env) if now.active or displaced else []
-        layers = [worktree_setup.GUARD] * now.active + [TOOLS] * bool(asking) + layers
-        updated.append(
-            {
-                **item,
-                "agents": agent_names.at_work(item["agents"], env),
-                "layers": layers,
-                "branch": checkout.branch(checkout.at(root)) if root else item["branch"],
-                "gone": not root,
-                "displaced": displaced,
-                "tools": asking,
-            }
-        )
-    return updated
-
-
-def _is_deleted(item: Worktree) -> bool:
-    """Is it gone from a repository that is still there? Then the hub is about to end its claims."""
-    return os.path.isdir(item["repository"]) and not os.path.lexists(repo_paths.from_wire(item["root"]))
-
-
-def _standing(item: Worktree) -> str:
-    """Where the worktree stands, '' if it is gone: nothing is there, or another one."""
-    root = repo_paths.from_wire(item["root"])
-    if not os.path.isfile(f"{checkout.at(root)}/HEAD"):
-        return ""
-    try:
-        found = checkout_ids.lookup(checkout.at(root), "worktree")
-    except CheckoutError:
-        return root
-    return "" if found and item["worktree"] != f"wt:{found}" else root
-
-
-# ---- for people ----
-
-
-def _print_worktrees(context: Context, known: Sequence[Worktree], tree: str) -> None:
-    rows = [
-        (
-            output.place(item["root"], context.env) + (" (here)" if item["worktree"] == tree else ""),
-            item["branch"],
-            _checked_by(item),
-            ", ".join(item["agents"]),
-        )
-        for item in known
-    ]
-    output.result("")
-    output.table(("WORKTREE", "BRANCH", "CHECKED BY", "IN IT"), rows)
-    for item in known:
-        root = repo_paths.from_wire(item["root"])
-        shown, install = repo_paths.show(root), f"synapse-git -C {texts.shell(root)} install"
-        if item["gone"]:
-            how = "is another checkout now" if os.path.isdir(root) else "is gone"
-            output.result(f"\n{shown} {how}. Claims in the one that was there: synapse-git release -t TASK")
-        if item["displaced"]:
-            output.result(f"\nthe hooks in {shown} do not run: {item['displaced']}\ndo: {install}")
-
-
-def _print_conflicts(known: Sequence[Worktree]) -> None:
-    names = {item["worktree"]: item["branch"] or os.path.basename(repo_paths.from_wire(item["root"])) for item in known}
-    lines = set()
-    for tree, one in ((item["worktree"], one) for item in known for one in item["conflicts"]):
-        pair = sorted((names[tree], names.get(one["with"], "the main branch")))
-        files = output.listed([*map(repo_paths.from_wire, one["paths"])], most=3)
-        lines.add(f"\n{' and '.join(map(repo_paths.show, pair))} conflict in {files}. See: synapse-git conflicts")
-    for line in sorted(lines):
-        output.result(line)
-
-
-def _checked_by(item: Worktree) -> str:
-    if item["gone"]:
-        return ""
-    watch, names = (
-        item.get("watch") or {},
-        {worktree_setup.GUARD: "Git hooks", TOOLS: f"tools ({', '.join(item['tools'])})"},
-    )
-    if watch.get("reason"):
-        names[WATCHER] = f"watcher ({watch['state']}: {watch['reason']})"
-    layers = [str(names.get(layer, layer)) for layer in item["layers"]]
-    if not layers:
-        return "nothing: displaced" if item["displaced"] else "nothing: synapse-git install"
-    if WATCHER not in item["layers"] and watch.get("reason") and item["agents"]:
-        layers.append(f"no watcher: {watch['reason']}")
-    return ", ".join(layers)
-
-
 # ---- one task ----
 
 
@@ -312,7 +313,7 @@ def _show_task(context: Context, task: str) -> None:
     place = worktree_setup.root_of(context, claim["worktree"]) or claim["worktree"] or "all worktrees of the project"
     rows = [
         ("task", claim["task_id"]),
-        ("agent", claim["owner"] + (f", as {claim['host']} said" if "host" in claim else "")),
+        ("agent", Reader.of(context).name(claim["owner"]) + (f", as {claim['host']} said" if "host" in claim else "")),
         ("until", f"{output.until(claim, now)} ({texts.span(claim['lease_expires_at'] - now)} left)"),
         ("status", claim["status"]),
         ("note", claim["note"]),
@@ -325,7 +326,7 @@ def _show_task(context: Context, task: str) -> None:
     paths = [*map(repo_paths.show, spelled)] or [output.paths(claim)]
     lines += ["paths:", *(f"  {path}" for path in paths)]
     if board["notes"]:
-        lines += ["notes:", *(f"  {log.note(one, now)}" for one in board["notes"])]
+        lines += ["notes:", *(f"  {log_lines.note(one, now)}" for one in board["notes"])]
     context.answer(claim, "\n".join(lines))
 
 
@@ -344,9 +345,9 @@ _SCREENS = ("DISPLAY", "WAYLAND_DISPLAY", "BROWSER")
 @command()
 @click.option("--no-browser", is_flag=True, help="Only print the link.")
 def web(context: Context, no_browser: bool) -> None:
-    """Show in your browser who works on what, as it happens.
+    """Show in your browser who works on what, with their turns and diffs.
 
-    The link works once, within ten minutes, and only for you. The page goes when it is closed.
+    The link works once, within ten minutes, and only for you. The server stops when you close the page.
 
     \b
       synapse-git web               # open the page

@@ -5,128 +5,140 @@ from __future__ import annotations
 import os
 from collections.abc import Mapping, Sequence
 from contextlib import closing
-from typing import Any
+from typing import Any, NamedTuple
 from urllib.parse import quote
 
 from synapse_git.agents import agent_names, agent_states, pending_calls
-from synapse_git.base import repo_paths, texts
-from synapse_git.base.constants import AUTOMATIC
-from synapse_git.base.errors import SynapseError
+from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS
+from synapse_git.base.errors import CheckoutError, HubUnreachable, SynapseError
 from synapse_git.cli.common import output
 from synapse_git.cli.common.context import Context
+from synapse_git.cli.status_worktrees import Worktree
 from synapse_git.client import hub_client
 from synapse_git.history import location
+from synapse_git.repo import uncommitted
+from synapse_git.views import side_by_side, worktree_rows
 
-Row = dict[str, Any]
-_MAX_TASK_WIDTH = 24
 _NO_LINES = {"files": 0, "added": 0, "removed": 0}
+# How long to wait for the hub to record a repository with several worktrees. It gives up on a slow one before that.
+_SYNC_PATIENCE_S = 3.0
+
+# By writer: `{files, added, removed}`.
+Lines = Mapping[str, Mapping[str, int]]
 
 
-def find(context: Context, worktrees: Sequence[Mapping[str, Any]]) -> list[Row]:
-    """`{name, worktree, prompt, state, asks, files, added, removed}` for each writer in each worktree.
+class Writers(NamedTuple):
+    """Those of one worktree, as `{name, prompt, state, asks, work}`. ``is_slow``: their lines were not counted."""
 
-    Left out are agents of which nothing is known but the name, and the person where no agent is listed.
-    """
+    agents: list[dict[str, Any]]
+    is_slow: bool = False
+
+
+def find(context: Context, worktrees: Sequence[Worktree]) -> dict[str, Writers]:
+    """By root, for those that exist. Left out are agents of which nothing is known but the name."""
     states = agent_states.read(context.hub)
     calls = pending_calls.awaited(context.hub)
-    standing = [item for item in worktrees if not item["gone"]]
-    lines = _lines(context, standing)
-    roots = [_root(item) for item in standing]
-    rows = []
-    for item in standing:
-        changed = lines.get(item["worktree"], {})
-        asking = [call for call in calls if call.worktree(roots) == _root(item)]
-        names = {name for name in item["agents"] if states.of(name).state and agent_names.SUBAGENT not in name}
+    standing = [worktree for worktree in worktrees if not worktree.is_gone]
+    roots = [worktree.root for worktree in standing]
+    lines: dict[str, Lines | None] = {}
+    for repository in {worktree.repository for worktree in standing}:
+        lines |= _lines(context, [worktree for worktree in standing if worktree.repository == repository])
+    writers = {}
+    for worktree in standing:
+        changed = lines.get(worktree.root, {})
+        if changed is None:  # deleted, but Git still lists it
+            continue
+        asking = [call for call in calls if call.worktree(roots) == worktree.root]
+        present = worktree.listed["agents"] if worktree.listed else ()
+        names = {name for name in present if states.of(name).state and agent_names.SUBAGENT not in name}
         names |= changed.keys() | {call.agent for call in asking}
-        for name in sorted(names, key=lambda name: (name == "you", len(name), name)) if names - {"you"} else ():
-            rows.append(
-                {
-                    "name": name,
-                    "worktree": item["worktree"],
-                    "prompt": states.of(name).task,
-                    "state": states.of(name).state,
-                    "asks": [call.id for call in asking if call.agent == name],
-                    **changed.get(name, _NO_LINES),
-                }
-            )
+        agents = [
+            {
+                "name": name,
+                "prompt": states.of(name).task,
+                "state": states.of(name).state,
+                "asks": [call.id for call in asking if call.agent == name],
+                "work": changed.get(name, _NO_LINES),
+            }
+            for name in names
+        ]
+        writers[worktree.root] = Writers(worktree_rows.agents_by_urgency(agents), is_slow=worktree.root not in lines)
+    return writers
+
+
+def documents(worktrees: Sequence[Worktree], writers: Mapping[str, Writers]) -> list[dict[str, Any]]:
+    """`{name, worktree, prompt, state, asks, files, added, removed}`. The person is listed only beside an agent."""
+    rows = []
+    for worktree in worktrees:
+        agents = writers[worktree.root].agents if worktree.root in writers and not worktree.is_gone else []
+        if worktree.listed and any(agent["name"] != "you" for agent in agents):
+            for agent in agents:
+                about = {key: value for key, value in agent.items() if key != "work"}
+                rows.append({**about, "worktree": worktree.listed["worktree"], **agent["work"]})
     return rows
 
 
-def show(rows: Sequence[Row], places: Mapping[str, str]) -> None:
-    """``places``: where each worktree is, by its id."""
-    if not rows:
-        return
-    several = len({row["worktree"] for row in rows}) > 1
-    cells = [
-        (
-            texts.said(row["name"]),
-            "asks you" if row["asks"] else row["state"],
-            f"+{row['added']} -{row['removed']} in {row['files']} file{'s' * (row['files'] != 1)}"
-            if row["files"]
-            else "",
-            *([places[row["worktree"]]] if several else []),
-            texts.said(row["prompt"], most=None),
-        )
-        for row in rows
-    ]
-    output.table(("AGENT", "STATE", "UNCOMMITTED", *(["WHERE"] if several else []), "ASKED TO"), cells)
-    for name in dict.fromkeys(row["name"] for row in rows if row["asks"]):
-        output.result(f"{texts.said(name)} waits for your yes: synapse-git allow")
-    output.result("")
+def _lines(context: Context, worktrees: Sequence[Worktree]) -> Mapping[str, Lines | None]:
+    """By root, in one repository: None for a worktree that is deleted, and nothing for one that is slow."""
+    repository, roots = worktrees[0].repository, [worktree.root for worktree in worktrees]
+    folder = location.folder(context.env, repository)
+    try:
+        if repository and location.exists(folder) and (recorded := _from_history(context, folder, worktrees)):
+            return recorded
+    except SynapseError as error:
+        output.message(f"note: uncommitted lines cannot be counted: {error}")
+    return side_by_side.read_each(roots, _from_git) if len(roots) > 1 else {roots[0]: {}}
 
 
-def task_of(claim: Mapping[str, Any], rows: Sequence[Row]) -> str:
-    """An automatic claim has no name, so it goes by the first words of its agent's prompt. Else ''."""
-    if not claim["task_id"].startswith(AUTOMATIC):
-        return ""
-    session = claim["owner"].partition(agent_names.SUBAGENT)[0]
-    prompt = next((row["prompt"] for row in rows if row["name"] == session), "")
-    shown = texts.said(prompt, most=None)
-    return shown if len(shown) <= _MAX_TASK_WIDTH else shown[: _MAX_TASK_WIDTH - 1].rstrip() + "…"
-
-
-def _lines(context: Context, worktrees: Sequence[Mapping[str, Any]]) -> dict[str, dict[str, Row]]:
-    """By worktree and writer."""
-    found: dict[str, dict[str, Row]] = {}
-    for repository in {item["repository"] for item in worktrees} - {""}:
-        folder = location.folder(context.env, repository)
-        if location.exists(folder):
-            try:
-                found |= _lines_in(context, folder, [item for item in worktrees if item["repository"] == repository])
-            except SynapseError as error:
-                output.message(f"note: uncommitted lines cannot be counted: {error}")
-    return found
-
-
-def _lines_in(context: Context, folder: str, worktrees: Sequence[Mapping[str, Any]]) -> dict[str, dict[str, Row]]:
+def _from_history(context: Context, folder: str, worktrees: Sequence[Worktree]) -> dict[str, Lines | None]:
+    """Empty if the history is behind, and has no agent's work that would be worth catching up for."""
     # These take long to import, and a repository without a history does not need them.
     from synapse_git.changes import work_summary
     from synapse_git.history import upkeep
-    from synapse_git.history.recover import Archive
     from synapse_git.history.store import Store
 
+    def count(root: str) -> Lines | None:
+        if not os.path.lexists(f"{root}/.git"):
+            return None
+        return {
+            name: {"files": len(summary.files), "added": summary.added, "removed": summary.removed}
+            for name, summary in work_summary.by_writer(store, os.path.realpath(root)).items()
+        }
+
     with closing(Store(folder)) as store:
-        occupied = any(item["agents"] for item in worktrees)
-        if not occupied and not any(one.agents for one in upkeep.owners(store)):
-            return {}
-        recorded = [_is_recorded(context, _root(item)) for item in worktrees]
+        is_occupied = any(worktree.listed and worktree.listed["agents"] for worktree in worktrees)
         # Catching up gives every change to the person, so it must not run while an agent may be in a call.
-        if not occupied and not any(recorded):
-            Archive(store, worktrees[0]["repository"]).catch_up()
-        found: dict[str, dict[str, Row]] = {}
-        for item in worktrees:
-            found[item["worktree"]] = {
-                name: {"files": len(one.files), "added": one.added, "removed": one.removed}
-                for name, one in work_summary.by_writer(store, _root(item)).items()
-            }
-        return found
+        if not _is_recorded(context, worktrees) and not is_occupied:
+            if not any(writer.agents for writer in upkeep.owners(store)):
+                return {}
+            from synapse_git.history.recover import Archive
+
+            Archive(store, worktrees[0].repository).catch_up()
+        return side_by_side.read_each([worktree.root for worktree in worktrees], count)
 
 
-def _is_recorded(context: Context, root: str) -> bool:
-    """If the hub records that checkout, it brings its history up to date."""
-    answer = hub_client.ask_running(context.hub, f"/v2/history?root={quote(os.fsencode(root))}")
-    return bool(answer and answer.document["recording"])
+def _is_recorded(context: Context, worktrees: Sequence[Worktree]) -> bool:
+    """If the hub records one of a repository's worktrees, it brings the history of all up to date."""
+    patience_s = _SYNC_PATIENCE_S if len(worktrees) > 1 else CLIENT_DEADLINE_SECONDS
+    for worktree in worktrees:
+        try:
+            target = f"/v2/history?root={quote(os.fsencode(worktree.root))}"
+            answer = hub_client.ask_running(context.hub, target, patience_s)
+        except HubUnreachable:
+            output.message("note: recording is slow just now, so the latest changes may be missing")
+            return True
+        if answer and answer.document["recording"]:
+            return True
+    return False
 
 
-def _root(item: Mapping[str, Any]) -> str:
-    return os.path.realpath(os.fsdecode(repo_paths.to_bytes(repo_paths.from_wire(item["root"]))))
+def _from_git(root: str) -> Lines | None:
+    """Nothing records this repository, so no agent is at work in it. Only files are counted."""
+    if not os.path.lexists(f"{root}/.git"):
+        return None
+    try:
+        changed = uncommitted.ask(root, ["status", "--porcelain", "-z", "--no-renames", "--untracked-files=all"])
+    except CheckoutError as error:
+        output.message(f"note: uncommitted files cannot be counted: {error}")
+        return {}
+    return {"you": _NO_LINES | {"files": changed.count(b"\0")}} if changed else {}

@@ -6,21 +6,31 @@ import os
 import time
 from collections.abc import Mapping
 from contextlib import closing
+from typing import NamedTuple
 
 from synapse_git.agents import agent_tasks, pending_calls, running_calls, unchecked_calls
 from synapse_git.base import repo_paths, texts
+from synapse_git.cli.common.context import Context
 from synapse_git.history import location
 from synapse_git.landing import state as landing_state
 from synapse_git.repo import checkout, guard_settings
 from synapse_git.repo.checkout import Checkout
+from synapse_git.views.reader import Reader
 
 _MAX_LOSSES = 5
 
 
-def find(here: Checkout | None, env: Mapping[str, str]) -> list[str]:
+class Warnings(NamedTuple):
+    texts: list[str]
+    roots_with_losses: frozenset[str] = frozenset()
+
+
+def find(context: Context, here: Checkout | None) -> Warnings:
     """For the repository of ``here``; without one, for this machine."""
+    env = context.env
+    of_history = _of_history(here, env, Reader.of(context)) if here else Warnings([])
     found = guard_settings.read(here).problems if here else []
-    found += _of_history(here, env) if here else []
+    found += of_history.texts
     found += landing_state.unattended_failures(here) if here else []
     for stored in (agent_tasks, pending_calls, running_calls, unchecked_calls):
         found += stored.refusals(env)
@@ -31,14 +41,14 @@ def find(here: Checkout | None, env: Mapping[str, str]) -> list[str]:
                 f"{calls} not checked in {repo_paths.show(one.root)}, "
                 f"the last one {texts.span(time.time() - one.at)} ago: {texts.said(one.why, most=None)}"
             )
-    return found
+    return of_history._replace(texts=found)
 
 
-def _of_history(here: Checkout, env: Mapping[str, str]) -> list[str]:
+def _of_history(here: Checkout, env: Mapping[str, str], reader: Reader) -> Warnings:
     """Recent losses, and work that is too large to be copied."""
     folder = location.folder(env, here.outer.common_dir)
     if not location.exists(folder):
-        return []
+        return Warnings([])
     from synapse_git.history import damage, losses, upkeep
     from synapse_git.history.store import FileSet, HistoryError, Store
 
@@ -47,10 +57,10 @@ def _of_history(here: Checkout, env: Mapping[str, str]) -> list[str]:
             lost = losses.recent(store)
             pending = [store.files(one.id, FileSet.PENDING_NOT_IGNORED) for one in store.worktrees()]
     except HistoryError as error:
-        return [str(error)]
+        return Warnings([str(error)])
     found = [
-        f"{texts.span(time.time() - one.at)} ago {' or '.join(one.writer.agents) or 'somebody'} took away work of "
-        f"{' and '.join(name or 'yours' for name in one.victims)} in {one.files()}. {one.way_back()}"
+        f"{texts.span(time.time() - one.at)} ago {reader.name(one.writer.name)} took away "
+        f"{reader.work_of(one.victims)} in {one.files()}. {one.way_back()}"
         for one in lost[:_MAX_LOSSES]
     ]
     if len(lost) > _MAX_LOSSES:
@@ -64,7 +74,7 @@ def _of_history(here: Checkout, env: Mapping[str, str]) -> list[str]:
         found.append(
             f"too large to be copied, so it could not be recovered: {texts.few([*map(repo_paths.show, large)])}"
         )
-    return found
+    return Warnings(found, frozenset(loss.root for loss in lost))
 
 
 def _same_repository(root: str, here: Checkout) -> bool:

@@ -11,6 +11,7 @@ from synapse_git.cli import log
 from synapse_git.cli.common import output
 from synapse_git.cli.common.command import command
 from synapse_git.cli.common.context import Context
+from synapse_git.cli.log_story import Story
 from synapse_git.repo.checkout import Checkout
 
 # How long to wait for the hub to start its watcher, and how often to look.
@@ -24,12 +25,12 @@ def watch(context: Context) -> None:
     position = str(context.query("/v2/claims", limit="1").document["seq"])
     if not context.json and (here := context.checkout_if_any):
         _tell_state(context, here.outer)
-    words = log.by_repository(context, everywhere=False)
+    story = Story(context, everywhere=False)
     for event in log.follow(context, position):
         if context.json:
             output.structure(with_former_keys(event))
-        elif line := words(event):
-            output.result(line)
+        elif line := story.of_new_event(event):
+            output.result(str(line))
         output.flush()
 
 

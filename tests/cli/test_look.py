@@ -22,13 +22,13 @@ def held(place: Box) -> Box:
 def test_status_lists_claims_and_worktrees(held: Box) -> None:
     """Plain aligned text without a terminal: who, what, until when, where; what covers each worktree."""
     out = held.synapse("status").out
-    claims, worktrees = out.split("\n\n")
+    worktrees, claims, checks = out.split("\n\n")
     assert claims.splitlines()[0].split() == ["TASK", "AGENT", "PATHS", "UNTIL", "WHERE", "NOTE"]
     assert claims.splitlines()[1].startswith("login  ana    src    ")
     assert "new flow" in claims
-    assert worktrees.splitlines()[0].split() == ["WORKTREE", "BRANCH", "CHECKED", "BY", "IN", "IT"]
+    assert worktrees.splitlines()[0].split() == ["WORKTREE", "BRANCH"]
     assert "repo (here)" in worktrees
-    assert "nothing: synapse-git install" in worktrees
+    assert "nothing: synapse-git install" in checks
     assert "\x1b" not in out
 
 
@@ -39,7 +39,7 @@ def test_status_json_has_claims_and_worktrees_and_all_pages(held: Box) -> None:
     for number in range(101):
         hub_client.command(held.env, "/v2/claim", {**body, "task_id": f"t{number}", "paths": [f"docs/{number}"]})
     found = held.synapse("status", "--json").json()
-    assert set(found) == {"agents", "claims", "worktrees", "warnings"}
+    assert set(found) == {"agents", "branches", "claims", "worktrees", "warnings"}
     assert len(found["claims"]) == 102
     (worktree,) = found["worktrees"]
     assert (worktree["root"], worktree["branch"], worktree["layers"]) == (str(held.cwd), "main", [])
@@ -184,7 +184,8 @@ def test_status_is_about_this_repository(held: Box) -> None:
     (claim,) = held.synapse("--json", cwd=far).json()["claims"]
     assert claim["task_id"] == "search"
     lines = held.synapse("status", "--all", cwd=far).out.splitlines()
-    assert lines[1].startswith("search"), "what is nearest stands first"
+    assert lines[1].startswith("far (here)"), "what is nearest stands first"
+    assert [line.split()[0] for line in lines if line.startswith(("search", "login"))] == ["search", "login"]
 
 
 def test_status_watch_shows_it_again(held: Box) -> None:

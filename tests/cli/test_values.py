@@ -9,8 +9,10 @@ import pytest
 from hypothesis import strategies as st
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.cli import log
+from synapse_git.cli import log_lines
 from synapse_git.cli.common import command, output
+from synapse_git.cli.log_narrator import Narrator
+from synapse_git.views.reader import Reader
 from synapse_hub.core import events
 
 
@@ -90,7 +92,7 @@ _BEN = {"agent": "ben", "worktree": "wt:1", "namespace": "n", "paths": ["src/a"]
             {"kind": "claim_granted", "claim": _CLAIM | {"paths": [], "note": "all\n"}, "cause": "taken_over"},
             'ana took over the whole worktree (task login, epoch 3): "all\\n"',
         ),
-        ({"kind": "lease_extended", "task_id": "login", "lease_expires_at": 0.0}, "work on task login: until"),
+        ({"kind": "lease_extended", "task_id": "login", "lease_expires_at": 0.0}, "task login now runs until"),
         ({"kind": "claim_released", "task_id": "login", "by": "ana"}, "ana released task login"),
         ({"kind": "lease_expired", "task_id": "login", "owner": "ana"}, "the claim of ana on task login expired"),
         (
@@ -139,15 +141,15 @@ _BEN = {"agent": "ben", "worktree": "wt:1", "namespace": "n", "paths": ["src/a"]
 def test_each_kind_of_event_is_a_line_for_people(event: dict[str, object], said: str) -> None:
     """The log names who, what and against whom; a kind unknown to this version is printed as it is."""
     at = 1_700_000_000.0
-    line = log.in_words({"at": at, **event})
+    line = str(Narrator(Reader("ana@laptop"), amends=False).tell({"at": at, **event}))
     assert line.startswith(time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(at)) + "  " + said)
 
 
 def test_every_kind_of_event_has_words_for_people() -> None:
     """None is printed as it lies in the journal."""
-    assert set(log.WORDS) == set(events.KINDS)
+    assert set(log_lines.WORDS) == set(events.KINDS)
 
 
 def test_bookkeeping_is_not_shown_to_people() -> None:
     """Kept answers are of no interest to a reader of the log."""
-    assert log.in_words({"at": 0.0, "kind": "command_answered"}) == ""
+    assert log_lines.in_words({"at": 0.0, "kind": "command_answered"}, Reader()) == ""

@@ -16,6 +16,7 @@ from synapse_git.client import hub_client
 from tests import browser
 from tests.box import PROGRAMS, Box
 from tests.cli.test_views import fetch, link
+from tests.shop import as_person
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.waiting import until
 
@@ -100,7 +101,7 @@ def test_status_tells_task_state_and_lines(shop):
         "you": ["", 1, 1, 0],
     }
     text = shop.done("synapse-git", "status")
-    assert f"claude-1 working +2 -1 in 1 file Repair the login {MARKUP}" in " ".join(text.split())
+    assert "claude-1 working +2 -1 in 1 file Repair the login <img src=x" in " ".join(text.split())
     assert "the menu" in text and "\x1b" not in text
 
 
@@ -112,6 +113,11 @@ def test_only_the_page_gets_a_diff_and_never_of_ignored_or_hidden_files(shop):
     assert fetch(target)[0] == 403
     patch = json.loads(fetch(target, Cookie=cookie)[2])["patch"]
     assert "+a = 2" in patch and "secret" not in patch and "start = 1" not in patch
+    for part in ("1", "branch"):
+        patch = json.loads(fetch(f"{target}&part={part}", Cookie=cookie)[2])["patch"]
+        assert "+a = 2" in patch and "secret" not in patch
+    assert "no turn 7" in json.loads(fetch(f"{target}&part=7", Cookie=cookie)[2])["problem"]
+    assert "neither" in json.loads(fetch(f"{target}&part=--all", Cookie=cookie)[2])["problem"]
     assert json.loads(fetch(target.replace("wt:", "wt:0"), Cookie=cookie)[2])["patch"] == ""
 
 
@@ -120,21 +126,26 @@ def test_the_page_shows_tasks_diffs_and_losses_as_text(shop, tmp_path):
     with browser.opened(link(shop), tmp_path) as page:
         page.wait_for("1 at work, 1 idle")
         page.wait_for(f"Repair the login {MARKUP}")
-        page.wait_for("claude-1 took away work of yours in notes.txt")
+        page.wait_for("claude-1 took away your work in notes.txt")
         page.wait_for(f"synapse-git recover {shop.cwd}/notes.txt")
-        for key in ("ArrowDown", "Enter", "ArrowDown", "Enter"):
-            page.press(key)
         page.wait_for(f"login = {MARKUP}")
+        page.wait_for("Turn 1")
+        page.press("ArrowRight")
+        page.press("ArrowDown")
+        page.wait_for("undo claude-1 --turn 1")
+        page.wait_for("Ignored files are not shown: .env")
+        assert page.run("document.images.length") == 0 and "secret" not in page.text()
+        page.press("ArrowLeft")
+        page.press("ArrowDown")
         page.wait_for("start = 1")
         names = page.run("[...document.querySelectorAll('.file .name')].map((one) => one.textContent)")
-        assert names == ["src/a.py", "src/menü.py", "src/moved.py"]
-        assert page.run("document.images.length") == 0 and "secret" not in page.text()
+        assert names == ["src/menü.py", "src/moved.py"]
 
 
 def test_the_live_view_shows_a_diff_and_the_losses(shop):
     with live_view(shop) as type_until:
-        shown = type_until("", "Translate")
-        assert "took away work of yours in notes.txt" in shown and "Repair the login" in shown
+        shown = type_until("", "+login = ")
+        assert "took away your work in notes.txt" in shown and "Repair the login" in shown
         shown = type_until("d", "paged:+login")
         assert shown.count("paged:diff --git") == 1
         type_until("l", f"synapse-git recover {shop.cwd}/notes.txt")
@@ -144,8 +155,8 @@ def test_the_live_view_undoes_commits_and_allows_only_after_a_yes(box):
     first, second = two_agents(box)
     first.write("src/a.py", "a = 2\n")
     second.write("src/b.py", "b = 2\n")
-    pending_calls.put(box.env, pending_calls.PendingCall("claude-2", "s2", str(box.cwd), "true\nrm -r docs"))
-    assert "claude-2 waits for your yes" in box.done("synapse-git", "status")
+    pending_calls.put(box.env, pending_calls.PendingCall("claude-1", "s1", str(box.cwd), "true\nrm -r docs"))
+    assert "claude-1 waits for your yes" in as_person(box, "synapse-git status")
     with live_view(box) as type_until:
         type_until("", "needs your yes")
         assert "rm -r docs" in type_until("a", "[y/N]")
@@ -160,8 +171,7 @@ def test_the_live_view_undoes_commits_and_allows_only_after_a_yes(box):
         assert (box.cwd / "src/a.py").read_text() == "a = 2\n"
         type_until("u", "[y/N]")
         type_until("y\n", "Press Enter")
-        type_until("\n", "nothing unfinished")
-        type_until("d", "No uncommitted changes by claude-1")
+        type_until("\n", "Changes by claude-1")
 
         type_until("jc", "[y/N]")
         type_until("y\n", "Message")

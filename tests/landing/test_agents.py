@@ -22,14 +22,14 @@ def session(project, root):
     agent.exit()
 
 
-def test_a_failure_goes_to_the_worktree_s_agent_and_into_status_once_that_is_gone(project):
+def test_a_failure_goes_to_the_worktree_s_agent_and_into_status(project):
     one = project.branch("one")
     project.tests("test ! -e one.txt || { echo one.txt breaks the build; exit 1; }")
     with session(project, one) as agent:
         assert project.land("one").code == 1
         assert "one.txt breaks the build" in agent.run("true").text
-        assert "did not land" not in project.box.synapse("status", cwd=project.root).text
-    assert "one did not land" in project.box.synapse("status", cwd=project.root).text
+        assert "1 ahead, did not land" in project.box.synapse("status", cwd=project.root).text
+    assert project.box.synapse("status", cwd=project.root).text.count("one did not land") == 1
     project.sh("git rm -q one.txt; git commit -qm mend", one)
     assert "did not land" not in project.box.synapse("status", cwd=project.root).text
 

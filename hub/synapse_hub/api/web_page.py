@@ -13,7 +13,7 @@ import os
 import re
 import secrets
 import time
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Mapping
 from contextlib import suppress
 from pathlib import Path
 
@@ -29,13 +29,13 @@ from synapse_hub.api.host import Host
 from synapse_hub.api.listeners import bind, open_listener
 from synapse_hub.hub_config import Place
 from synapse_hub.service.services import Services
+from synapse_hub.threads import in_own_thread
 
 _COOKIE = "synapse-git"
 _LINK_S = 600.0
 # Without a page that is open, the listener stays for a reload, or for another use of the link's browser.
 _UNUSED_S = 300.0
 _HOSTS = re.compile(r"(127\.0\.0\.1|localhost|\[::1\])(:\d+)?")
-_MAX_PATCH_BYTES = 300_000
 _PRIVATE = {
     "Cache-Control": "no-store",
     "Cross-Origin-Resource-Policy": "same-origin",
@@ -100,8 +100,8 @@ class WebPage:
             return self._page() if known else PlainTextResponse(_OLD, 403)
         if path == f"{self._place}live" and known:
             return responses.stream(self._live())
-        if path == f"{self._place}diff" and known:
-            return await self._diff(request.query_params.get("worktree", ""), request.query_params.get("writer", ""))
+        if path in (f"{self._place}diff", f"{self._place}turns") and known:
+            return await self._review(path.removeprefix(self._place), request.query_params)
         return PlainTextResponse(_OLD, 403)
 
     def _knows(self, request: Request) -> bool:
@@ -120,15 +120,22 @@ class WebPage:
         answer.set_cookie(_COOKIE, self._secret, path=self._place, httponly=True, samesite="strict")
         return answer
 
-    async def _diff(self, worktree: str, writer: str) -> Response:
-        """`{patch, cut, problem}`. ``cut``: the patch is longer than a browser shows well."""
+    async def _review(self, what: str, asked: Mapping[str, str]) -> Response:
+        """A ``diff`` is `{patch, cut, note, problem}`, and ``turns`` are `{turns, problem}`. See `review`."""
+        from synapse_git.views import review  # the hub starts sooner without it
+
+        answer: dict[str, object] = {"patch": "", "cut": False, "note": ""} if what == "diff" else {"turns": []}
+        location, writer = await self._services.overview.location(asked.get("worktree", "")), asked.get("writer", "")
         try:
-            patch, problem = await self._services.overview.patch(worktree, writer), ""
+            if location and what == "diff":
+                part = asked.get("part", review.UNCOMMITTED)
+                patch = await in_own_thread(review.patch, os.environ, location.root, writer, part)
+                answer = {"patch": patch.text, "cut": patch.cut, "note": patch.note}
+            elif location:
+                answer = {"turns": await in_own_thread(review.turns_of, os.environ, location.root, writer)}
         except SynapseError as error:
-            patch, problem = b"", texts.said(error, most=None)
-        cut = len(patch) > _MAX_PATCH_BYTES
-        shown = patch[:_MAX_PATCH_BYTES].decode("utf-8", "replace")
-        return JSONResponse({"patch": shown, "cut": cut, "problem": problem}, headers=_PRIVATE)
+            answer["problem"] = texts.said(error, most=None)
+        return JSONResponse({"problem": ""} | answer, headers=_PRIVATE)
 
     async def _live(self) -> AsyncIterator[bytes]:
         self._open_pages += 1

@@ -64,16 +64,14 @@ def table(headings: Sequence[str], rows: Sequence[Sequence[str]]) -> None:
         result("  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip())
 
 
-def claims_table(
-    claims: Sequence[Claim], where: Callable[[Claim], str], now: float, prompt: Callable[[Claim], str] = lambda _: ""
-) -> None:
+def claims_table(claims: Sequence[Claim], where: Callable[[Claim], str], now: float, width: int = 0) -> None:
     """Print a claim a line; ``where`` says in which checkout or on which machine, ``now`` is the hub's time.
 
-    ``prompt``: what to show in place of the task's name, if anything.
+    ``width``: long paths and notes are cut to fit into that many columns, unless it is 0.
     """
-    rows = [
+    rows: list[tuple[str, ...]] = [
         (
-            prompt(one) or texts.task(one["task_id"]).removeprefix("task "),
+            texts.task(one["task_id"]).removeprefix("task "),
             one["owner"],
             paths(one, most=3),
             until(one, now),
@@ -82,7 +80,14 @@ def claims_table(
         )
         for one in claims
     ]
-    table(("TASK", "AGENT", "PATHS", "UNTIL", "WHERE", "NOTE"), rows)
+    headings = ("TASK", "AGENT", "PATHS", "UNTIL", "WHERE", "NOTE")
+    if width:
+        from synapse_git.cli.common import columns  # `claim` starts sooner without it
+
+        cells = [dict(zip(headings, row, strict=True)) for row in (headings, *rows)]
+        widths = columns.fit(cells, headings, {"PATHS": 24, "WHERE": 12, "NOTE": 16}, width)
+        rows = [tuple(columns.cut(row[name], widths[name]) for name in headings) for row in cells[1:]]
+    table(headings, rows)
 
 
 def error(error: SynapseError, *, json: bool) -> None:

@@ -8,6 +8,8 @@ from contextlib import closing
 import msgspec
 
 from synapse_git.agents import agent_names
+from synapse_git.views import refusals
+from synapse_git.views.reader import Reader
 from synapse_hub.core.claim import Claim, TaskKey
 from synapse_hub.core.events import (
     ClaimDenied,
@@ -61,7 +63,11 @@ _KINDS = frozenset(map(kind_of, _TOLD))
 
 
 class Day:
-    def __init__(self) -> None:
+    """``person``: the name under which the person claims."""
+
+    def __init__(self, person: str = "") -> None:
+        self._reader = Reader(person)
+        self._last_refusal: GuardDenied | None = None
         self.seq = 0
         self.held: dict[TaskKey, Span] = {}
         self.over: deque[Span] = deque(maxlen=MOST_SPANS)
@@ -87,8 +93,18 @@ class Day:
                     )
             case _:
                 pass
-        if found := news(event):
-            self.news.append(found)
+        if isinstance(event, GuardDenied):
+            self._drop_first_half(event)
+        if told := news(event, self._reader):
+            self.news.append(told)
+
+    def _drop_first_half(self, refusal: GuardDenied) -> None:
+        """One refused call gets one line, though it may have left two events."""
+        earlier, self._last_refusal = self._last_refusal, refusal
+        if earlier and earlier.agent == refusal.agent and self.news and self.news[-1].at == earlier.at:
+            holders = [holder.owner for holder in earlier.holders]
+            if refusals.is_same_call(refusal.at - earlier.at, holders, refusal.reason_text):
+                self.news.pop()
 
     def _moved_on(self, agent: str) -> None:
         """An agent that does something else is not waiting for what it was refused."""

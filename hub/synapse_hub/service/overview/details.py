@@ -1,27 +1,42 @@
-"""What the overview reads from disk: the agents' tasks and questions, and each checkout's work and losses."""
+"""What the overview reads from disk: the agents' tasks and questions, and each checkout's branch, work and losses."""
 
 from __future__ import annotations
 
+import hashlib
 import os
-from collections.abc import Iterable, Mapping
-from contextlib import closing, suppress
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import closing
 from dataclasses import dataclass, field, replace
-from typing import Any
+from functools import partial
+from typing import Any, NamedTuple
 
 from synapse_git.agents import agent_names, agent_states, pending_calls
 from synapse_git.agents.agent_states import AgentStates
 from synapse_git.agents.pending_calls import PendingCall
-from synapse_git.base import repo_paths
+from synapse_git.base import layout, repo_paths
 from synapse_git.base.errors import SynapseError
 from synapse_git.changes import work_summary
 from synapse_git.changes.work_summary import Summary
 from synapse_git.history import location, losses
 from synapse_git.history.store import Store
 from synapse_git.history.writers import YOU
+from synapse_git.views import branch_states, happenings
+from synapse_git.views.branch_states import BranchState
+from synapse_git.views.happenings import Happening
+from synapse_git.views.reader import Reader
 from synapse_hub.core.events import WorktreeRegistered
 from synapse_hub.service.overview.news import shown_paths
+from synapse_hub.service.overview.refreshed import Refreshed, Source
 
 _MAX_LOSSES = 20
+_MAX_HAPPENINGS = 200
+
+
+class Location(NamedTuple):
+    """Of a worktree. ``repository``: the shared git dir."""
+
+    root: str
+    repository: str
 
 
 @dataclass(frozen=True)
@@ -33,18 +48,25 @@ class CheckoutDetails:
     asking: tuple[PendingCall, ...] = ()
     problem: str = ""
     gone: bool = False
+    branch: BranchState | None = None
 
     @property
     def matters(self) -> bool:
         """Is there something to show even if nobody is at work there?"""
-        return bool(self.losses or self.asking or self.work.keys() - {YOU})
+        is_ahead = self.branch is not None and self.branch.ahead and not self.gone
+        return bool(self.losses or self.asking or self.work.keys() - {YOU} or is_ahead)
 
 
 @dataclass(frozen=True)
 class Details:
-    """``checkouts``: by worktree id. ``person``: the name under which the person claims."""
+    """``checkouts``, ``locations``: by worktree id. ``happenings``: by repository.
+
+    ``person``: the name under which the person claims.
+    """
 
     checkouts: Mapping[str, CheckoutDetails] = field(default_factory=dict)
+    locations: Mapping[str, Location] = field(default_factory=dict)
+    happenings: Mapping[str, Sequence[Happening]] = field(default_factory=dict)
     agents: AgentStates = field(default_factory=AgentStates)
     person: str = ""
 
@@ -53,46 +75,70 @@ class Details:
 
 
 class DetailReader:
-    """Blocks on disks, so call it in a thread; `read` in one at a time."""
+    """Blocks, so call it in a thread, one at a time. It waits only briefly for a checkout that is slow."""
 
     def __init__(self, env: Mapping[str, str]) -> None:
         self._env = env
-        # By root: what was read from the history, and the state of the history's files then.
-        self._cache: dict[str, tuple[object, CheckoutDetails]] = {}
+        self._branches = Refreshed[str, dict[str, BranchState]]()
+        self._happenings = Refreshed[str, list[Happening]]()
+        self._checkouts = Refreshed[Location, CheckoutDetails]()
 
-    def read(self, entries: Iterable[WorktreeRegistered]) -> Details:
-        entries = list(entries)
-        roots = {entry.worktree: _root(entry) for entry in entries}
-        self._cache = {root: self._cache[root] for root in roots.values() if root in self._cache}
-        calls = pending_calls.awaited(self._env)
-        found = {}
-        for entry in entries:
-            root = roots[entry.worktree]
-            asking = tuple(call for call in calls if call.worktree(roots.values()) == root)
-            found[entry.worktree] = replace(self._checkout(entry, root), asking=asking)
-        return Details(found, agent_states.read(self._env), agent_names.person(self._env))
+    def read(self, entries: Iterable[WorktreeRegistered], *, at_once: bool) -> Details:
+        """``at_once``: also read what was read a moment ago."""
+        person = agent_names.person(self._env)
+        locations = {entry.worktree: Location(_root(entry), entry.repository) for entry in entries}
+        repositories = {place.repository for place in locations.values()} - {""}
+        branches = self._branches.get(
+            {repository: _branches(repository) for repository in repositories}, at_once=at_once
+        )
+        known = set(locations.values())
+        for repository, states in branches.items():
+            others = (place for root in states if (place := Location(root, repository)) not in known)
+            locations |= {f"dir:{hashlib.sha256(os.fsencode(place.root)).hexdigest()[:20]}": place for place in others}
+        checkouts = self._checkouts.get({place: self._checkout(place) for place in locations.values()}, at_once=at_once)
+        happened = self._happenings.get(
+            {repository: self._happened(repository, Reader(person)) for repository in repositories}, at_once=at_once
+        )
+        roots = [place.root for place in locations.values()]
+        calls = [(call.worktree(roots), call) for call in pending_calls.awaited(self._env)]
+        details = {
+            worktree: replace(
+                checkouts.get(place, CheckoutDetails()),
+                asking=tuple(call for root, call in calls if root == place.root),
+                branch=branches.get(place.repository, {}).get(place.root),
+            )
+            for worktree, place in locations.items()
+        }
+        return Details(details, locations, happened, agent_states.read(self._env), person)
 
-    def patch(self, entry: WorktreeRegistered, writer: str) -> bytes:
-        """A writer's uncommitted changes, without ignored and hidden files. Raises: SynapseError."""
-        folder = location.folder(self._env, entry.repository)
-        if not location.exists(folder):
-            return b""
-        with closing(Store(folder)) as store:
-            return work_summary.patch(store, _root(entry), writer)
+    def _checkout(self, place: Location) -> Source[CheckoutDetails]:
+        def stamp() -> object:
+            return os.path.lexists(f"{place.root}/.git"), location.stamp(location.folder(self._env, place.repository))
 
-    def _checkout(self, entry: WorktreeRegistered, root: str) -> CheckoutDetails:
-        if not os.path.lexists(f"{root}/.git"):
-            return CheckoutDetails(gone=True)
-        folder = location.folder(self._env, entry.repository)
-        if not entry.repository or not location.exists(folder):
-            return CheckoutDetails()
-        stamp = _stamp(folder)
-        if root not in self._cache or self._cache[root][0] != stamp:
-            self._cache[root] = stamp, _from_history(folder, root)
-        return self._cache[root][1]
+        return Source(stamp, partial(_from_history, self._env, place))
+
+    def _happened(self, repository: str, reader: Reader) -> Source[list[Happening]]:
+        def read() -> list[Happening]:
+            is_guarded = layout.has_guard(repository)
+            return happenings.read(self._env, repository, reader)[-_MAX_HAPPENINGS:] if is_guarded else []
+
+        return Source(partial(happenings.stamp, self._env, repository), read)
 
 
-def _from_history(folder: str, root: str) -> CheckoutDetails:
+def _branches(repository: str) -> Source[dict[str, BranchState]]:
+    """The hub starts Git only in guarded repositories."""
+    return Source(
+        lambda: layout.has_guard(repository) and branch_states.stamp(repository),
+        lambda: branch_states.read(repository) if layout.has_guard(repository) else {},
+    )
+
+
+def _from_history(env: Mapping[str, str], place: Location) -> CheckoutDetails:
+    if not os.path.lexists(f"{place.root}/.git"):
+        return CheckoutDetails(gone=True)
+    folder, root = location.folder(env, place.repository), os.path.realpath(place.root)
+    if not place.repository or not location.exists(folder):
+        return CheckoutDetails()
     try:
         with closing(Store(folder)) as store:
             lost = [_loss(one) for one in losses.recent(store) if one.root == root]
@@ -112,15 +158,5 @@ def _loss(loss: losses.Loss) -> dict[str, Any]:
     }
 
 
-def _stamp(folder: str) -> list[tuple[int, int]]:
-    """Changes with every write to the history."""
-    found = []
-    for suffix in ("", "-wal"):
-        with suppress(OSError):
-            status = os.stat(f"{folder}/{location.DATABASE}{suffix}")
-            found.append((status.st_mtime_ns, status.st_size))
-    return found
-
-
 def _root(entry: WorktreeRegistered) -> str:
-    return os.path.realpath(os.fsdecode(repo_paths.to_bytes(repo_paths.from_wire(entry.root))))
+    return os.fsdecode(repo_paths.to_bytes(repo_paths.from_wire(entry.root)))

@@ -11,6 +11,7 @@ import msgspec
 from synapse_git.base import texts
 from synapse_git.base.constants import HUB_AGENT
 from synapse_git.base.repo_paths import WirePath, from_wire, show
+from synapse_git.views.reader import Reader
 from synapse_hub.core.events import (
     ClaimDenied,
     ClaimReleased,
@@ -39,37 +40,42 @@ class News(msgspec.Struct):
     worktree: str = ""
 
 
-def news(event: Event) -> News | None:
+def news(event: Event, reader: Reader) -> News | None:
     """The event in words, if it is one that people want to hear of."""
+    was = "were" if reader.is_person(getattr(event, "agent", "")) else "was"
     match event:
         case GuardDenied(moved=False, action="push"):  # where the policy is to warn, it went on
-            kind, text = "conflict", f"wanted to push {_what(event)}: {_holders(event, 'is')} working on it"
+            kind, text = "conflict", f"wanted to push {_what(event)}: {_holders(event, reader, 'is')} working on it"
         case GuardDenied() if event.reason_text:
-            kind, text = "refused", f"was refused: “{event.reason_text}”"
+            kind, text = "refused", f"{was} refused: “{reader.quote(event.reason_text)}”"
         case ClaimDenied() | GuardDenied(moved=False):
-            kind, text = "refused", f"was refused {_what(event)}: {_holders(event, 'is')} working on it"
+            kind, text = "refused", f"{was} refused {_what(event)}: {_holders(event, reader, 'is')} working on it"
         case GuardOverridden(action="allowed"):
-            kind, text = "override", f"was allowed by you: “{texts.said(event.reason_text)}”"
+            kind, text = "override", f"was allowed by you: “{reader.quote(texts.said(event.reason_text))}”"
         case GuardOverridden():
-            held = f", although {_holders(event, 'is')} working on it" if event.holders else ""
+            held = f", although {_holders(event, reader, 'is')} working on it" if event.holders else ""
             kind, text = "override", f"went ahead with {_what(event)}{held}: “{texts.said(event.reason_text)}”"
         case ForeignEditSeen():
-            kind, text = "conflict", f"changed {_what(event)} while {_holders(event, 'was')} working on it"
+            kind, text = "conflict", f"changed {_what(event)} while {_holders(event, reader, 'was')} working on it"
         case WorkLost():
-            whose = " and ".join(owner or "yours" for owner in event.owners)
-            way = event.fix or "It was put back"
-            kind, text = "conflict", f"took away work of {whose} in {_listed(event.paths, event.paths_total)}. {way}"
+            lost = f"{reader.work_of(event.owners)} in {_listed(event.paths, event.paths_total)}"
+            text = f"took away {lost}. {event.fix or 'It was put back'}"
+            return News(event.at, "conflict", reader.name(event.agent), text, event.worktree)
         case ClaimRevoked() | ClaimReleased(forced=True) if event.by != event.owner:
-            text = f"took {event.task_id} away from {event.owner}: “{texts.said(event.reason_text)}”"
-            return News(event.at, "override", event.by, text)
+            taken = f"{texts.task(event.task_id)} away from {reader.name(event.owner)}"
+            text = f"took {taken}: “{texts.said(event.reason_text)}”"
+            return News(event.at, "override", reader.name(event.by), text)
         case TaskHandedOff():
-            text = f"handed {_listed(event.claim.paths, len(event.claim.paths))} over to {event.claim.owner}"
-            return News(event.at, "message", event.giver, text, event.claim.worktree)
+            text = (
+                f"handed {_listed(event.claim.paths, len(event.claim.paths))} over to {reader.name(event.claim.owner)}"
+            )
+            return News(event.at, "message", reader.name(event.giver), text, event.claim.worktree)
         case MessageSent() if event.sender != HUB_AGENT:
-            return News(event.at, "message", event.sender, f"to {event.to or 'everyone'}: “{texts.said(event.body)}”")
+            text = f"to {reader.name(event.to or 'everyone')}: “{texts.first_line(event.body)}”"
+            return News(event.at, "message", reader.name(event.sender), text)
         case _:
             return None
-    return News(event.at, kind, event.agent or "somebody", text, event.worktree)
+    return News(event.at, kind, reader.name(event.agent or "somebody"), text, event.worktree)
 
 
 def _what(event: ClaimDenied | GuardDenied | GuardOverridden | ForeignEditSeen) -> str:
@@ -81,9 +87,11 @@ def _listed(paths: Sequence[WirePath], total: int) -> str:
     return ", ".join(shown) + (f" and {total - 2} more" if total > 2 else "") or "everything"
 
 
-def _holders(event: ClaimDenied | GuardDenied | GuardOverridden | ForeignEditSeen, verb: str) -> str:
-    names = list(dict.fromkeys(one.owner for one in event.holders if one.owner)) or ["somebody"]
-    return f"{texts.few(names, 2)} {verb if len(names) == 1 else {'is': 'are', 'was': 'were'}[verb]}"
+def _holders(event: ClaimDenied | GuardDenied | GuardOverridden | ForeignEditSeen, reader: Reader, verb: str) -> str:
+    names = list(dict.fromkeys(reader.name(one.owner) for one in event.holders if one.owner)) or ["somebody"]
+    return (
+        f"{texts.few(names, 2)} {verb if len(names) == 1 and names != ['you'] else {'is': 'are', 'was': 'were'}[verb]}"
+    )
 
 
 def shown_paths(paths: Iterable[WirePath]) -> list[str]:

@@ -17,6 +17,7 @@ from synapse_git.base.bounded import trim
 from synapse_git.base.constants import NOTICE_COALESCE_SECONDS
 from synapse_git.base.repo_paths import from_wire
 from synapse_git.repo import git
+from synapse_git.views.reader import Reader
 from synapse_hub.core.events import (
     ClaimDenied,
     Event,
@@ -41,9 +42,9 @@ class Notifications:
         for event in events:
             match event:
                 case ClaimDenied() | GuardDenied() if agent_names.is_session(event.agent):
-                    found = news(event)
+                    found = news(event, Reader(agent_names.person()))
                 case MessageSent() if event.to and not agent_names.is_session(event.to):
-                    found = news(event)
+                    found = news(event, Reader(agent_names.person()))
                 case _:
                     continue
             if found and self._said.get((found.agent, found.text), 0.0) < time.monotonic() - NOTICE_COALESCE_SECONDS:

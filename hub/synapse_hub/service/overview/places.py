@@ -3,18 +3,21 @@
 from __future__ import annotations
 
 import os
-import re
 import time
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from itertools import chain, islice
 from typing import Any
 
+import msgspec
+
 from synapse_git.agents import agent_names
 from synapse_git.base import hub_process, texts
-from synapse_git.base.repo_paths import covers, from_wire, show, upwards
+from synapse_git.base.repo_paths import covers, from_bytes, from_wire, show, to_wire, upwards
 from synapse_git.changes.work_summary import Summary
 from synapse_git.history.writers import YOU
+from synapse_git.views import worktree_rows
+from synapse_git.views.branch_states import BranchState
 from synapse_hub.core.claim import Claim, TreeKey
 from synapse_hub.service.checkout_memory import CheckoutMemory
 from synapse_hub.service.overview import waits
@@ -45,25 +48,37 @@ class Places:
         self._details = details
         self._seen = dict(checkouts.present(time.time()))
         found = waits.current(hub, leases, checkouts, day)
-        self._waits = [(agent, wait) for agent, wait in found if details.agents.of(agent).state != "ended"]
+        self._waits = [
+            (self._name(agent), msgspec.structs.replace(wait, owner=self._name(wait.owner)))
+            for agent, wait in found
+            if details.agents.of(agent).state != "ended"
+        ]
 
     def documents(self, only: str = "") -> list[dict[str, Any]]:
         """``only``: the id of one worktree."""
         places: defaultdict[TreeKey, dict[str, list[Claim]]] = defaultdict(dict)
         for claim in self._claims(only):
             if not claim.revoked and not claim.owner.startswith(agent_names.PROOF):
-                places[claim.tree].setdefault(claim.owner, []).append(claim)
+                places[claim.tree].setdefault(self._name(claim.owner), []).append(claim)
         for worktree, agent in self._others():
             shown = worktree in self._state.worktrees and not self._details.of(worktree).gone
             if shown and only in ("", worktree) and not agent.startswith(agent_names.PROOF):
                 places["", worktree].setdefault(agent, [])
-        for worktree, details in self._details.checkouts.items():
-            if details.matters or ("", worktree) in places:
-                for writer in details.work:
-                    places["", worktree].setdefault(writer, [])
-                places.setdefault(("", worktree), {})
+        for worktree in self._with_siblings({worktree for _, worktree in places}):
+            writers = places["", worktree]
+            for writer in self._details.of(worktree).work:
+                writers.setdefault(writer, [])
         order = sorted(places, key=lambda tree: (self._place(tree[1]) or "~~", tree))
-        return [self._worktree(tree, places[tree]) for tree in order]
+        names = worktree_rows.short_names({self._root(worktree) for _, worktree in order} - {""})
+        return worktree_rows.by_urgency(self._worktree(tree, places[tree], names) for tree in order)
+
+    def _with_siblings(self, in_use: Collection[str]) -> list[str]:
+        """All worktrees of each repository in which there is something to see."""
+        locations, of = self._details.locations, self._details.of
+        shown = [worktree for worktree in locations if worktree in in_use or of(worktree).matters]
+        repositories = {locations[worktree].repository for worktree in shown} - {""}
+        siblings = (worktree for worktree, location in locations.items() if location.repository in repositories)
+        return [*shown, *(worktree for worktree in siblings if of(worktree).branch and not of(worktree).gone)]
 
     def _claims(self, only: str) -> Iterable[Claim]:
         if only:
@@ -80,34 +95,42 @@ class Places:
         for worktree, details in self._details.checkouts.items():
             yield from ((worktree, call.agent) for call in details.asking)
 
-    def _worktree(self, tree: TreeKey, held: dict[str, list[Claim]]) -> dict[str, Any]:
+    def _worktree(self, tree: TreeKey, held: dict[str, list[Claim]], names: Mapping[str, str]) -> dict[str, Any]:
         namespace, worktree = tree
         entry = self._state.worktrees.get(worktree)
         details = self._details.of(worktree)
         edits = self._checkouts.activity(("", worktree)).latest(_RECENT_EDITS) if worktree else {}
-        return {
+        location, root = self._details.locations.get(worktree), self._root(worktree)
+        known_branch = self._checkouts.branches.get(worktree, entry.branch) if entry else ""
+        branch = details.branch or BranchState(known_branch)
+        document: dict[str, Any] = {
             "worktree": worktree,
-            "root": entry.root if entry else "",
+            "root": to_wire(root),
+            "repository": location.repository if location else entry.repository if entry else "",
+            "name": names.get(root) or f"shared: {texts.said(namespace)}",
             "place": self._place(worktree),
             "project": namespace,
             "lost": self._checkouts.watched(worktree).lost,
             "losses": list(details.losses),
             "problem": details.problem,
-            "branch": self._checkouts.branches.get(worktree, entry.branch) if entry else "",
+            "branch": os.fsencode(branch.branch).decode("utf-8", "replace"),
             "conflicts": [
                 {
                     "with": self._place(other) if other else "the main branch",
+                    "name": names.get(self._root(other), "the main branch"),
                     "paths": [show(path) for path in islice(paths, SHOWN_PATHS)],
                     "since": int(min(paths.values()) + self._ahead),
                 }
                 for other, paths in self._checkouts.conflicts(worktree)
                 if other in self._state.worktrees or not other
             ],
-            "agents": [
-                self._claimed(held[name], edits.get(name, ())) | self._agent(name, tree, details)
-                for name in sorted(held, key=lambda name: (name == YOU, _by_number(name)))
-            ],
+            "agents": worktree_rows.agents_by_urgency(
+                self._claimed(claims, edits.get(name, ())) | self._agent(name, tree, details)
+                for name, claims in held.items()
+            ),
         }
+        has = {"conflicts": bool(document["conflicts"]), "losses": bool(details.losses)}
+        return document | worktree_rows.summary(branch, document["agents"], **has)
 
     def _claimed(self, claims: Sequence[Claim], edits: Iterable[str]) -> dict[str, Any]:
         """``edits``: what the agent edited, the latest first."""
@@ -120,11 +143,12 @@ class Places:
             "files": len(paths),
             "everything": any(not one.paths for one in claims),
             "paths": [show(path) for path in islice(dict.fromkeys([*edited, *paths]), SHOWN_PATHS)],
-            "tasks": [{"task": one.task_id, "note": texts.said(one.note)} for one in claims],
+            "tasks": [{"task": one.task_id, "note": texts.said(one.note), "owner": one.owner} for one in claims],
         }
 
     def _agent(self, name: str, tree: TreeKey, details: CheckoutDetails) -> dict[str, Any]:
         state = self._details.agents.of(name)
+        mailbox = self._details.person if name == YOU else name
         return {
             "name": name,
             "prompt": state.task,
@@ -138,19 +162,20 @@ class Places:
             ],
             "wanted": sorted({agent for agent, wait in self._waits if wait.owner == name}),
             "asks": [{"id": call.id, "since": int(call.at)} for call in details.asking if call.agent == name],
-            "messages": sum(not message.notice for message in self._state.mail.box(name)),
+            "messages": sum(not message.notice for message in self._state.mail.box(mailbox)),
         }
 
     def _place(self, worktree: str) -> str:
         """Its root, for people; '' if it is unknown."""
-        entry = self._state.worktrees.get(worktree)
-        if entry is None:
-            return ""
-        root = from_wire(entry.root)
-        home = hub_process.home(os.environ)
-        return show(f"~{root.removeprefix(home)}" if covers(home, root) else root)
+        root, home = self._root(worktree), hub_process.home(os.environ)
+        return root and show(f"~{root.removeprefix(home)}" if covers(home, root) else root)
 
+    def _root(self, worktree: str) -> str:
+        if entry := self._state.worktrees.get(worktree):
+            return from_wire(entry.root)
+        location = self._details.locations.get(worktree)
+        return from_bytes(os.fsencode(location.root)) if location else ""
 
-def _by_number(name: str) -> str:
-    """What puts claude-10 behind claude-9."""
-    return re.sub(r"\d+", lambda found: found[0].zfill(9), name)
+    def _name(self, agent: str) -> str:
+        """The person has one row, for claims and lines alike."""
+        return YOU if agent == self._details.person else agent

@@ -31,7 +31,9 @@ class ViewSpelling:
         self._by_root = {root: self._by_root[root] for root in roots.values() if root in self._by_root}
         restored = {}
         for part, items in view.items():
-            restored[part] = [_restored(item, self._spelling(roots.get(item["worktree"], ""))) for item in items]
+            restored[part] = [
+                _restored(item, self._spelling(roots.get(item.get("worktree", ""), ""))) for item in items
+            ]
         return restored
 
     def _spelling(self, root: str) -> Spelling:

@@ -11,12 +11,14 @@ from typing import Any
 
 import msgspec
 
+from synapse_git.agents import agent_names
 from synapse_git.base.repo_paths import from_wire
+from synapse_git.views.reader import Reader
 from synapse_hub.core.events import WorktreeRegistered
 from synapse_hub.service.changes import Changes
 from synapse_hub.service.checkout_memory import CheckoutMemory
 from synapse_hub.service.overview.day import MOST_SPANS, Day, Span
-from synapse_hub.service.overview.details import DetailReader, Details
+from synapse_hub.service.overview.details import DetailReader, Details, Location
 from synapse_hub.service.overview.news import News
 from synapse_hub.service.overview.places import Places, clock_ahead
 from synapse_hub.service.overview.spelling import ViewSpelling
@@ -31,9 +33,8 @@ _DAY_S = 86_400.0
 _LOOK_S = 0.4
 _PAUSE_S = 0.1
 _PAUSE_TIMES = 80
-# Reading the histories takes a tenth of the time at most, and only while they change.
-_PAUSE_TIMES_FOR_DETAILS = 10
-_PATIENCE_S = 2.0
+_PAUSE_TIMES_FOR_DETAILS = 50
+_PATIENCE_S = 5.0
 _IDLE_S = 15.0
 
 
@@ -48,7 +49,7 @@ class Overview:
         self._checkouts = checkouts
         self._changes = changes
         self._journal_path = journal_path
-        self._day = Day()
+        self._day = Day(agent_names.person(os.environ))
         self._spelling = ViewSpelling()
         self._turn = asyncio.Lock()
         self._pause_until = 0.0
@@ -64,8 +65,7 @@ class Overview:
             await self._catch_up()
             if worktree:  # status lines ask this at every prompt
                 return await self._spelled({"worktrees": self._places(Details()).documents(worktree)})
-            self._read_after = 0.0
-            await self._read_details()
+            await self._read_details(at_once=True)
             return await self._spelled(self._whole())
 
     async def _spelled(self, view: dict[str, Any]) -> dict[str, Any]:
@@ -74,11 +74,18 @@ class Overview:
 
     def _whole(self) -> dict[str, Any]:
         ahead, day, since = clock_ahead(self._hub), self._day, self._hub.now() - _DAY_S
+        reader = Reader(self._details.person)
         spans = [one for one in chain(day.over, day.held.values()) if (one.ended or self._hub.now()) > since]
         return {
             "worktrees": self._places(self._details).documents(),
-            "spans": [_moved(one, ahead) for one in spans[-MOST_SPANS:]],
+            "spans": [_moved(one, ahead) | {"agent": reader.name(one.agent)} for one in spans[-MOST_SPANS:]],
             "news": [_moved(one, ahead) for one in day.news if one.at > since],
+            "activity": [
+                one._asdict() | {"at": int(one.at), "repository": repository}
+                for repository, happenings in sorted(self._details.happenings.items())
+                for one in happenings
+                if one.at > time.time() - _DAY_S
+            ],
         }
 
     async def stream(self) -> AsyncIterator[bytes]:
@@ -100,7 +107,7 @@ class Overview:
         async with self._turn:
             if time.monotonic() >= self._pause_until:
                 await self._catch_up()
-                await self._read_details()
+                await self._read_details(at_once=False)
                 began = time.thread_time()
                 view = self._whole()
                 self._latest = msgspec.json.encode(view)
@@ -115,18 +122,19 @@ class Overview:
         if upto != self._day.seq:
             await asyncio.to_thread(self._day.catch_up, self._journal_path, upto)
 
-    async def patch(self, worktree: str, writer: str) -> bytes:
-        """A writer's uncommitted changes in a worktree; empty if either is unknown. Raises: SynapseError."""
-        entry = self._hub.state.worktrees.get(worktree)
-        return await in_own_thread(self._reader.patch, entry, writer) if entry else b""
+    async def location(self, worktree: str) -> Location | None:
+        """None for a worktree that is not in the overview."""
+        if worktree not in self._details.locations:
+            await self.look()
+        return self._details.locations.get(worktree)
 
-    async def _read_details(self) -> None:
+    async def _read_details(self, *, at_once: bool) -> None:
         """Read in one thread at a time, so that a disk which hangs leaves the details stale and the rest live."""
         if self._reading is None:
-            if time.monotonic() < self._read_after:
+            if not at_once and time.monotonic() < self._read_after:
                 return
             entries = [entry for entry in self._hub.state.worktrees.values() if not is_scratch(entry)]
-            self._reading = asyncio.ensure_future(in_own_thread(self._timed_read, entries))
+            self._reading = asyncio.ensure_future(in_own_thread(self._timed_read, entries, at_once))
             await asyncio.wait([self._reading], timeout=_PATIENCE_S)
         if self._reading.done():
             reading, self._reading = self._reading, None
@@ -136,10 +144,10 @@ class Overview:
                 if details.matters:
                     self._checkouts.view(worktree, time.time())
 
-    def _timed_read(self, entries: list[WorktreeRegistered]) -> tuple[Details, float]:
-        """By the wall clock, since most of the time may be Git's."""
-        began = time.monotonic()
-        return self._reader.read(entries), time.monotonic() - began
+    def _timed_read(self, entries: list[WorktreeRegistered], at_once: bool) -> tuple[Details, float]:
+        """In processor time, so that waiting for a slow checkout does not lengthen the pause for all."""
+        began = time.thread_time()
+        return self._reader.read(entries, at_once=at_once), time.thread_time() - began
 
     def _places(self, details: Details) -> Places:
         return Places(self._hub, self._leases, self._checkouts, self._day, details)

@@ -1,0 +1,58 @@
+"""Fit a table into a width, counted in a terminal's cells."""
+
+from __future__ import annotations
+
+import os
+import sys
+import unicodedata
+from collections.abc import Mapping, Sequence
+
+GAP = "  "
+_WIDTH_OF_A_PIPE = 100
+
+
+def output_width() -> int:
+    try:
+        return os.get_terminal_size(sys.stdout.fileno()).columns or _WIDTH_OF_A_PIPE
+    except (OSError, ValueError):
+        return _WIDTH_OF_A_PIPE
+
+
+def width_of(text: str) -> int:
+    if text.isascii():
+        return len(text)
+    visible = (letter for letter in text if not unicodedata.combining(letter))
+    return sum(2 if unicodedata.east_asian_width(letter) in "WF" else 1 for letter in visible)
+
+
+def cut(text: str, width: int, *, keep_end: bool = False) -> str:
+    """With an ellipsis for what does not fit. ``keep_end``: for names, which often differ only there."""
+    if width_of(text) <= width:
+        return text
+    kept = text[-width:] if keep_end else text[:width]
+    while kept and width_of(kept) >= width:
+        kept = kept[1:] if keep_end else kept[:-1]
+    return f"…{kept}" if keep_end else f"{kept.rstrip()}…"
+
+
+def fit(
+    rows: Sequence[Mapping[str, str]], headings: Sequence[str], minimums: Mapping[str, int], width: int
+) -> dict[str, int]:
+    """The width of each column, by heading. A column without any text is left out.
+
+    Only those in ``minimums`` shrink, first the one that is furthest above its minimum.
+    """
+    longest = {heading: max((width_of(row.get(heading, "")) for row in rows), default=0) for heading in headings}
+    widths = {heading: max(length, len(heading)) for heading, length in longest.items() if length}
+    for _ in range(sum(widths.values()) + len(GAP) * (len(widths) - 1) - width):
+        spare = {heading: widths[heading] - least for heading, least in minimums.items() if heading in widths}
+        widest = max(spare, key=spare.__getitem__, default="")
+        if not widest or spare[widest] <= 0:
+            break
+        widths[widest] -= 1
+    return widths
+
+
+def padded(text: str, width: int, *, keep_end: bool = False) -> str:
+    shown = cut(text, width, keep_end=keep_end)
+    return shown + " " * (width - width_of(shown))

@@ -1,0 +1,86 @@
+"""The keys of the live view: reading them, the line of those that apply now, and the help."""
+
+from __future__ import annotations
+
+import os
+import select
+from collections.abc import Sequence
+
+from rich.text import Text
+
+from synapse_git.cli.live_selection import Selected
+from synapse_git.cli.worktree_table import Document
+from synapse_git.views.review import BRANCH
+from synapse_git.views.worktree_rows import is_uncertain
+
+ESCAPE = "\x1b"
+ENDS = ("q", "\x03", "\x04", "")
+# Terminals send the arrows in two forms.
+MOVES = {"\x1b[A": -1, "\x1bOA": -1, "k": -1, "\x1b[B": 1, "\x1bOB": 1, "j": 1}
+FOCUS_MOVES = {"\x1b[D": -1, "\x1bOD": -1, "\x1b[C": 1, "\x1bOC": 1, "\n": 1}
+TABS = {"\t": 1, "\x1b[Z": -1}
+PAGES = {" ": 1, "\x1b[6~": 1, "b": -1, "\x1b[5~": -1}
+
+_MAX_SEQUENCE = 8
+_HELP = (
+    ("↑ ↓ j k", "select, or scroll the diff"),
+    ("→ ← Tab", "go between agents, changes, files and the diff"),
+    ("Space b", "scroll the diff by a page"),
+    ("d", "open the diff in Git's pager"),
+    ("u", "undo what is selected: uncommitted changes, a turn, or one file of them"),
+    ("U", "undo the selected turn and all later ones"),
+    ("c", "commit this writer's uncommitted changes, or the selected file's"),
+    ("L", "land this worktree's branch"),
+    ("a", "see a call that needs your yes, and decide"),
+    ("l", "list lost work, with the commands that bring it back"),
+    ("e", "show today's events"),
+    ("s", "send the agent a message"),
+    ("r h", "release its claims, or hand them over"),
+    ("? Esc", "show this help, and go back"),
+    ("q", "quit"),
+)
+
+
+def read(descriptor: int) -> str:
+    """One key, and no more: what follows it may be meant for a question. Empty at the end of input."""
+    key = os.read(descriptor, 1).decode("latin-1")
+    while key.startswith(ESCAPE) and len(key) < _MAX_SEQUENCE and select.select([descriptor], [], [], 0)[0]:
+        key += (letter := os.read(descriptor, 1).decode("latin-1"))
+        if key not in ("\x1b[", "\x1bO") and not (letter.isdigit() or letter == ";"):
+            break
+    return key
+
+
+def hints(worktrees: Sequence[Document], selected: Selected, width: int) -> Text:
+    """Those that do something now, as many as fit."""
+    row, part = selected.row, selected.part
+    agent = row.agent if row else None
+    has_lines = bool(agent and agent["work"]["files"])
+    keys = {
+        "? help": True,
+        "q quit": True,
+        "a allow": any(one["asks"] for worktree in worktrees for one in worktree["agents"]),
+        "l losses": any(worktree["losses"] for worktree in worktrees),
+        "Tab next list": bool(part),
+        "u undo": bool(part and part.name != BRANCH),
+        "c commit": has_lines,
+        "L land": bool(row and row.worktree["ahead"] and row.worktree["branch"]),
+        "d pager": bool(part or (agent and agent["tasks"])),
+        "e events": bool(part),
+        "s send": bool(agent and agent["name"] != "you" and not is_uncertain(agent["name"])),
+        "r release": bool(agent and agent["tasks"]),
+        "h hand over": bool(agent and agent["tasks"]),
+    }
+    line = Text()
+    for hint in (hint for hint, applies in keys.items() if applies):
+        key, _, does = hint.partition(" ")
+        if len(line) + len(hint) > width:
+            break
+        line.append(key, "bold").append(f" {does}  ", "dim")
+    line.rstrip()
+    return line
+
+
+def help_lines() -> list[Text]:
+    last = Text("Undo, commit and land first show what they would do, and ask. `synapse-git recover` reverses an undo.")
+    return [*(Text.assemble("  ", (f"{keys:<9}", "bold"), does) for keys, does in _HELP), Text(), last]

@@ -1,0 +1,57 @@
+"""Load the turns and the patch that the live view shows, in threads, so that keys never wait for them."""
+
+from __future__ import annotations
+
+import contextvars
+import threading
+from collections.abc import Callable, Hashable
+from typing import Generic, NamedTuple, TypeVar
+
+from synapse_git.base import texts
+from synapse_git.base.bounded import trim
+from synapse_git.base.errors import SynapseError
+
+T = TypeVar("T")
+
+_MAX_KEPT = 50
+# One load that hangs leaves room for others, and a key that is held down starts no flood.
+_MAX_RUNNING = 3
+
+
+class Loaded(NamedTuple, Generic[T]):
+    """``value``: None until it is loaded, and if there is a ``problem``."""
+
+    value: T | None = None
+    problem: str = ""
+
+
+class Loader(Generic[T]):
+    """``wake`` is called from another thread whenever a load has ended."""
+
+    def __init__(self, wake: Callable[[], object]) -> None:
+        self._wake = wake
+        self._lock = threading.Lock()
+        self._kept: dict[Hashable, tuple[object, Loaded[T]]] = {}
+        self._running = set[Hashable]()
+
+    def get(self, key: Hashable, stamp: object, load: Callable[[], T]) -> Loaded[T]:
+        """What was last loaded for ``key``. If that was at another ``stamp``, it is being loaded again."""
+        with self._lock:
+            kept_at, loaded = self._kept.get(key, (None, Loaded[T]()))
+            if kept_at != stamp and key not in self._running and len(self._running) < _MAX_RUNNING:
+                self._running.add(key)
+                run = contextvars.copy_context().run
+                threading.Thread(target=run, args=(self._load, key, stamp, load), daemon=True).start()
+        return loaded
+
+    def _load(self, key: Hashable, stamp: object, load: Callable[[], T]) -> None:
+        try:
+            loaded = Loaded(load())
+        except (SynapseError, OSError) as error:
+            loaded = Loaded(problem=texts.said(error, most=None))
+        with self._lock:
+            self._running.discard(key)
+            self._kept.pop(key, None)
+            self._kept[key] = stamp, loaded
+            trim(self._kept, _MAX_KEPT)
+        self._wake()

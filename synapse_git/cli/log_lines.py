@@ -1,0 +1,202 @@
+"""The journal's events in words, one line for each."""
+
+from __future__ import annotations
+
+import json
+import time
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
+
+from synapse_git.agents import agent_names
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.constants import AUTOMATIC, COMMAND, HUB_AGENT, LANDING
+from synapse_git.cli.common import output, path_display
+from synapse_git.views.reader import Reader
+
+Event = Mapping[str, Any]
+
+UNNAMED = (AUTOMATIC, COMMAND, LANDING)
+"""The prefixes of tasks whose names nobody chose."""
+
+_NAMES = ("agent", "owner", "by", "to", "sender", "giver")
+
+
+def in_words(event: Event, reader: Reader) -> str:
+    """Empty for what is only bookkeeping."""
+    claim = event.get("claim") or {}
+    names = (event.get("agent"), event.get("owner"), event.get("to"), claim.get("owner"))
+    if any(str(name).startswith(agent_names.PROOF) for name in names):
+        return ""
+    return WORDS.get(event["kind"], _unknown)(_addressed(event, reader))
+
+
+def _addressed(event: Event, reader: Reader) -> Event:
+    """The event with the person called as the reader would."""
+
+    def renamed(item: Event) -> dict[str, Any]:
+        return {**item, **{key: reader.name("") for key in _NAMES if item.get(key) == reader.person}}
+
+    addressed = renamed(event)
+    if "claim" in event:
+        addressed["claim"] = renamed(event["claim"])
+    if "holders" in event:
+        addressed["holders"] = [*map(renamed, event["holders"])]
+    if event.get("kind") == "work_lost":
+        addressed |= {"agent": reader.name(event["agent"]), "work": reader.work_of(event["owners"])}
+    if event.get("kind") == "guard_denial" or event.get("action") == "allowed":
+        addressed |= {"reason_text": reader.quote(event.get("reason_text", "")), "person": reader.name("")}
+    return addressed
+
+
+def _was(event: Event) -> str:
+    return "you were" if event["agent"] == "you" else f"{event['agent']} was"
+
+
+def note(one: Event, now: float) -> str:
+    """A note on a task."""
+    task = f" ({one['task_id']})" if one["task_id"] else ""
+    return f"{texts.moment(time.time() + one['at'] - now)}  {one['agent']}{task}: {repo_paths.show(one['text'])}"
+
+
+def date(instant: float) -> str:
+    return time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(instant))
+
+
+def _granted(event: Event) -> str:
+    claim = event["claim"]
+    did = {"renewed": "renewed", "taken_over": "took over", "inherited": "goes on with"}.get(event["cause"], "claimed")
+    about = f"{texts.task(claim['task_id'])}, epoch {claim['epoch']}"
+    return f"{claim['owner']} {did} {output.paths(claim)} ({about}){_noted(claim)}"
+
+
+def _noted(item: Event) -> str:
+    return f': "{repo_paths.show(item["note"])}"' if item["note"] else ""
+
+
+def _revoked(event: Event) -> str:
+    reason = texts.said(event["reason_text"])
+    if event["by"] == HUB_AGENT:
+        return f"{texts.task(event['task_id'])} was taken away from {event['owner']}, since {reason}"
+    return f'{event["by"]} took task {event["task_id"]} away from {event["owner"]}: "{reason}"'
+
+
+def _guard_denied(event: Event) -> str:
+    if event.get("moved"):
+        return f"{event['agent']} moved {_changed(event)} to other commits{_owners(event)}"
+    if why := event.get("reason_text"):
+        return f'{_was(event)} refused: "{why}"'
+    return f"{_was(event)} refused a change ({event['action']}) of {_changed(event)}{_owners(event)}"
+
+
+def _overridden(event: Event) -> str:
+    if event["action"] == "allowed":
+        return f'{event["agent"]} was allowed by {event["person"]}: "{texts.said(event["reason_text"])}"'
+    when = f" at {date(event['spooled_at'])}" if event.get("spooled_at") else ""
+    on = f" on {_changed(event)}" if event["paths"] else ""
+    total = event.get("changed_total", 0)
+    of = f", in a change of {total} paths" if total > event["paths_total"] else ""
+    why = texts.said(event["reason_text"])
+    return f'{event["agent"]} overrode the refusal ({event["action"]}){when}{on}{_owners(event)}{of}: "{why}"'
+
+
+def _sent(event: Event) -> str:
+    if event["sender"] == HUB_AGENT:
+        return ""  # what it speaks of stands there already
+    return f'{event["sender"]} to {event["to"] or "everyone"}: "{texts.first_line(event["body"])}"'
+
+
+def foreign_edit(edit: Event, reader: Reader) -> str:
+    """A change of what others claimed that nothing stopped."""
+    return _foreign_edit(_addressed(edit, reader))
+
+
+def _foreign_edit(event: Event) -> str:
+    return f"{event['agent'] or 'somebody unknown'} changed {_changed(event)}{_owners(event)}"
+
+
+def _lost(event: Event) -> str:
+    how = f" ({event['reason_text']})" if event["reason_text"] else ""
+    way = event["fix"] or "It was put back"
+    return f"{event['agent']} took away {event['work']} in {_changed(event)}{how}. {way}"
+
+
+def _changed(event: Event) -> str:
+    return files(event["paths"], event.get("worktree", ""), event.get("paths_total", 0))
+
+
+def files(paths: Sequence[repo_paths.WirePath], worktree: str, total: int = 0) -> str:
+    spelled = path_display.spelling(worktree).all(paths)
+    return texts.few([*map(repo_paths.show, spelled)], 5, total) if spelled else "everything"
+
+
+def _owners(event: Event) -> str:
+    owners = dict.fromkeys(
+        holder["owner"] + ("" if holder["task_id"].startswith(UNNAMED) else f" ({texts.task(holder['task_id'])})")
+        for holder in event.get("holders", ())
+    )
+    return f", held by {', '.join(owners)}" if owners else ""
+
+
+def _unknown(event: Event) -> str:
+    rest = {name: event[name] for name in event if name not in ("id", "kind", "at")}
+    return f"{event['kind']} {json.dumps(rest)}"
+
+
+WORDS: dict[str, Callable[[Event], str]] = {
+    "claim_granted": _granted,
+    "lease_extended": lambda e: f"{texts.task(e['task_id'])} now runs until {texts.moment(e['lease_expires_at'])}",
+    "claim_released": lambda e: (
+        _revoked(e) if e.get("forced") and e["by"] != e["owner"] else f"{e['by']} released {texts.task(e['task_id'])}"
+    ),
+    "claim_revoked": _revoked,
+    "task_updated": lambda e: f"{texts.task(e['task_id'])} is {e['status']}, version {e['version']}{_noted(e)}",
+    "task_handed_off": lambda e: (
+        f"{e['giver']} gave task {e['claim']['task_id']} to {e['claim']['owner']} (epoch {e['claim']['epoch']})"
+    ),
+    "checkpoint_saved": lambda e: f"a checkpoint of {texts.task(e['task_id'])} was saved",
+    "lease_expired": lambda e: f"the claim of {e['owner']} on {texts.task(e['task_id'])} expired",
+    "claim_denial": lambda e: f"{_was(e)} refused {_changed(e)} ({e['reason']}){_owners(e)}",
+    "guard_denial": _guard_denied,
+    "guard_override": _overridden,
+    "foreign_edit": _foreign_edit,
+    "work_lost": _lost,
+    "message_sent": _sent,
+    "note_added": lambda e: f'{e["agent"]} noted on task {e["task_id"] or "none"}: "{repo_paths.show(e["text"])}"',
+    "resource_offered": lambda e: f"{e['agent']} offers {e['name']} until {texts.moment(e['expires_at'])}",
+    "resource_withdrawn": lambda e: f"{e['agent']} does not offer {e['name']} any more",
+    "worktree_registered": lambda e: (
+        f"worktree {repo_paths.show(repo_paths.from_wire(e['root']))} "
+        f"is checked by {', '.join(e['layers']) or 'nothing'}"
+    ),
+    "name_bound": lambda e: f"the name {e['agent']} belongs to a session",
+    "name_disconnected": lambda e: f"the session of {e['agent']} disconnected",
+    "name_released": lambda e: f"the session of {e['agent']} ended",
+    "name_reclaimed": lambda e: f"the name {e['agent']} was taken back by its user ({e['principal']})",
+    "key_pinned": lambda e: f"the name {e['agent']} belongs to the key {e['key']}",
+    "incarnation_started": lambda e: f"the journal started again from {e['source']} (incarnation {e['incarnation']})",
+    "namespace_governed": lambda e: (
+        f"claims in {e['namespace']} are granted by " + ("this hub" if e["mine"] else f"the hub {e['owner']}")
+    ),
+    "namespace_ceded": lambda e: f"{e['namespace']} goes to the hub {e['owner']}",
+    "namespace_inherited": lambda e: f"this hub grants claims in {e['namespace']} now, and no longer {e['giver']}",
+    "namespace_freed": lambda e: f"this hub left the team of {e['namespace']}",
+    "ownership_contested": lambda e: (
+        f"the hub {e['by']} says that it grants claims in {e['namespace']} too: nobody does until that is settled"
+    ),
+    "ownership_settled": lambda e: f"the hub {e['by']} does not grant claims in {e['namespace']} after all",
+    **dict.fromkeys(
+        [
+            "message_acknowledged",
+            "command_answered",
+            "claim_forwarded",
+            "forward_settled",
+            "receipt_kept",
+            "receipt_ended",
+            "namespace_delivered",
+            "checkpoint_inherited",
+            "report_owed",
+            "report_settled",
+        ],
+        lambda _: "",
+    ),
+}

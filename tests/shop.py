@@ -1,0 +1,102 @@
+"""A small project in which agents have worked for some turns, to look at in the views."""
+
+from __future__ import annotations
+
+from tests.box import Box
+from tests.simulated_agent.agent import SimulatedAgent
+
+CART = '''"""The shopping cart."""
+
+from shop.prices import price_of
+
+
+class Cart:
+    def __init__(self):
+        self.items = {}
+
+    def add(self, product, count=1):
+        self.items[product] = self.items.get(product, 0) + count
+
+    def total(self):
+        return sum(price_of(product) * count for product, count in self.items.items())
+'''
+TOTAL = "        return sum(price_of(product) * count for product, count in self.items.items())\n"
+DISCOUNTED = """        full = sum(price_of(item) * count for item, count in self.items.items())
+        return round(full * (1 - self.discount), 2)
+
+    def redeem(self, code):
+        if code not in COUPONS:
+            raise ValueError(f"unknown coupon: {code}")
+        self.discount = COUPONS[code]
+"""
+
+
+def create(box: Box) -> None:
+    """The guarded repository ``shop``, which becomes the box's directory."""
+    root = box.cwd = box.home / "shop"
+    box.done("git", "init", "-q", root, cwd=box.home)
+    box.write("shop/cart.py", CART)
+    box.write("shop/prices.py", 'PRICES = {"tea": 4.5}\n\n\ndef price_of(product):\n    return PRICES[product]\n')
+    box.write("README.md", "# Shop\n")
+    box.done("sh", "-c", "git add . && git commit -qm 'Start the shop' && synapse-git install")
+    box.done("synapse-git", "agents", "install", "claude", "--user")
+
+
+def as_person(box: Box, command: str) -> str:
+    """Its output. It is orphaned, since every descendant of this process counts as run by its agents."""
+    return box.done("sh", "-c", f"({command}) 2>&1 &")
+
+
+def in_worktree(box: Box, branch: str, prompt: str) -> SimulatedAgent:
+    root = box.home / f"shop-{branch}"
+    box.done("git", "worktree", "add", "-q", "-b", branch, root)
+    agent = SimulatedAgent.started(box, root)
+    agent.event("UserPromptSubmit", prompt=prompt)
+    return agent
+
+
+def add_coupons(agent: SimulatedAgent, *, commits: bool) -> None:
+    """Three turns, the first of which has begun. The last one goes on."""
+    agent.write("shop/coupons.py", 'COUPONS = {"WELCOME": 0.1, "STAFF": 0.25}\n')
+    if commits:
+        agent.run("git add shop/coupons.py && git commit -qm 'List the coupons'")
+    agent.event("Stop")
+    agent.event("UserPromptSubmit", prompt="Apply them to the total")
+    agent.edit("shop/cart.py", "from shop.prices", "from shop.coupons import COUPONS\nfrom shop.prices")
+    agent.edit("shop/cart.py", "        self.items = {}\n", "        self.items = {}\n        self.discount = 0\n")
+    agent.edit("shop/cart.py", TOTAL, DISCOUNTED)
+    agent.event("Stop")
+    agent.event("UserPromptSubmit", prompt="Now test it")
+    agent.write(
+        "tests/test_cart.py", 'def test_coupon(cart):\n    cart.redeem("STAFF")\n    assert cart.total() == 3\n'
+    )
+
+
+def one_checkout(box: Box) -> list[SimulatedAgent]:
+    """Two agents and the person in one checkout."""
+    create(box)
+    first, second = SimulatedAgent.started(box), SimulatedAgent.started(box)
+    first.event("UserPromptSubmit", prompt="Add coupons to the cart")
+    add_coupons(first, commits=False)
+    second.event("UserPromptSubmit", prompt="Add coffee to the price list")
+    second.edit("shop/prices.py", "4.5}", '4.5, "coffee": 6.0}')
+    second.event("Stop")
+    box.write("README.md", "# Shop\n\nTea and coffee.\n")
+    return [first, second]
+
+
+def four_worktrees(box: Box) -> list[SimulatedAgent]:
+    """Beside main: one branch at work, one that failed the tests, and one that has landed."""
+    create(box)
+    box.done("git", "config", "synapse.land.test", "test ! -e shop/search.py")
+    coupons = in_worktree(box, "coupons", "Add coupons to the cart")
+    add_coupons(coupons, commits=True)
+    agents = [coupons]
+    for branch, prompt in (("search", "Add a product search"), ("invoices", "Print invoices as text")):
+        agent = in_worktree(box, branch, prompt)
+        agent.write(f"shop/{branch}.py", f"def {branch}(query):\n    return []\n")
+        agent.run(f"git add . && git commit -qm 'Add {branch}'")
+        agent.event("Stop")
+        agents.append(agent)
+    as_person(box, "synapse-git land invoices search")
+    return agents
