@@ -116,8 +116,7 @@ def test_the_page_shows_who_works_on_what_and_changes_with_it(day: Box, tmp_path
         text = page.text()
         assert all(name in text for name in TEAM) and "gemini-1 waits for claude-2" in text, text
         assert "tests/test_orders.py" not in text
-        for key in ("ArrowDown", "ArrowDown", "Enter"):
-            page.press(key)
+        page.press("ArrowDown")
         page.wait_for("tests/test_orders.py")
         day.done("synapse-git", "claim", "-t", "logo", "docs/logo.svg", agent="opencode-1")
         page.wait_for("logo.svg")
