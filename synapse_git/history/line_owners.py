@@ -329,6 +329,9 @@ class _Segment:
         if [text.rstrip(b",\r\n") for text in before] == [text.rstrip(b",\r\n") for text in after]:
             self._touch_ups.update(zip(indexes, (line.touch_up for line in old), strict=True))
             return
+        if (last := old[0].touch_up) and (last.before, last.after) == (after, before):  # it is taken back
+            self._touch_ups.update(zip(indexes, last.earlier, strict=True))
+            return
         is_one_piece = len({line.added_by for line in old}) == 1 and indexes[-1] - indexes[0] < len(indexes)
         if is_one_piece and _is_foreign(old[0], writer) and _open_parentheses(before) == _open_parentheses(after):
             earlier = tuple(line.touch_up for line in old)

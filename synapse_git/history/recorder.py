@@ -13,7 +13,7 @@ from collections.abc import Callable, Collection, Iterator
 from msgspec.structs import replace
 
 from synapse_git.base import texts
-from synapse_git.history import entries, returns, rewinds, shares, uncopied
+from synapse_git.history import committed_touch_ups, entries, returns, rewinds, shares, uncopied
 from synapse_git.history.copies import Copier
 from synapse_git.history.drafts import Draft, draft, recorded_content
 from synapse_git.history.entries import Change, Entries
@@ -196,6 +196,7 @@ class Recorder:
                 git_returns.note_committed(one, state)
                 if change and entries.is_worth_keeping(one, change.entry):
                     self.store.put_entry(self.id, change.path, change.entry)
+            committed_touch_ups.mark(self.store, self.id, drafts)
             self.store.synced(self.id, head)
         self.head = head
         return [change for one, change in zip(drafts, changes, strict=True) if change and one.changed]

@@ -127,3 +127,14 @@ def test_commit_says_whose_touch_up_it_has_and_undo_takes_it_out(box):
     repo.run("ben", "perl -pi -e s/old/new/ a.py b.py")
     assert "with a touch-up by ben" in repo.synapse("commit", "-m", "x", "--of", "ana")
     assert (repo.status(), repo.git("show", "HEAD:b.py")) == ([" M a.py"], "top\nx = new()\n")
+
+
+def test_undo_leaves_the_touch_ups_of_a_committed_rename(box):
+    repo = Recorded(box, {"a.py": "def old(): pass\n", "b.py": "top\n"})
+    repo.write("ana", "b.py", "top\nx = old()\n")
+    repo.run("ben", "perl -pi -e s/old/new/ a.py b.py")
+    repo.git("commit", "-qm", "rename", "a.py")
+    repo.record("you")
+    repo.write("ben", "c.py", "later\n")
+    repo.undo("ben")
+    assert (repo.status(), repo.read("b.py")) == ([" M b.py"], "top\nx = new()\n")
