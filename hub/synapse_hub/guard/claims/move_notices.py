@@ -51,7 +51,9 @@ class MoveNotices:
         for claim in (claim for tree in trees for claim in state.live_in(tree, now)):
             if claim.owner == commit.agent or not commit.touches(claim):
                 continue
-            files = Spelling(here).all([*filter(Paths(claim.scope()).touch, sorted(commit.files))])
+            held = filter(Paths(claim.scope()).touch, sorted(commit.files))
+            # Where the holder still has lines, another writer has committed only its own.
+            files = Spelling(here).all([path for path in held if claim.owner not in commit.writers.get(path, ())])
             if files and (commit.agent or not self._work.runs(claim.owner)):
                 shown = texts.few([*map(repo_paths.show, files)])
                 text = f"{commit.agent or 'Somebody'} has committed {shown}, which you were working on."
