@@ -3,4 +3,4 @@
 Importing this package does nothing: hooks import modules of it on their hot path.
 """
 
-__version__ = "0.3.1"
+__version__ = "0.4.0"

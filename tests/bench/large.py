@@ -30,6 +30,9 @@ IDLE_S = 20.0
 # Longer than the hub takes to record a change between calls, and to follow a commit.
 _SETTLE_S = 0.8
 _MB = 1e6
+_LONG_SCRIPT = (
+    "python3 - <<'PY'\n" + "".join(f"write(row_{number:06}, 'some text')\n" for number in range(162_000)) + "PY"
+)
 
 
 class _TimedHooks(Route):
@@ -74,6 +77,9 @@ def _calls(box: Box, root: Path, size: str) -> list[Row]:
     status = process(["git", "status"], box.env, root)
     actions = {"status": status, "unknown": lambda: _command(agent, "make"), "edit": edit}
     taken = medians(actions, ROUNDS, dict.fromkeys(actions, lambda: time.sleep(0.3)))
+    other = SimulatedAgent.started(box, root, route=_TimedHooks)
+    with other.calling("Bash", command=_LONG_SCRIPT):
+        beside = medians({"status": status, "edit": edit}, ROUNDS, dict.fromkeys(actions, lambda: time.sleep(0.3)))
     _command(agent, "make format", lambda: [_append(root, path) for path in edited[:FORMATTED]])
     box.done("git", "-c", f"core.hooksPath={os.devnull}", "commit", "-qm", "by the person", own, cwd=root)
     time.sleep(_SETTLE_S)
@@ -83,6 +89,7 @@ def _calls(box: Box, root: Path, size: str) -> list[Row]:
         Row(f"hooks around an unknown command, {size}", taken["unknown"] * 1e3, taken["status"] * 1e3, 0.15),
         Row(f"hooks around an edit, {size}", taken["edit"] * 1e3, taken["status"] * 1e3, 0.15),
         Row(f"hooks around `ls` after a formatter, {size}", later["ls"] * 1e3, later["status"] * 1e3, 0.1),
+        Row(f"hooks around an edit beside a 5 MB command, {size}", beside["edit"] * 1e3, beside["status"] * 1e3, 0.15),
         Row(f"memory of the hub then, {size}; limit", _hub(box).memory_info().rss / _MB, 150, 1.0, "MB"),
     ]
 

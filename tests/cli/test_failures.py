@@ -26,10 +26,11 @@ def box(shared_box: Box) -> Box:
 def test_help_starts_with_the_setup_and_lists_the_daily_commands(box: Box) -> None:
     """Everything else is in `help --all`."""
     out = box.synapse("--help").out
-    story = [out.index(part) for part in ("synapse-git install  ", "agents install claude", "help claim")]
+    story = [out.index(part) for part in ("synapse-git setup  ", "help claim", "Set up:")]
     assert story == sorted(story)
-    listed = re.findall(r"^  ([a-z]+)  ", out.partition("Commands:")[2], re.MULTILINE)
-    assert listed == ["install", "agents", "status", "diff", "commit", "undo", "allow", "recover", "land", "doctor"]
+    listed = re.findall(r"^  ([a-z]+)  ", out.partition("Set up:")[2], re.MULTILINE)
+    daily = "setup doctor uninstall status diff turns log web commit undo recover allow alone split land conflicts"
+    assert listed == [*daily.split(), "install", "agents"]
     assert box.synapse("-h").out == out
     everything = box.synapse("help", "--all").out
     for command in ("claim", "send", "log", "handoff", "hub start", "team join", "uninstall", "session run"):
@@ -315,7 +316,7 @@ def test_a_question_to_a_hub_that_hangs_has_done_nothing(box: Box) -> None:
 
 @pytest.mark.parametrize(
     ("words", "shown"),
-    [([], "Commands:"), (["claim"], "git claim"), (["hub", "start"], "git hub start")],
+    [([], "Set up:"), (["claim"], "git claim"), (["hub", "start"], "git hub start")],
 )
 def test_help_is_a_word_too(box: Box, words: list[str], shown: str) -> None:
     """As with Git itself."""

@@ -1,0 +1,38 @@
+"""An edit history that an earlier release wrote opens with its owners, turns and copies."""
+
+import pytest
+
+from tests.faults.scale import variants
+from tests.releases import RELEASES, Installation
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import InstalledHooks
+
+WITH_A_HISTORY = RELEASES[RELEASES.index("5cc1299") :]
+
+
+@pytest.mark.parametrize("release", variants(WITH_A_HISTORY, short=["5cc1299"]))
+def test_owners_turns_and_copies_are_there_after_the_upgrade(box, tmp_path, release):
+    program = Installation(tmp_path / "program", release)
+    program.activate(box)
+    box.cwd = box.init()
+    box.done("sh", "-c", "synapse-git install && synapse-git agents install claude --user")
+    notes = box.write("notes.txt", "by the person\n")
+    agent = SimulatedAgent.started(box, route=InstalledHooks)
+    for number in ("first", "second"):
+        agent.event("UserPromptSubmit", prompt=f"write the {number} line")
+        agent.append("src/new.py", f"{number} line")
+        agent.event("Stop")
+    agent.append("src/new.py", "second line, continued")
+    agent.run_script("rm notes.txt")
+    before = box.synapse("diff", "--json").json()["writers"]
+    box.stop_hub()
+    program.upgrade()
+
+    assert [writer["writer"] for writer in before] == ["claude-1"]
+    assert box.synapse("diff", "--json").json()["writers"] == before
+    first_turn = box.done("synapse-git", "diff", "claude-1", "--turn", "1")
+    assert "+first line" in first_turn and "second line" not in first_turn
+    box.done("synapse-git", "recover", "notes.txt")
+    assert notes.read_text() == "by the person\n"
+    box.done("synapse-git", "undo", "claude-1", "--turn", "2", "--", "src")
+    assert (box.cwd / "src/new.py").read_text() == "first line\n"
