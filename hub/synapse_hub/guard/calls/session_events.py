@@ -27,7 +27,7 @@ from synapse_hub.watch.histories import Histories
 
 _EXIT_WAIT_S = 3.0
 _EXIT_POLL_S = 0.05
-# These programs report a prompt only while no call runs. One that is still open then was interrupted.
+# These programs report a prompt only while no call runs. What is still open then was interrupted.
 _PROMPTED_BETWEEN_CALLS = ("claude", "gemini")
 
 
@@ -120,7 +120,7 @@ class SessionEvents:
 
     def _begin_turn(self, run: HookRun) -> None:
         event, agent = run.event, run.agent
-        if event.prompt and event.harness in _PROMPTED_BETWEEN_CALLS and self._turn_ends.is_in_turn(agent):
+        if event.prompt and event.harness in _PROMPTED_BETWEEN_CALLS:
             self._turn_ends.interrupt(agent, run.home)
         self._turn_ends.works(run)
         self._turns.prompted(agent, event, run.home)

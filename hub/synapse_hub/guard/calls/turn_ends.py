@@ -64,16 +64,10 @@ class TurnEnds:
         self._working[agent] = _Activity(time.time(), event.subagent, transcript, run.home)
         trim(self._working, _MAX_AGENTS)
 
-    def is_in_turn(self, agent: str) -> bool:
-        return agent in self._working
-
     def end_turn(self, run: HookRun) -> None:
         event, agent = run.event, run.agent
-        if event.harness == "opencode":
-            self._calls.await_commands(agent, _LATE_HOOK_S)
-        self._calls.abandon(agent)
+        self._close_turn(run)
         self._working.pop(agent, None)
-        self._note_background(run)
         if not event.subagent and TaskKind.SUBAGENT not in _kinds(event.left_running or ()):
             self._turns.answered(agent, event, run.home)
         if event.left_running is not None:  # no hook reports the end of a subagent that the person has stopped
@@ -86,9 +80,8 @@ class TurnEnds:
 
     def end_subagents_turn(self, run: HookRun) -> None:
         """A teammate then waits for its next message. Any other subagent has finished."""
-        self._note_background(run)
+        self._close_turn(run)
         if run.event.is_teammate:
-            self._calls.abandon(run.agent)
             self._working.pop(run.agent, None)
             self._set_subagent_state(run.agent, working=False)
         else:
@@ -134,7 +127,10 @@ class TurnEnds:
         if activity and activity.transcript and (at := transcripts.interrupted_at(activity.transcript)) > activity.at:
             self.interrupt(agent, activity.home, at=at)
 
-    def _note_background(self, run: HookRun) -> None:
+    def _close_turn(self, run: HookRun) -> None:
+        if run.event.harness == "opencode":
+            self._calls.await_commands(run.agent, _LATE_HOOK_S)
+        self._calls.abandon(run.agent)
         if run.event.left_running is not None:
             self._background[top(run.agent)] = run.event.left_running
             trim(self._background, _MAX_AGENTS)
