@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 import threading
 import time
 from collections.abc import Collection, Iterable
@@ -79,10 +78,14 @@ class OpenCalls:
             trim(self._batching, _MAX_SESSIONS)
         self.abandon(agent)
 
-    def abandon(self, agent: str, *, subagents: bool = False, begun_before: float = math.inf) -> None:
+    def abandon(self, agent: str, *, subagents: bool = False) -> None:
         """No hook will report the end of the open calls of ``agent``. See `ToolCall.abandon`."""
-        keys = self._keys(agent, subagents=subagents)
-        self._abandon([key for key in keys if not (call := self._calls.get(key)) or call.began < begun_before])
+        self._abandon(self._keys(agent, subagents=subagents))
+
+    def interrupt(self, agent: str, at: float) -> None:
+        """As `abandon`, for the calls that ``agent`` had open when the person stopped it at that Unix time."""
+        earlier = [key for key in self._keys(agent) if not (call := self._calls.get(key)) or call.began < at]
+        self._abandon(earlier, interrupted=True)
 
     def await_commands(self, agent: str, timeout_s: float) -> None:
         """Give the hooks after the open commands of ``agent`` some time to arrive."""
@@ -95,7 +98,7 @@ class OpenCalls:
             calls = [call for call in self._calls.values() if not call.has_ended]
         self._look_for_processes(calls)
         cancelled = [call for call in calls if call.cancelled()]
-        self._abandon([(call.agent, call.id) for call in cancelled])
+        self._abandon([(call.agent, call.id) for call in cancelled], interrupted=True)
         for call in calls:
             call.notice_exit()
         return cancelled
@@ -123,10 +126,10 @@ class OpenCalls:
             call.is_overtaken = True
         self._abandon([(call.agent, call.id) for call in earlier if call.opened_at < time.time() - _PARALLEL_S])
 
-    def _abandon(self, keys: Collection[_Key]) -> None:
+    def _abandon(self, keys: Collection[_Key], *, interrupted: bool = False) -> None:
         self._look_for_processes([call for key in keys if (call := self._calls.get(key))])
         for key in keys:
-            self._take(key).abandon(user_hooks_ran=top(key[0]) in self._batching)
+            self._take(key).abandon(user_hooks_ran=top(key[0]) in self._batching, interrupted=interrupted)
 
     def _look_for_processes(self, calls: Collection[ToolCall]) -> None:
         with self._lock:

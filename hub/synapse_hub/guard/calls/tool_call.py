@@ -166,7 +166,7 @@ class ToolCall:
             for opening in openings:
                 self._open(*opening._replace(synced_at=synced_at))
 
-    def abandon(self, *, user_hooks_ran: bool = False) -> None:
+    def abandon(self, *, user_hooks_ran: bool = False, interrupted: bool = False) -> None:
         """No hook will report the end. A call that is known to have run ends now, and what still runs is a job.
 
         For any other, see `HistoryRecord.abandon` and `RunningRecords.abandon`.
@@ -175,7 +175,7 @@ class ToolCall:
             if self.has_ended:
                 return
             if self._openings and self._ran_since() is not None:
-                self.end(self._unreported_end())
+                self.end(self._unreported_end(interrupted=interrupted))
                 return
             self.has_ended = True
             self._record.abandon(user_hooks_ran=user_hooks_ran)
@@ -217,11 +217,11 @@ class ToolCall:
         """Nothing has kept it from starting, and no process of it was seen."""
         return self._openings[-1].run.event.unasked and not (self.processes and self.processes.was_seen)
 
-    def _unreported_end(self) -> HookRun:
+    def _unreported_end(self, *, interrupted: bool = False) -> HookRun:
         """What the hook after the tool would have said."""
         run, ran_s = self._openings[-1].run, time.time() - (self._ran_since() or self.began)
         goes_on = bool(self.processes and self.processes.alive())
-        return run._replace(event=run.event._replace(ran_s=ran_s, background=goes_on))
+        return run._replace(event=run.event._replace(ran_s=ran_s, background=goes_on, interrupted=interrupted))
 
     # ---- before the tool ----
 

@@ -89,7 +89,7 @@ class TurnEnds:
 
     def interrupt(self, agent: str, home: Checkout | None, *, at: float = math.inf) -> None:
         """The person has stopped ``agent`` at that Unix time. What its calls have written stays its own."""
-        self._calls.abandon(agent, begun_before=at)
+        self._calls.interrupt(agent, at)
         self.stop(agent, home, at=at)
 
     def stop(self, agent: str, home: Checkout | None, *, at: float = math.inf) -> None:

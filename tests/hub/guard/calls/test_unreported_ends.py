@@ -52,12 +52,13 @@ def codex(box, repo):
 
 
 @pytest.mark.parametrize("end", ["Stop", "Interrupt"])
-def test_a_command_that_outlasts_the_turn_keeps_what_it_wrote_and_becomes_a_job(box, codex, end):
+def test_a_command_that_outlasts_the_turn_keeps_what_it_wrote(box, codex, end):
+    """It is a background job then. After an interrupt, the person is the likelier writer."""
     start_script(box, codex)
     codex.event(end)
     assert not is_working(box, codex.name)
-    box.write("by-job")
-    assert owners(box) == {"by-script": [codex.name], "by-job": [codex.name]}
+    box.write("later")
+    assert owners(box) == {"by-script": [codex.name], "later": [codex.name] if end == "Stop" else PERSON}
 
 
 def test_a_command_that_still_waits_for_approval_has_written_nothing(box, codex):
