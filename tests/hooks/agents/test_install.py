@@ -20,6 +20,7 @@ TRUSTED = {
     "session_end:0": "8240af2a540c0de493e05f5a1c47e446fd60947f8632168e76ca2ba564d74b3b",
     "subagent_stop:0": "898d729f669a16f86d2dcf48adbfd4cc0eb6f3b46bf58f69a2de2a8367db7da1",
     "stop:0": "df8d1ac843bb7462fe31c7f6f6438c45abc7c518619ab101e5a5f5e410e97192",
+    "interrupt:0": "ec28c7be778969382ee7a14a77c687a447eb0f26a63b93d51e46feba863646f4",
 }
 
 
@@ -64,6 +65,8 @@ def test_codex_is_seen_to_skip_what_nobody_has_trusted(box: Box, repo: Path) -> 
         for entry, known in TRUSTED.items()
     ]
     trust = box.write(".codex/config.toml", "\n".join(states), cwd=box.home)
+    assert state() == "installed"
+    trust.write_text("\n".join(states[:-1]))  # as after an upgrade that has added the last one
     assert state() == "installed"
     trust.write_text("\n".join(states[1:]))
     assert state() == "off"

@@ -92,10 +92,16 @@ class OpenCalls:
         with self._lock:
             self._lock.wait_for(lambda: not _processes_of(self._of(agent)), timeout_s)
 
-    def follow(self) -> list[ToolCall]:
-        """Periodic: notice starts and ends that no hook reports. Returns the calls that the person has cancelled."""
+    def runs_command(self, agent: str) -> bool:
+        """Is a process of one of its open commands known to run?"""
         with self._lock:
-            calls = [call for call in self._calls.values() if not call.has_ended]
+            commands = _processes_of(self._of(agent))
+        return any(command.alive() for command in commands)
+
+    def follow(self, session: str | None = None) -> list[ToolCall]:
+        """Notice starts and ends that no hook reports, in one session or all. Returns the calls that were cancelled."""
+        with self._lock:
+            calls = [call for call in self._calls.values() if not call.has_ended and session in (None, top(call.agent))]
         self._look_for_processes(calls)
         cancelled = [call for call in calls if call.cancelled()]
         self._abandon([(call.agent, call.id) for call in cancelled], interrupted=True)

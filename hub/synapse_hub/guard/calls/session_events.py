@@ -27,8 +27,6 @@ from synapse_hub.watch.histories import Histories
 
 _EXIT_WAIT_S = 3.0
 _EXIT_POLL_S = 0.05
-# These programs report a prompt only while no call runs. What is still open then was interrupted.
-_PROMPTED_BETWEEN_CALLS = ("claude", "gemini")
 
 
 class SessionEvents:
@@ -120,8 +118,8 @@ class SessionEvents:
 
     def _begin_turn(self, run: HookRun) -> None:
         event, agent = run.event, run.agent
-        if event.prompt and event.harness in _PROMPTED_BETWEEN_CALLS:
-            self._turn_ends.interrupt(agent, run.home)
+        if event.prompt and event.harness == "claude":
+            self._turn_ends.catch_up(agent, run.home)
         self._turn_ends.works(run)
         self._turns.prompted(agent, event, run.home)
         if event.prompt:

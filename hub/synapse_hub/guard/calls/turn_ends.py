@@ -99,11 +99,16 @@ class TurnEnds:
         self._working.pop(agent, None)
         if agent == top(agent):
             self._turns.stopped(agent, if_begun_before=at)
-            self._finish([name for name in self._sessions.subagents_of(agent) if not self._outlasts_turn(name)], home)
+            self._finish(self._in_foreground(agent), home)
         elif TaskKind.TEAMMATE in _kinds(self._background.get(top(agent), ())):
             self._set_subagent_state(agent, working=False)
         else:
             self._finish([agent], home)
+
+    def catch_up(self, session: str, home: Checkout | None) -> None:
+        """The person has typed a prompt, perhaps after an interrupt. Claude Code also reports one while a call runs."""
+        self._calls.follow(session)
+        self._finish([name for name in self._in_foreground(session) if not self._calls.runs_command(name)], home)
 
     def forget(self, session: str) -> None:
         """The session is over, and so are its subagents."""
@@ -135,11 +140,10 @@ class TurnEnds:
             self._background[top(run.agent)] = run.event.left_running
             trim(self._background, _MAX_AGENTS)
 
-    def _outlasts_turn(self, subagent: str) -> bool:
-        """Does it run in the background, where an interrupt of its session does not reach it?"""
-        return self._logs_no_interrupt(subagent) or self._may_be_among(
-            subagent, self._background.get(top(subagent), ())
-        )
+    def _in_foreground(self, session: str) -> list[str]:
+        """The subagents that an interrupt of ``session`` ends: nothing shows that they run in the background."""
+        tasks, subagents = self._background.get(session, ()), self._sessions.subagents_of(session)
+        return [name for name in subagents if not self._logs_no_interrupt(name) and not self._may_be_among(name, tasks)]
 
     def _may_be_among(self, subagent: str, tasks: Sequence[BackgroundTask]) -> bool:
         """Only the session's own subagents are listed by their ids: not teammates, nor the subagents of a task."""

@@ -138,6 +138,16 @@ def test_the_transcript_tells_a_stopped_command_from_a_declined_one(box, repo, r
     assert owners(box) == {"meanwhile": [claude.name] if ran else PERSON, "later": PERSON}
 
 
+def test_a_prompt_that_is_typed_while_commands_run_ends_none_of_them(box, claude):
+    session = claude("one")
+    call = session.begin("Bash", {"command": "./generate"})
+    start_script(box, session, agent_id="helper")
+    session.event("UserPromptSubmit", prompt="and then this")
+    with store_of(box.env, box.cwd) as store:
+        assert len(store.facts("call")) == 2
+    assert session.end(call).ok
+
+
 def test_an_interrupt_that_is_only_logged_makes_the_agent_idle(box, repo):
     markers = {
         "claude": claudes_interrupt(),
