@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes import undo
 from synapse_git.changes.undo import Outcome, Request
+from synapse_git.history import activity
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.watch.histories import Histories
 
@@ -18,9 +21,19 @@ def undo_in(histories: Histories, here: Checkout, request: Request) -> Outcome:
     with watched.lock:
         watched.sync(thorough=True)
         try:
-            return undo.undo(watched.recorder, request, lambda reading: history.cause_of(watched, reading))
+            outcome = undo.undo(watched.recorder, request, lambda reading: history.cause_of(watched, reading))
         except OSError as error:
             raise CheckoutError(f"the undo has failed: {error}") from error
         finally:
             watched.version += 1
             watched.wake()
+    if paths := [file.path for file in outcome.done]:
+        part = _turns_in_words(outcome.turns)
+        activity.record(history.store, activity.Action.UNDO, request.actor, paths, writer=request.writer, part=part)
+    return outcome
+
+
+def _turns_in_words(numbers: Sequence[int]) -> str:
+    if len(numbers) > 1:
+        return f"turns {min(numbers)} to {max(numbers)}"
+    return f"turn {numbers[0]}" if numbers else ""

@@ -163,14 +163,14 @@ def test_coverage_is_seen_in_status_and_doctor(box: Box, harness: str, project: 
 
     assert standing() == (["guard", "tools"], ["claude"])
     assert "Git hooks, tools (claude)" in box.synapse("status").out
-    assert "claude asks before it edits" in box.synapse("doctor").out
+    assert "Claude Code: hooks installed" in box.synapse("doctor").out
     (box.home / ".local/share/synapse-git/agent-hook").unlink()
     assert standing() == (["guard"], [])
     looked = box.synapse("doctor")
     assert looked.code == 1
     assert "the hooks of claude have to be installed again" in looked.out
     assert "synapse-git agents install claude" in looked.out
-    assert "claude asks before it edits" in box.synapse("doctor", "--fix").out
+    assert "Claude Code: hooks installed" in box.synapse("doctor", "--fix").out
 
 
 def test_instructions_are_ten_lines(box: Box) -> None:

@@ -27,7 +27,7 @@ def test_the_first_prompt_is_the_task_and_stays_out_of_the_journal(box, repo, cl
     assert task.task.startswith("Repair the [2J login form x")
     assert len(task.task) == agent_tasks.MAX_TASK_CHARACTERS
     session.append("src/a.py")
-    assert "Repair the [2J login fo…  claude-1  src/a.py" in box.done("synapse-git", "status")
+    assert "in 1 file  Repair the [2J login form x" in box.done("synapse-git", "status")
     session.event("Stop")
     assert not agent_tasks.of(box.env, "claude-1").working
     session.event("UserPromptSubmit", prompt="<task-notification>done</task-notification>")
