@@ -7,6 +7,7 @@ import multiprocessing
 import os
 import subprocess
 import sys
+import textwrap
 from collections.abc import Mapping
 from concurrent.futures import ProcessPoolExecutor
 from contextlib import ExitStack
@@ -24,33 +25,40 @@ from synapse_git.cli.install import way_to_keep
 
 _KEPT = ("LANG", "LC_ALL", "LC_CTYPE", "TERM", "TMPDIR", "TZ")
 _GITCONFIG = "[user]\n\tname = Demo\n\temail = demo@example.invalid\n[init]\n\tdefaultBranch = main\n"
-_FILES = {"docs/guide.md": "How to log in\n", "src/login.py": "def login(): ...\n", "src/menu.py": "def menu(): ...\n"}
+_SHARED, _HALF_DONE = "src/login.py", "docs/guide.md"
+_FILES = {_HALF_DONE: "How to log in\n", _SHARED: "def login(user): ...\n\n\ndef logout(user): ...\n"}
 _SET_UP = ("git init -q", "git add .", "git commit -q -m first", "synapse-git install")
-_HALF_DONE = "docs/guide.md"
+_WIDTH = 110
+
+
+class Edit(NamedTuple):
+    """An edit tool replaces ``old`` with ``new`` in the file that both agents work on."""
+
+    old: str
+    new: str
 
 
 class Scene(NamedTuple):
     """``who`` is "you" or a session of a coding agent; what it does is a command, or an ``edit`` with its own tool.
 
-    ``shows``: the command's output is printed.
+    ``shows``: the command's output is printed, or what the agent is told after its edit.
     """
 
     who: str
     command: str = ""
-    edit: str = ""
+    edit: Edit | None = None
     refused: bool = False
     shows: bool = False
 
 
 _SCENES = (
-    Scene("claude-1", edit="src/login.py"),
-    Scene("claude-2", edit="src/login.py", refused=True),
-    Scene("claude-2", edit="src/menu.py"),
-    Scene("claude-2", "git add -A && git commit -q -m 'new menu'", refused=True),
-    Scene("claude-2", "synapse-git commit -m 'new menu'", shows=True),
-    Scene("you", "synapse-git diff --stat", shows=True),
-    Scene("you", "synapse-git undo claude-1", shows=True),
-    Scene("you", "git commit -q -m 'explain the login' -a"),
+    Scene("claude-1", edit=Edit("login(user)", "login(user, remember=False)")),
+    Scene("claude-2", edit=Edit("logout(user)", "logout(user, everywhere=False)"), shows=True),
+    Scene("claude-2", "git commit -q -a -m 'Log out everywhere'", refused=True),
+    Scene("claude-2", "synapse-git commit -q -m 'Log out everywhere'"),
+    Scene("claude-1", "synapse-git commit -q -m 'Remember the user'"),
+    Scene("you", "git log -2 -U0 --format='# %s' | grep -E '^(#|.def)'", shows=True),
+    Scene("you", "git status --short", shows=True),
 )
 
 
@@ -58,9 +66,9 @@ _SCENES = (
 def demo(context: Context) -> int:
     """See it work in a scratch repository.
 
-    You and two coding agents share a checkout. One agent is kept from editing the other's file, and from committing
-    your half-done one. You see who changed what, and undo one agent's work. Nothing of yours is touched, and
-    nothing is left behind.
+    You and two coding agents share a checkout. Both agents edit one file. A commit that would sweep up the others'
+    work is refused, and each agent commits only its own lines. Nothing of yours is touched, and nothing is left
+    behind.
     """
     with self_test.scratch_directory("demo") as place:
         env = _account(context.env, place)
@@ -103,7 +111,7 @@ def _repository(place: str, env: Mapping[str, str]) -> str:
         Path(f"{root}/{name}").write_text(text)
     for typed in (*_SET_UP, "synapse-git agents install claude --user"):
         self_test.must(typed.split(), env, root)
-    _write(f"{root}/{_HALF_DONE}")
+    Path(f"{root}/{_HALF_DONE}").write_text(f"{_FILES[_HALF_DONE]}First, open the\n")
     return root
 
 
@@ -123,7 +131,7 @@ def _play(context: Context, env: Mapping[str, str], root: str) -> list[dict[str,
             ended = agent.submit(_act, scene, env, root).result() if agent else _act(scene, env, root)
             refusal = (ended.said or f"it ended with {ended.status}") if ended.status else ""
             expected = bool(refusal) == scene.refused
-            typed = f"edits {scene.edit}" if scene.edit else f"$ {scene.command}"
+            typed = f"edits {_SHARED}: {scene.edit.new}" if scene.edit else f"$ {scene.command}"
             outcome = {"status": ended.status, "said": ended.said, "refusal": refusal, "as_expected": expected}
             played.append({"agent": scene.who, "command": typed, **outcome})
             if not context.json:
@@ -138,36 +146,35 @@ def _act(scene: Scene, env: Mapping[str, str], root: str) -> Ended:
     if scene.who != "you":
         env = {**env, "CLAUDECODE": "1", "CLAUDE_CODE_SESSION_ID": scene.who}
     if scene.edit:
-        refusal = _edit(scene, env, root)
-        return Ended(EXIT_REFUSED if refusal else 0, refusal)
+        return _edit(scene.who, scene.edit, env, root)
     return run_program(["sh", "-c", scene.command], env, root)
 
 
-def _edit(scene: Scene, env: Mapping[str, str], root: str) -> str:
-    """Edit a file as Claude Code does, which asks its hook before and tells it afterwards."""
-    for event in ("PreToolUse", "PostToolUse"):
-        tool = {"tool_name": "Write", "tool_input": {"file_path": f"{root}/{scene.edit}"}}
-        asked = json.dumps({"session_id": scene.who, "cwd": root, "hook_event_name": event, **tool})
-        hook = [f"{env['XDG_DATA_HOME']}/synapse-git/agent-hook", "claude", event]
-        said = subprocess.run(hook, input=asked, env=env, cwd=root, text=True, stdout=subprocess.PIPE, check=True)
-        answer = json.loads(said.stdout or "{}").get("hookSpecificOutput", {})
-        if answer.get("permissionDecision") == "deny":
-            return str(answer["permissionDecisionReason"])
-        if event == "PreToolUse":
-            _write(f"{root}/{scene.edit}")
-    return ""
+def _edit(session: str, edit: Edit, env: Mapping[str, str], root: str) -> Ended:
+    """Edit the file as Claude Code does, which asks its hook before and tells it afterwards."""
+    file = Path(f"{root}/{_SHARED}")
+    given = {"file_path": str(file), "old_string": edit.old, "new_string": edit.new}
+    call = {"session_id": session, "cwd": root, "tool_name": "Edit", "tool_input": given}
+    answer = _hook("PreToolUse", call, env, root)
+    if answer.get("permissionDecision") == "deny":
+        return Ended(EXIT_REFUSED, answer["permissionDecisionReason"])
+    file.write_text(file.read_text().replace(edit.old, edit.new))
+    return Ended(0, _hook("PostToolUse", call, env, root).get("additionalContext", ""))
 
 
-def _write(path: str) -> None:
-    with open(path, "a", encoding="utf-8") as file:
-        file.write("more to come\n")
+def _hook(event: str, call: Mapping[str, object], env: Mapping[str, str], root: str) -> dict[str, str]:
+    hook = [f"{env['XDG_DATA_HOME']}/synapse-git/agent-hook", "claude", event]
+    asked = json.dumps({"hook_event_name": event, **call})
+    said = subprocess.run(hook, input=asked, env=env, cwd=root, text=True, stdout=subprocess.PIPE, check=True)
+    return dict(json.loads(said.stdout or "{}").get("hookSpecificOutput", {}))
 
 
 def _show(who: str, typed: str, refusal: str, printed: str) -> None:
     """A scene in colours, which are left out where no terminal is."""
     colour = {"you": "green", "claude-1": "cyan"}.get(who, "magenta")
     click.echo(f"\n{click.style(who, fg=colour, bold=True)} {click.style(typed, bold=True)}")
-    first, *more = (refusal or printed or "done").splitlines()
+    lines = (refusal or printed or "done").splitlines()
+    first, *more = (part for line in lines for part in textwrap.wrap(line, _WIDTH) or [""])
     click.echo(click.style(f"  {first}", fg="red" if refusal else None))
     for line in more:
         click.echo(f"  {line}".rstrip())
