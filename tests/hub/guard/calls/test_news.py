@@ -56,6 +56,16 @@ def test_agents_hear_once_of_each_other_and_of_the_commands_for_their_own_lines(
     assert COMMIT in first.start_session(source="compact").told
 
 
+def test_an_idle_agent_hears_of_the_other_with_the_prompt_that_may_ask_for_a_commit(box, repo):
+    first, second = SimulatedAgent.started(box), SimulatedAgent.started(box)
+    first.write("login.py")
+    first.event("Stop")
+    second.write("menu.py")
+    second.end_session()
+    assert COMMIT in first.event("UserPromptSubmit", prompt="Commit it").told
+    assert first.run("true").told == ""
+
+
 def test_an_agent_hears_once_a_turn_where_others_change_its_file(box, repo):
     commit_text(box, "NEWS")
     first, second = SimulatedAgent.started(box), SimulatedAgent.started(box)
