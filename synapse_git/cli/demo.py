@@ -58,7 +58,7 @@ _SCENES = (
     Scene("claude-2", "synapse-git commit -q -m 'Log out everywhere'"),
     Scene("claude-1", "synapse-git commit -q -m 'Remember the user'"),
     Scene("you", "git log -2 -U0 --format='# %s' | grep -E '^(#|.def)'", shows=True),
-    Scene("you", "git status --short", shows=True),
+    Scene("you", "synapse-git diff --stat", shows=True),
 )
 
 

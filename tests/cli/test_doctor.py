@@ -177,9 +177,11 @@ def test_the_demo_shows_a_refusal_and_cleans_up(box: Box) -> None:
     """Every command and its outcome; the user's own state is not touched, nothing is left running."""
     ended = box.synapse("demo")
     assert ended.code == 0, ended.text
-    edited, committed = "claude-2 edits src/login.py", "claude-2 $ git add -A && git commit"
-    assert ended.out.index(edited) < ended.out.index("claude-1 is working on this file (SCOPE_CONFLICT)")
-    assert ended.out.index(committed) < ended.out.index("commit refused")
+    edits = ["claude-1 edits src/login.py", "claude-2 edits src/login.py", "Others work in this checkout"]
+    places = [ended.out.index(text) for text in (*edits, "claude-2 $ git commit", "SCOPE_CONFLICT", "$ git log")]
+    assert places == sorted(places)
+    assert "# Remember the user\n  -def login(user): ...\n  +def login(user, remember=False): ...\n  # Log" in ended.out
+    assert "# you\n   docs/guide.md" in ended.out
     assert "shop" not in box.synapse("status", "--all").out
     assert list(Path(box.env["TMPDIR"]).iterdir()) == []
 
