@@ -22,7 +22,6 @@ def test_owners_turns_and_copies_are_there_after_the_upgrade(box, tmp_path, rele
         agent.event("UserPromptSubmit", prompt=f"write the {number} line")
         agent.append("src/new.py", f"{number} line")
         agent.event("Stop")
-    agent.append("src/new.py", "second line, continued")
     agent.run_script("rm notes.txt")
     before = box.synapse("diff", "--json").json()["writers"]
     box.stop_hub()
