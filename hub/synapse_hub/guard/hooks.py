@@ -85,7 +85,7 @@ class Hooks:
         line_claims = LineClaims(services, sessions)
         publisher = Publisher(services, event_loop, checkouts, self._reports, line_claims)
         self.histories = Histories(state, os.environ, publisher.publish)
-        work, authorship = WorkOwners(self.histories, sessions), Authorship(self.histories, sessions)
+        work, authorship = WorkOwners(self.histories), Authorship(self.histories, sessions)
 
         presence = Presence(services, event_loop)
         claims = ClaimChecks(services, event_loop, presence, line_claims, state_env)

@@ -16,7 +16,6 @@ from synapse_git.history.store import FileSet
 from synapse_git.history.writers import NOBODY, PERSON, Writers
 from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.work.agent_staging import AgentStaging
 from synapse_hub.guard.work.named_paths import files_in
 from synapse_hub.watch.histories import Histories
@@ -31,10 +30,9 @@ _AT_WORK_S = 86_400.0
 class WorkOwners:
     """Paths are as Git calls them in ``here``. Every method may raise `CheckoutError`."""
 
-    def __init__(self, histories: Histories, sessions: Sessions) -> None:
+    def __init__(self, histories: Histories) -> None:
         self.histories = histories
         self.staging = AgentStaging(histories)
-        self._sessions = sessions
 
     def checkout(self, here: Checkout) -> WatchedCheckout:
         return self.histories.of(here).checkout(here)
