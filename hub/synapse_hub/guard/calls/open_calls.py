@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Iterator
+from contextlib import contextmanager
 
 from synapse_git.agents import running_calls
 from synapse_git.base.bounded import trim
@@ -52,7 +53,7 @@ class OpenCalls:
             return call.begin(run)
         except Objection:
             if not is_repeated:
-                self._take(key)
+                self._drop(call)
             raise
 
     def end(self, run: HookRun) -> None:
@@ -66,10 +67,10 @@ class OpenCalls:
         if call and has_twin:
             call.end_and_reopen(run)
             return
-        call = self._take(key)
-        if run.event.background:
-            self._look_for_processes([call])
-        call.end(run)
+        with self._closing(key) as call:
+            if run.event.background:
+                self._look_for_processes([call])
+            call.end(run)
 
     def end_batch(self, agent: str) -> None:
         """All tools of the batch have ended or were declined, and the user's own hooks have run."""
@@ -135,7 +136,8 @@ class OpenCalls:
     def _abandon(self, keys: Collection[_Key], *, interrupted: bool = False) -> None:
         self._look_for_processes([call for key in keys if (call := self._calls.get(key))])
         for key in keys:
-            self._take(key).abandon(user_hooks_ran=top(key[0]) in self._batching, interrupted=interrupted)
+            with self._closing(key) as call:
+                call.abandon(user_hooks_ran=top(key[0]) in self._batching, interrupted=interrupted)
 
     def _look_for_processes(self, calls: Collection[ToolCall]) -> None:
         with self._lock:
@@ -153,10 +155,21 @@ class OpenCalls:
             keys = [*dict.fromkeys(key for key in keys if key not in self._calls), *self._calls]
         return [key for key in keys if key[0] == agent or (subagents and top(key[0]) == agent)]
 
-    def _take(self, key: _Key) -> ToolCall:
+    @contextmanager
+    def _closing(self, key: _Key) -> Iterator[ToolCall]:
+        """The call stays in the table meanwhile, so that a thread which ends it too finds the same object."""
         with self._lock:
+            call = self._calls.setdefault(key, ToolCall(self._stages, *key))
+        try:
+            yield call
+        finally:
+            self._drop(call)
+
+    def _drop(self, call: ToolCall) -> None:
+        with self._lock:
+            if self._calls.get((call.agent, call.id)) is call:
+                del self._calls[call.agent, call.id]
             self._lock.notify_all()
-            return self._calls.pop(key, None) or ToolCall(self._stages, *key)
 
 
 def _processes_of(calls: Iterable[ToolCall]) -> list[CommandProcesses]:

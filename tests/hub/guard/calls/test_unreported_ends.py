@@ -2,6 +2,7 @@
 
 import json
 import time
+from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
 
 import pytest
@@ -11,7 +12,7 @@ from tests.faults.scale import long_only
 from tests.history.in_process import store_of
 from tests.hub.watch.watching import owners
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.simulated_agent.routes import OwnProcess
+from tests.simulated_agent.routes import OwnProcess, StraightToHub
 from tests.waiting import until, until_files_are_newer
 
 PERSON = [""]
@@ -114,6 +115,18 @@ def test_the_same_command_twice_without_ids_is_open_until_its_second_end(box, re
         "later": [gemini.name] if second_ends else PERSON,
         "by-hand": PERSON,
     }
+
+
+def test_opencode_may_report_an_interrupted_command_after_the_end_of_its_turn(box, repo):
+    def fire(event):
+        payload = {"session_id": "s", "cwd": str(repo), "tool_name": "bash", "tool_input": {"command": "./generate"}}
+        StraightToHub(box, "opencode", repo).fire(event, json.dumps(payload).encode(), "", {})
+
+    fire("tool.execute.before")
+    box.write("generated")
+    with ThreadPoolExecutor() as threads:
+        list(threads.map(fire, ["session.idle", "tool.execute.after"]))
+    assert owners(box) == {"generated": ["opencode-1"]}
 
 
 def test_gemini_is_idle_after_a_cancelled_command(box, repo):
