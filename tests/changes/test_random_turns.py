@@ -1,0 +1,90 @@
+"""Random turns of one agent among two other writers.
+
+Every line is unique, and the model knows who added it and who removed it. It uses no diff and no line owners.
+"""
+
+import random
+
+import pytest
+
+from tests.changes.recorded import Recorded
+from tests.faults.scale import LONG
+
+SEEDS = range(60 if LONG else 3)
+TURNS = 4
+STEPS_IN_A_TURN = 4
+BASE = "base"
+
+
+class Session:
+    """A change is by a turn of ana, which is a number, or by a name. ``before``: the files at each turn's start."""
+
+    def __init__(self, box, seed):
+        self.random = random.Random(seed)
+        self.texts = {path: [f"base {path} {number}\n" for number in range(10)] for path in "ab"}
+        self.repo = Recorded(box, {path: "".join(lines) for path, lines in self.texts.items()})
+        self.added = {line: (path, BASE) for path, lines in self.texts.items() for line in lines}
+        self.removed = {}
+        self.before = {}
+        for turn in range(1, TURNS + 1):
+            self.before[turn] = self.files()
+            self.repo.begin_turn("ana")
+            for _ in range(STEPS_IN_A_TURN):
+                self._edit(self.random.choice((turn, turn, "bob", "you")))
+
+    def _edit(self, by):
+        path = self.random.choice("ab")
+        lines = self.texts[path]
+        start = self.random.randint(0, len(lines))
+        end = start + self.random.choice((0, 1, 1, 2))
+        new = [f"{by} {len(self.added) + number}\n" for number in range(self.random.randint(0, 2))]
+        self.removed |= dict.fromkeys(lines[start:end], by)
+        self.added |= dict.fromkeys(new, (path, by))
+        lines[start:end] = new
+        self.repo.write(by if isinstance(by, str) else "ana", path, "".join(lines))
+
+    def files(self):
+        return {path: self.repo.read(path).splitlines(keepends=True) for path in self.texts}
+
+    def lines_without(self, path, turns):
+        """Those that the file would have if the turns had changed nothing."""
+        written = (line for line, (where, by) in self.added.items() if where == path and by not in turns)
+        return sorted(line for line in written if line not in self.removed or self.removed[line] in turns)
+
+    def check(self, turns, **choice):
+        """Without force, an undo may stop where somebody has built on the turns. With it, it is exact."""
+        for force in (False, True):
+            outcome = self.repo.undo("ana", force=force, **choice)
+            assert {place.why for place in outcome.left} <= (set() if force else {"built_on"})
+            for path, lines in self.files().items():
+                staying = [line for line in self.texts[path] if self.added[line][1] not in turns]
+                assert [line for line in lines if line in staying] == staying
+                if all(place.path != path for place in outcome.left):
+                    assert sorted(lines) == self.lines_without(path, turns)
+                earlier = self.before[min(turns)][path]
+                assert [line for line in lines if line in earlier] == [line for line in earlier if line in lines]
+            if outcome.done:
+                self.repo.synapse("recover", *(file.path for file in outcome.done))
+            assert self.files() == self.texts
+            if not outcome.left:
+                return
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_since_gives_the_lines_from_before_that_turn_and_keeps_the_others_in_order(box, seed):
+    session = Session(box, seed)
+    first = session.random.randint(1, TURNS)
+    session.check(range(first, TURNS + 1), since=first)
+
+
+@pytest.mark.parametrize("seed", SEEDS[: len(SEEDS) // 2])
+def test_one_turn_is_shown_and_undone_alone(box, seed):
+    session = Session(box, seed)
+    turn = session.random.randint(1, TURNS - 1)
+    patch = session.repo.synapse("diff", "ana", "--turn", str(turn)).splitlines(keepends=True)
+    plus, minus = ({line[1:] for line in patch if line[0] == sign and line[1] != sign} for sign in "+-")
+    own = {line for line, (_, by) in session.added.items() if by == turn}
+    surviving = {line for lines in session.before[turn + 1].values() for line in lines}
+    assert own & surviving <= plus <= own
+    assert minus == {line for line, by in session.removed.items() if by == turn} - own
+    session.check([turn], turn=turn)

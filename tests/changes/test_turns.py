@@ -1,0 +1,205 @@
+"""`turns`, `diff --turn`, and the undo of turns."""
+
+import json
+import time
+
+import pytest
+from msgspec.structs import replace
+
+from synapse_git.history import handover, turns, upkeep
+from tests.changes.recorded import Recorded, numbered
+
+
+@pytest.fixture
+def repo(box):
+    """Three turns of ana in one file. You have edited it during the second."""
+    repo = Recorded(box, {"a": numbered(), ".gitignore": ".env\n"})
+    repo.begin_turn("ana", prompt="Add a cart")
+    repo.edit("ana", "a", "line 2\n", "cart\n")
+    repo.begin_turn("ana", prompt="Add a search")
+    repo.edit("ana", "a", "line 5\n", "search\n")
+    repo.edit("you", "a", "line 7\n", "by hand\n")
+    repo.edit("ana", "a", "line 9\n", "line 9\nindex\n")
+    repo.write("ana", "new", "new\n")
+    repo.begin_turn("ana", prompt="Write it up")
+    repo.edit("ana", "a", "line 11\n", "docs\n")
+    return repo
+
+
+SECOND_TURN = ["-line 5", "+search", "+index", "+new"]
+
+
+def changed_lines(patch):
+    return [line for line in patch.splitlines() if line[0] in "+-" and line[:3] not in ("+++", "---")]
+
+
+def shown(repo, *options):
+    return changed_lines(repo.synapse("diff", "ana", *options))
+
+
+def listed(repo, *arguments):
+    return json.loads(repo.synapse("turns", "--json", *arguments))["turns"]
+
+
+def left(outcome):
+    return [(place.path, place.why) for place in outcome.left]
+
+
+def test_turns_are_listed_and_shown_also_after_they_were_committed(box, repo):
+    repo.run("you", "git add . && git commit -qm all")
+    repo.begin_turn("ana", prompt="Rename it")
+    repo.run("ana", r"mv new renamed; printf '\0' >binary; echo KEY=secret >.env")
+    repo.begin_turn("ana", prompt="Explain it")
+
+    rows = [
+        (row["turn"], row["added"], row["removed"], [file["path"] for file in row["files"]]) for row in listed(repo)
+    ]
+    assert rows == [
+        (1, 1, 1, ["a"]),
+        (2, 3, 1, ["a", "new"]),
+        (3, 1, 1, ["a"]),
+        (4, 0, 0, ["binary", "renamed"]),
+        (5, 0, 0, []),
+    ]
+    assert "Add a search  +3 -1  a, new" in repo.synapse("turns", "ana")
+    assert shown(repo, "--turn", "2") == SECOND_TURN
+    assert shown(repo, "--turn", "2", "--", ":!a") == ["+new"]
+    fourth = box.synapse("diff", "--turn", "4")
+    assert "rename to renamed" in fourth.out and "secret" not in fourth.text and ".env" in fourth.err
+    last = box.synapse("diff", "ana", "--last")
+    assert (last.code, last.out) == (0, "") and "diff ana --turn 4" in last.err
+    assert left(repo.undo("ana", turn=2)) == [("a", "committed"), ("new", "committed")]
+
+    repo.git("config", "synapse.guard.showTask", "false")
+    assert "Add a" not in repo.synapse("turns") + repo.synapse("turns", "--json") + repo.synapse(
+        "diff", "--json", "--turn=1"
+    )
+
+
+def test_a_wrong_choice_of_turns_is_explained(box):
+    Recorded(box, {"a": "1\n"}).begin_turn("ana")
+    for line, hint in {
+        "diff ana --turn 2": "The history has only turn 1",
+        "undo ana --since 0": "--since",
+        "undo ana --last --turn 1": "cannot be combined",
+        "undo ana --last -- mistyped": "matches no file",
+        "undo you --since 1": "only agents have turns",
+        "turns anna": "no turn of anna",
+    }.items():
+        ended = box.synapse(*line.split())
+        assert ended.code == 2 and hint in ended.err, ended.text
+
+
+def test_a_dry_run_shows_what_the_undo_then_does(repo):
+    repo.git("add", ".")
+    files, staged = repo.picture(), repo.git("ls-files", "--stage")
+    preview = repo.undo("ana", turn=2, dry_run=True).preview
+    assert (repo.picture(), repo.git("ls-files", "--stage")) == (files, staged)
+    assert changed_lines(preview.patch.decode()) == ["-search", "+line 5", "-index", "-new"]
+
+    outcome = repo.undo("ana", turn=2)
+
+    assert [file[:2] for file in map(describe, preview.done)] == [("a", "modified"), ("new", "deleted")]
+    assert [*map(describe, outcome.done)] == [("a", "modified", ["ana", "you"]), ("new", "deleted", [])]
+    assert changed_lines(repo.git("diff", "--cached", "-R", "--", "a")) == changed_lines(repo.git("diff", "-R", "HEAD"))
+    assert shown(repo) == ["-line 2", "+cart", "-line 11", "+docs"]
+
+
+def describe(file):
+    return file.path, file.result, file.writers
+
+
+def test_undoing_a_later_turn_does_not_bring_back_an_undone_one(repo):
+    repo.undo("ana", turn=2)
+    assert repo.undo("ana", turn=2).earlier_turn == 1
+    repo.undo("ana", turn=3)
+    assert shown(repo) == ["-line 2", "+cart"]
+    assert repo.undo("ana", last=True).earlier_turn == 1
+    repo.undo("ana", turn=1)
+    assert repo.read("a") == numbered().replace("line 7", "by hand")
+
+
+def test_a_turn_stays_where_a_later_one_has_built_on_it(repo):
+    repo.edit("ana", "a", "search\n", "a better way to find things\n")
+    repo.write("ana", "new", "new\nmore\n")
+    outcome = repo.undo("ana", turn=2)
+    assert [(place.path, place.why, place.turns) for place in outcome.left] == [
+        ("a", "built_on", [3]),
+        ("new", "built_on", [3]),
+    ]
+    assert "a better way" in repo.read("a") and "index" not in repo.read("a")
+    assert repo.undo("ana", since=2).left == []
+    assert shown(repo) == ["-line 2", "+cart"]
+
+
+def test_since_undoes_what_is_uncommitted_and_names_the_rest(repo):
+    repo.synapse("commit", "-m", "x", "--of", "ana")
+    committed = repo.picture()
+    repo.begin_turn("ana")
+    repo.edit("ana", "a", "line 4\n", "later\n")
+    assert left(repo.undo("ana", since=2)) == [("a", "committed"), ("new", "committed")]
+    assert repo.picture() == committed
+
+
+def test_an_ignored_file_is_restored_only_if_no_later_turn_wrote_it(box):
+    repo = Recorded(box, {".gitignore": ".env\n"})
+    repo.write("you", ".env", "KEY=0\n")
+    for number in (1, 2):
+        repo.begin_turn("ana")
+        repo.write("ana", ".env", f"KEY={number}\n")
+    assert [file.path for file in repo.undo("ana", turn=1).ignored] == [".env"]
+    assert repo.undo("ana", turn=2, dry_run=True).preview.patch == b""
+    for number in (2, 1):
+        repo.undo("ana", turn=number)
+        assert repo.read(".env") == f"KEY={number - 1}\n"
+
+
+def test_an_agent_undoes_a_turn_of_an_ended_session_only_by_name(box):
+    repo = Recorded(box, {"a": "1\n"})
+    repo.begin_turn("ana", session="ended")
+    repo.write("ana", "a", "2\n")
+    repo.with_recorder(lambda it: handover.files(it.store, it.id, lambda owner: replace(owner, inherited="ended")))
+    repo.begin_turn("ana", session="heir")
+    assert left(repo.undo("ana", since=1, actor="ana")) == [("a", "inherited")]
+    assert repo.undo("ana", "a", since=1, actor="ana").left == []
+
+
+def test_a_turn_shows_only_its_lines_in_a_file_that_git_converts(box):
+    repo = Recorded(box, {".gitattributes": "* text eol=crlf\n", "a": "1\r\n2\r\n"})
+    repo.begin_turn("ana")
+    repo.write("ana", "a", "1\r\n2\r\n3\r\n")
+    assert shown(repo, "--last") == ["+3"]
+
+
+def test_thinning_keeps_each_turn_whole_and_a_lack_of_room_is_shown(repo):
+    for number in range(3):
+        repo.edit("ana", "a", "docs\n", f"docs\nmore {number}\n")
+    before = [shown(repo, "--turn", number) for number in "123"]
+
+    def thin(recorder, **limits):
+        upkeep.thin(recorder.store, time.time() + 2 * 86_400, **limits)
+        return sum(stored.path == "a" and bool(stored.entry.writer.agents) for stored in recorder.store.entries())
+
+    assert repo.with_recorder(thin) == 4
+    assert [shown(repo, "--turn", number) for number in "123"] == before
+    assert repo.undo("ana", since=2).left == []
+    assert repo.read("a") == numbered().replace("line 2", "cart").replace("line 7", "by hand")
+    assert all(row["complete"] for row in listed(repo))
+    repo.with_recorder(lambda recorder: thin(recorder, max_bytes=0))
+    assert not any(row["complete"] for row in listed(repo))
+
+
+def test_the_turns_of_release_0_3_0_show_and_their_numbers_go_on(repo):
+    def as_then(recorder):
+        store = recorder.store
+        store.put_fact("turns", "ana", json.dumps(turns.starts(store, "ana")).encode())
+        store.delete_facts("turn")
+        for stored in store.entries():
+            store.put_entry(stored.worktree, stored.path, replace(stored.entry, at_head=None), replaces=stored.id)
+
+    repo.with_recorder(as_then)
+    repo.run("you", "git add . && git commit -qm all")
+    repo.begin_turn("ana", prompt="Go on")
+    assert [(row["turn"], row["prompt"]) for row in listed(repo, "ana")] == [(1, ""), (2, ""), (3, ""), (4, "Go on")]
+    assert shown(repo, "--turn", "1") == ["-line 2", "+cart"]
+    assert shown(repo, "--turn", "2") == SECOND_TURN

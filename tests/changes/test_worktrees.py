@@ -1,0 +1,70 @@
+"""An agent's lines, turns and branch are found from another worktree."""
+
+import shlex
+
+import pytest
+
+from synapse_git.history import turns
+from tests.history.in_process import store_of
+from tests.simulated_agent.agent import SimulatedAgent
+
+
+@pytest.fixture
+def cart(box, repo):
+    """claude-1 in a worktree inside the checkout. It has written and committed in one call, and then edited."""
+    box.done("synapse-git", "agents", "install", "claude", "--user")
+    box.done("git", "worktree", "add", "-q", "-b", "cart", "trees/cart")
+    box.done("sh", "-c", "echo main >main.txt && git add main.txt && git commit -qm main")
+    agent = SimulatedAgent(box, repo / "trees/cart", "s1")
+    agent.event("UserPromptSubmit", prompt="Add a cart")
+    agent.run("echo cart >cart.txt && git add . && git commit -qm cart")
+    agent.event("UserPromptSubmit", prompt="Use it")
+    agent.edit("src/a.py", "a = 1", "uses the cart")
+    return agent
+
+
+def test_diff_undo_and_commit_act_where_the_lines_are(box, repo, cart):
+    there, src = repo / "trees/cart/src/a.py", repo / "src"
+    box.write("src/a.py", "by hand\n")
+    for path in ("a.py", there):
+        assert "+uses the cart" in box.done("synapse-git", "diff", "claude-1", "--", path, cwd=src)
+    assert "-uses the cart" in box.done("synapse-git", "undo", "claude-1", "--dry-run")
+    for options in ((), ("--last",)):
+        told = box.done("synapse-git", "undo", "claude-1", *options, cwd=src)
+        assert there.read_text() == "a = 1\n"
+        box.done(*shlex.split(told.partition("Reverse it: ")[2]), cwd=src)
+    box.done("synapse-git", "commit", "-m", "use", "--of", "claude-1")
+    assert box.done("git", "show", "cart:src/a.py") == "uses the cart\n"
+    assert (src / "a.py").read_text() == "by hand\n" and box.done("git", "show", "HEAD:src/a.py") == "a = 1\n"
+
+
+def test_several_other_worktrees_are_named_and_none_is_changed(box, repo, cart):
+    box.done("git", "worktree", "add", "-q", "trees/second")
+    SimulatedAgent(box, repo / "trees/second", "s1").edit("src/b.py", "b", "second")
+    for options in ((), ("--last",)):
+        ended = box.synapse("undo", "claude-1", *options)
+        assert ended.code == 2 and "-C trees/cart" in ended.err and "-C trees/second" in ended.err
+    both = box.done("synapse-git", "diff", "claude-1", "--last")
+    assert "+uses the cart" in both and "+second" in both
+
+
+def test_a_branch_and_its_turns_show_whole_also_once_the_worktree_is_gone(box, repo, cart):
+    box.write("trees/cart/yours.txt", "by hand\n")
+
+    def files(*arguments):
+        return [file["path"] for file in box.synapse("diff", "--json", *arguments).json()["files"]]
+
+    assert files("claude-1", "--branch") == files("cart", "--branch") == ["cart.txt", "src/a.py", "yours.txt"]
+    assert files("claude-1", "--branch", "--", "src") == ["src/a.py"]
+    assert files("claude-1", "--turn", "1") == ["cart.txt"]
+    box.done("git", "worktree", "remove", "--force", "trees/cart")
+    assert files("claude-1", "--branch") == ["cart.txt"]
+    assert "+uses the cart" in box.done("synapse-git", "diff", "claude-1", "--last")
+    assert "which is gone" in box.synapse("undo", "claude-1", "--last").err
+
+
+def test_prompts_are_erased_once_show_task_is_off(box, repo, cart):
+    box.done("git", "config", "synapse.guard.showTask", "false")
+    cart.event("UserPromptSubmit", prompt="A secret")
+    with store_of(box.env, repo) as store:
+        assert [turn.prompt for turn in turns.of(store, "claude-1")] == ["", "", ""]
