@@ -164,7 +164,8 @@ def without_detours(first: Blob, writes: Iterable[Write]) -> list[Write]:
     follows_person = False
     for write in writes:
         earlier = leading_to.get(write.result) if write.result else None
-        is_redone = follows_person and bool(write.writer.agents) and earlier != chain[: len(earlier or ())]
+        is_typed = bool(write.writer.agents) and write.writer.how != "git"
+        is_redone = follows_person and is_typed and earlier != chain[: len(earlier or ())]
         chain = [*chain, write] if earlier is None or is_redone else earlier
         if write.result:
             leading_to[write.result] = chain

@@ -89,15 +89,18 @@ def find(store: Store, agent: str, number: int | None = None) -> Turn:
     """The agent's turn with that number, or its last one. Raises: UsageError, HistoryError."""
     recorded = turns.of(store, agent)
     if not recorded:
-        raise UsageError(
-            f"no turn of {repo_paths.show(agent)} is on record in this repository. To see whose are: synapse-git turns"
-        )
+        raise no_turns(agent)
     for turn in reversed(recorded):
         if number in (None, turn.number):
             return turn
     first, last = recorded[0].number, recorded[-1].number
     known = f"turns {first} to {last}" if first < last else f"only turn {last}"
     raise UsageError(f"there is no turn {number} of {repo_paths.show(agent)}. The history has {known}")
+
+
+def no_turns(agent: str) -> UsageError:
+    name = repo_paths.show(agent)
+    return UsageError(f"no turn of {name} is on record in this repository. To see whose are: synapse-git turns")
 
 
 def is_by(agent: str, entry: Entry) -> bool:

@@ -8,12 +8,14 @@ from contextlib import closing
 import click
 
 from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import UsageError
 from synapse_git.changes import turn_review
 from synapse_git.changes.turn_review import TurnReview, TurnSummary
 from synapse_git.cli.common import output, turn_access, work_access
 from synapse_git.cli.common.command import command, text
 from synapse_git.cli.common.context import Context
 from synapse_git.history import turns as records
+from synapse_git.history.writers import YOU
 from synapse_git.repo import guard_settings
 
 _LISTED = 20
@@ -35,13 +37,14 @@ def turns(context: Context, agent: str | None, limit: int, everything: bool) -> 
       synapse-git diff claude-1 --turn 2  # see one
       synapse-git undo claude-1 --turn 2  # take it out
     """
-    turn_access.check_choice(agent, {"turns": True})
+    if agent == YOU:
+        raise UsageError("only agents have turns. To see your changes: synapse-git diff you")
     show_prompts = guard_settings.read(context.checkout).policy.show_task
     with work_access.open_work(context) as work, closing(TurnReview(work.store, work.tree)) as review:
         if agent:
             recorded = records.of(work.store, agent)
             if not recorded and not work_access.is_known(context, work, agent):
-                turn_review.find(work.store, agent)
+                raise turn_review.no_turns(agent)
         else:
             every = (turn for some in records.by_agent(work.store).values() for turn in some)
             recorded = sorted(every, key=lambda turn: turn.start)

@@ -19,7 +19,7 @@ def check_choice(writer: str | None, given: Mapping[str, object]) -> None:
     if len(names) > 1:
         raise UsageError(f"{' and '.join(names)} cannot be combined. Give one of them")
     if names and writer == YOU and names != ["--branch"]:
-        raise UsageError(f"only agents have turns. Name the files instead of {names[0]}: you -- PATH")
+        raise UsageError(f"only agents have turns. Leave out {names[0]}, and name files if you want only some")
 
 
 def called(agent: str, first: int, last: int = 0) -> str:
