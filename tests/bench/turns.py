@@ -1,0 +1,88 @@
+"""The processor time of ``turns`` and ``diff --turn`` with 100,000 entries, beside the start of our program."""
+
+from __future__ import annotations
+
+import resource
+import statistics
+
+from tests.bench.measure import Row, hub_processor_s, process
+from tests.box import PROGRAMS, Box
+from tests.changes.recorded import numbered
+from tests.history.grown import grow
+from tests.history.in_process import store_of
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import OwnProcess
+
+ENTRIES = 100_000
+GOAL = 2.0
+ROUNDS = 5
+# The hub's processor time is counted in steps of 10 ms, so each sample has several runs.
+RUNS = 5
+TURNS = 20
+FILES_IN_A_TURN = 3
+LINES = 300
+
+
+def rows(box: Box) -> list[Row]:
+    box.cwd = box.init()
+    for number in range(TURNS):
+        box.write(f"src/m{number}.py", numbered(LINES))
+    box.done("sh", "-c", "git add . && git commit -qm modules")
+    box.done("synapse-git", "install")
+    box.done("synapse-git", "agents", "install", "claude", "--user")
+    session = SimulatedAgent.started(box, route=OwnProcess, batches=False)
+    try:
+        _work(session)
+        box.stop_hub()
+        with store_of(box.env, box.cwd) as store:
+            grow(store, store.worktree(str(box.cwd)).id, ENTRIES, "src/busy.py")
+        return _measure(box, session)
+    finally:
+        session.exit()
+
+
+def _work(session: SimulatedAgent) -> None:
+    """Each turn edits three files, and every fifth one commits."""
+    for turn in range(1, TURNS + 1):
+        session.event("UserPromptSubmit", prompt=f"Task {turn}")
+        for number in range(turn, turn + FILES_IN_A_TURN):
+            session.edit(f"src/m{number % TURNS}.py", f"line {10 * turn}\n", f"turn {turn}\nand more\n")
+        if turn % 5 == 0:
+            session.run("git commit -qam work")
+
+
+def _measure(box: Box, session: SimulatedAgent) -> list[Row]:
+    listed = box.synapse("turns", "claude-1", "--json").json()["turns"]
+    assert [len(turn["files"]) for turn in listed] == [FILES_IN_A_TURN] * TURNS, listed
+    commands = {
+        "start": ["--version"],
+        f"`turns` of one agent, {TURNS} turns": ["turns", "claude-1"],
+        "`turns` of all agents": ["turns"],
+        "`diff --turn`": ["diff", "claude-1", "--turn", "3"],
+    }
+    samples: dict[str, list[float]] = {what: [] for what in commands}
+    for _ in range(ROUNDS):
+        for what, words in commands.items():
+            box.stop_hub()  # before it would thin the history
+            session.run("true")
+            box.done(PROGRAMS / "synapse-git", *words)
+            run, before_s = process([PROGRAMS / "synapse-git", *words], box.env, box.cwd), _spent_s(box)
+            for _ in range(RUNS):
+                run()
+            samples[what].append((_spent_s(box) - before_s) / RUNS * 1e3)
+    with store_of(box.env, box.cwd) as store:
+        assert len(store.entries()) >= ENTRIES, "the hub has thinned the history meanwhile"
+    start_ms = statistics.median(samples.pop("start"))
+    return [
+        Row(
+            f"processor time of {what}, {ENTRIES:,} entries; baseline: `--version`",
+            statistics.median(ms),
+            start_ms,
+            GOAL,
+        )
+        for what, ms in samples.items()
+    ]
+
+
+def _spent_s(box: Box) -> float:
+    return hub_processor_s(box) + sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
