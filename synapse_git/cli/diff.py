@@ -1,4 +1,4 @@
-"""``diff``: each writer's uncommitted changes. One turn or a whole branch is shown by `diff_review`."""
+"""``diff``: each writer's uncommitted changes. One turn or a whole branch is shown by `diff_turn`."""
 
 from __future__ import annotations
 
@@ -44,12 +44,12 @@ def diff(
             paths = (writer, *paths)
             writer = None
         if last or turn or branch:
-            from synapse_git.cli import diff_review  # slow to load
+            from synapse_git.cli import diff_turn  # slow to load
 
             if branch:
-                diff_review.show_branch(context, work, writer, paths, stat=stat)
+                diff_turn.show_branch(context, work, writer, paths, stat=stat)
             else:
-                diff_review.show_turn(context, work, writer, turn, paths, stat=stat)
+                diff_turn.show_turn(context, work, writer, turn, paths, stat=stat)
         else:
             _show_uncommitted(context, work, writer, paths, stat=stat)
 
