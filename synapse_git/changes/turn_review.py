@@ -146,8 +146,13 @@ class TurnReview:
         for objects in self._objects.values():
             objects.close()
 
-    def summaries(self, some: Sequence[Turn], wanted: Wanted | None = None, writer: str = "") -> list[TurnSummary]:
-        """One for each turn. ``writer``: a subagent, to leave out the rest of its session."""
+    def summaries(
+        self, some: Sequence[Turn], wanted: Wanted | None = None, writer: str = "", *, counted: bool = True
+    ) -> list[TurnSummary]:
+        """One for each turn. ``writer``: a subagent, to leave out the rest of its session.
+
+        Without ``counted`` they have no `files`, which saves a run of Git if only the patch is needed.
+        """
         by_root = defaultdict[str, dict[Turn, list[Stored]]](lambda: defaultdict(list))
         for turn in some:
             agent = writer or turn.agent
@@ -158,23 +163,26 @@ class TurnReview:
                     by_root[root][turn].append(stored)
         parts = defaultdict[Turn, list[TurnPart]](list)
         for root in sorted(by_root, key=lambda root: (root != self._tree.root, root)):
-            for turn, part in self._parts(root, by_root[root], writer).items():
-                parts[turn] += [part] if part.files or part.not_kept or part.uncertain or part.ignored else []
+            for turn, part in self._parts(root, by_root[root], writer, counted=counted).items():
+                parts[turn] += [part] if part.sides or part.not_kept or part.uncertain or part.ignored else []
         return [TurnSummary(turn, parts[turn], thinning.is_complete(self._store, turn, time.time())) for turn in some]
 
     def patch(self, part: TurnPart, options: Sequence[str] = patches.TO_READ) -> bytes:
         """``options``: those of `git diff-tree`."""
         return patches.between(self._tree, part.sides, options)
 
-    def _parts(self, root: str, entries: dict[Turn, list[Stored]], writer: str) -> dict[Turn, TurnPart]:
+    def _parts(
+        self, root: str, entries: dict[Turn, list[Stored]], writer: str, *, counted: bool
+    ) -> dict[Turn, TurnPart]:
         tree = self._tree_at(root)
         versions = FileVersions(self._store, tree, HISTORY_MAX_FILE_BYTES)
         changes = {turn: _by_path(versions, writer or turn.agent, entries[turn]) for turn in entries}
         _convert(tree, versions, [change for files in changes.values() for own in files.values() for change in own])
         pairs = {turn: {path: _pair(versions, own) for path, own in changes[turn].items()} for turn in entries}
         sides = [{path: pair for path, pair in pairs[turn].items() if pair and pair[0] != pair[1]} for turn in entries]
+        stats = patches.stats(self._tree, sides if counted else [{} for _ in sides])
         parts = {}
-        for turn, changed, files in zip(entries, sides, patches.stats(self._tree, sides), strict=True):
+        for turn, changed, files in zip(entries, sides, stats, strict=True):
             visible = [stored for stored in entries[turn] if not stored.entry.ignored]
             uncertain = {stored.path for stored in visible if not is_by(writer or turn.agent, stored.entry)}
             ignored = {stored.path for stored in entries[turn] if _is_ignored_work(stored.entry)}
@@ -228,5 +236,5 @@ def _pair(versions: FileVersions, own: Sequence[Change]) -> tuple[Blob, Blob] | 
     lines = file_versions.replayed(first, file_versions.without_detours(first, writes))
     if lines is None:
         return first, last
-    others = separation.join(line_owners.with_only(lines, lambda writer: writer != agent))
+    others = b"".join(line_owners.current(separation.without(lines, lambda owners: owners - {agent}, force=True).lines))
     return (Blob(first.mode or last.mode, others) if others or first.mode else MISSING), last

@@ -22,7 +22,7 @@ from synapse_git.history import line_matching, line_owners, turns
 from synapse_git.history.line_owners import Line
 from synapse_git.history.store import Store, Stored
 from synapse_git.history.turns import Turn
-from synapse_git.history.writers import NOBODY, PERSON, Writer, Writers
+from synapse_git.history.writers import PERSON, Writer, Writers
 from synapse_git.repo import refs
 
 
@@ -229,7 +229,7 @@ class _File:
             still_added = [bool(owners) for line, owners in block if line.added_by and not line.removed_by]
             for line, owners in block:
                 if not line.removed_by:
-                    result.append(line if owners else line._replace(added_by=NOBODY))
+                    result.append(line if owners else Line(line.text))
                 elif removed[line.text.rstrip()] or (still_added and all(still_added)):
                     result.append(line)
         return result

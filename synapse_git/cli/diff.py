@@ -1,4 +1,4 @@
-"""``diff``: each writer's uncommitted changes. One turn or a whole branch is shown by `diff_turn`."""
+"""``diff``: each writer's uncommitted changes. See also `diff_turn` and `diff_branch`."""
 
 from __future__ import annotations
 
@@ -39,17 +39,18 @@ def diff(
       synapse-git diff claude-1 --branch  # all that would land
     """
     turn_access.check_choice(writer, {"--last": last, "--turn": turn, "--branch": branch})
-    with work_access.open_work(context) as work:
+    with work_access.open_work(context, up_to_date=not (last or turn)) as work:
         if writer and not branch and _is_path(context, work, writer):
             paths = (writer, *paths)
             writer = None
-        if last or turn or branch:
+        if branch:
+            from synapse_git.cli import diff_branch  # slow to load
+
+            diff_branch.show_branch(context, work, writer, paths, stat=stat)
+        elif last or turn:
             from synapse_git.cli import diff_turn  # slow to load
 
-            if branch:
-                diff_turn.show_branch(context, work, writer, paths, stat=stat)
-            else:
-                diff_turn.show_turn(context, work, writer, turn, paths, stat=stat)
+            diff_turn.show_turn(context, work, writer, turn, paths, stat=stat)
         else:
             _show_uncommitted(context, work, writer, paths, stat=stat)
 
@@ -130,4 +131,4 @@ def _document(work: Work, files: Sequence[FileWork], name: str, *, stat: bool) -
     document = {"writer": name, "added": counts.added, "removed": counts.removed, "files": rows}
     if stat:
         return document
-    return document | {"patch": repo_paths.to_wire(repo_paths.from_bytes(patches.patch(work, files, chosen)))}
+    return document | work_access.patch_document(patches.patch(work, files, chosen))

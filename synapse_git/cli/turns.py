@@ -40,7 +40,7 @@ def turns(context: Context, agent: str | None, limit: int, everything: bool) -> 
     if agent == YOU:
         raise UsageError("only agents have turns. To see your changes: synapse-git diff you")
     show_prompts = guard_settings.read(context.checkout).policy.show_task
-    with work_access.open_work(context) as work, closing(TurnReview(work.store, work.tree)) as review:
+    with work_access.open_work(context, up_to_date=False) as work, closing(TurnReview(work.store, work.tree)) as review:
         if agent:
             recorded = records.of(work.store, agent)
             if not recorded and not work_access.is_known(context, work, agent):

@@ -10,7 +10,8 @@ from typing import NamedTuple
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes import index, patches, whereabouts
-from synapse_git.changes.work import Work
+from synapse_git.changes.whereabouts import LastPlace
+from synapse_git.changes.work import Work, by
 from synapse_git.history.git_objects import GitObjects, TreeEntry
 from synapse_git.history.store import Store
 from synapse_git.history.working_tree import WorkingTree
@@ -42,13 +43,22 @@ def of_branch(here: Checkout, name: str) -> Comparison | None:
 
 
 def of_agent(store: Store, here: Checkout, agent: str) -> Comparison | None:
-    """For the branch on which the agent has written last. None if that is unknown or gone. Raises: CheckoutError."""
-    for root, branch in whereabouts.last_places(store, agent):
+    """For a branch on which the agent has written: that of ``here``, else the last one.
+
+    Main counts only if no other does. None if there is none any more. Raises: CheckoutError.
+    """
+    with_lines = (LastPlace(root, "") for root in whereabouts.with_lines(store, here.common_dir, by(agent)))
+    places = dict.fromkeys((*whereabouts.last_places(store, agent), *with_lines))
+    on_main = None
+    for root, name in sorted(places, key=lambda place: place.root != os.path.realpath(here.root)):
         if whereabouts.is_worktree_of(here.common_dir, root):
-            return of_worktree(here, root)
-        if not os.path.lexists(f"{root}/.git"):  # otherwise it is a submodule
-            return of_branch(here, branch)
-    return None
+            comparison: Comparison | None = of_worktree(here, root)
+        else:  # a submodule's branch is none of this repository
+            comparison = None if os.path.lexists(f"{root}/.git") else of_branch(here, name)
+        if comparison and comparison.branch != comparison.main:
+            return comparison
+        on_main = on_main or comparison
+    return on_main
 
 
 def _compare(here: Checkout, branch: Branch, known: dict[str, Branch]) -> Comparison:

@@ -64,6 +64,7 @@ def _measure(box: Box, session: SimulatedAgent) -> list[Row]:
     for _ in range(ROUNDS):
         for what, words in commands.items():
             box.stop_hub()  # before it would thin the history
+            box.done("synapse-git", "hub", "start")
             session.run("true")
             box.done(PROGRAMS / "synapse-git", *words)
             run, before_s = process([PROGRAMS / "synapse-git", *words], box.env, box.cwd), _spent_s(box)

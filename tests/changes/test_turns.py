@@ -132,6 +132,28 @@ def test_a_turn_stays_where_a_later_one_has_built_on_it(repo):
     assert shown(repo) == ["-line 2", "+cart"]
 
 
+def test_a_later_turns_rename_is_shown_and_undone_as_that_turns(repo):
+    repo.write("ana", "new", "total = price * count\n")
+    repo.begin_turn("ana")
+    repo.edit("ana", "new", "price", "cost")
+    assert shown(repo, "--last") == ["-total = price * count", "+total = cost * count"]
+    assert repo.undo("ana", last=True).left == []
+    assert repo.read("new") == "total = price * count\n"
+
+
+def test_lines_that_a_turn_only_uncommitted_or_may_have_written_are_not_its_own(repo):
+    repo.run("you", "git add . && git commit -qm all")
+    repo.begin_turn("ana")
+    repo.run("ana", "git reset -q --soft HEAD~")
+    repo.run(("ana", "bob"), "echo either >either")
+    files = repo.picture()
+    assert shown(repo, "--last") == [] and "either (uncertain)" in repo.synapse("turns")
+    assert left(repo.undo("ana", last=True)) == [("either", "shared")]
+    assert repo.picture() == files
+    repo.undo("ana", turn=3)
+    assert "docs" not in repo.read("a") and "search" in repo.read("a")
+
+
 def test_since_undoes_what_is_uncommitted_and_names_the_rest(repo):
     repo.synapse("commit", "-m", "x", "--of", "ana")
     committed = repo.picture()

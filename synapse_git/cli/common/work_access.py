@@ -189,7 +189,12 @@ def where_lines_are(context: Context, work: Work, writers: Sequence[str], typed:
     The person's changes are not looked for, since `you` stands for every edit by hand. Raises as `one_of`.
     """
     agents = [name for name in writers if name not in (YOU, GIT)]
-    roots = whereabouts.with_lines(work.store, work.tree.common_dir, by(*agents)) if agents else []
+    if not agents:
+        return work
+    store, common_dir = work.store, work.tree.common_dir
+    roots = whereabouts.with_lines(store, common_dir, by(*agents)) or whereabouts.with_lines(
+        store, common_dir, lambda writer: writer.is_uncertain and any(map(writer.may_be, agents))
+    )
     return one_of(context, work, roots, f"the changes of {' and '.join(map(texts.said, agents))}", typed)
 
 
@@ -209,10 +214,11 @@ def one_of(context: Context, work: Work, roots: Sequence[str], what: str, typed:
 
 
 def in_worktree(context: Context, work: Work, root: str) -> Work:
-    """The work in another worktree of the same repository, up to date. Raises: CheckoutError."""
-    return (
-        work if root == work.tree.root else _refreshed(context, work.store, root, checkout.at(root), work.tree.objects)
-    )
+    """The work in any worktree of the same repository, up to date. Raises: CheckoutError."""
+    if root == work.tree.root:
+        return work
+    refresh(context, work.store, root)
+    return _work_at(work.store, root, checkout.at(root), work.tree.objects)
 
 
 def is_elsewhere(context: Context, work: Work) -> bool:
@@ -222,6 +228,30 @@ def is_elsewhere(context: Context, work: Work) -> bool:
 def worktree_document(context: Context, work: Work) -> dict[str, Any]:
     """The JSON key ``worktree``, if the command has acted in another one."""
     return {"worktree": repo_paths.to_wire(work.tree.root)} if is_elsewhere(context, work) else {}
+
+
+class WantedFiles:
+    """Selects the files that were asked for and that this process may read. ``unreadable``: the others."""
+
+    def __init__(self, context: Context, work: Work, pathspecs: Sequence[str]) -> None:
+        self.unreadable: set[str] = set()
+        self._pathspecs = pathspecs
+        self._access = ReadAccess(context.env, work.tree.common_dir)
+
+    def __call__(self, root: str, path: str) -> bool:
+        if not matches(path, self._pathspecs):
+            return False
+        if self._access.allows(root, path):
+            return True
+        self.unreadable.add(path)
+        return False
+
+    def document(self) -> dict[str, Any]:
+        return {"unreadable": repo_paths.paths_to_wire(sorted(self.unreadable))} if self.unreadable else {}
+
+
+def patch_document(patch: bytes) -> dict[str, Any]:
+    return {"patch": repo_paths.to_wire(repo_paths.from_bytes(patch))}
 
 
 def mention_unreadable(paths: Collection[str]) -> None:
@@ -236,16 +266,20 @@ def unreadable(context: Context, work: Work, files: Iterable[FileWork]) -> set[s
 
 
 @contextmanager
-def open_work(context: Context) -> Iterator[Work]:
-    """The work in the current checkout, up to date. Raises: CheckoutError."""
+def open_work(context: Context, *, up_to_date: bool = True) -> Iterator[Work]:
+    """The work in the current checkout. Raises: CheckoutError.
+
+    Without ``up_to_date`` it is as last recorded. That will do for turns: each call of an agent is recorded as it ends.
+    """
     here = context.checkout
     root = os.path.realpath(here.root)
     with closing(_open_store(context)) as store, closing(GitObjects(here.common_dir)) as objects:
-        yield _refreshed(context, store, root, here.git_dir, objects)
+        if up_to_date:
+            refresh(context, store, root)
+        yield _work_at(store, root, here.git_dir, objects)
 
 
-def _refreshed(context: Context, store: Store, root: str, git_dir: str, objects: GitObjects) -> Work:
-    refresh(context, store, root)
+def _work_at(store: Store, root: str, git_dir: str, objects: GitObjects) -> Work:
     known = next((one for one in store.worktrees() if one.root == root), None)
     return Work(store, (known or store.worktree(root)).id, WorkingTree(root, git_dir, objects))
 

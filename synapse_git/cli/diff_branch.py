@@ -1,0 +1,78 @@
+"""``diff --branch``: all that a branch has and main lacks, committed or not."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Sequence
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import UsageError
+from synapse_git.changes import patches, whereabouts
+from synapse_git.changes.work import Work
+from synapse_git.cli.common import output, pager, work_access
+from synapse_git.cli.common.context import Context
+from synapse_git.history import turns
+from synapse_git.history.writers import YOU
+from synapse_git.landing import branch_review
+from synapse_git.landing.branch_review import Comparison
+
+
+def show_branch(context: Context, work: Work, name: str | None, paths: Sequence[str], *, stat: bool) -> None:
+    """``name``: an agent or a branch; None for the branch of this worktree."""
+    comparison = _comparison(context, work, name)
+    branch, main, base = comparison
+    root = os.path.realpath(branch.root) if branch.root else work.tree.root
+    if whereabouts.is_worktree_of(work.tree.common_dir, root):
+        work = work_access.in_worktree(context, work, root)
+
+    def made(options: Sequence[str], selects: Callable[[str], bool]) -> bytes:
+        return branch_review.patch(work.store, context.checkout, comparison, options, selects)
+
+    def stats(selects: Callable[[str], bool]) -> list[patches.FileStat]:
+        return [file for listing in patches.parsed_stats(made(patches.TO_COUNT, selects)) for file in listing]
+
+    changed = [file.path for file in stats(lambda _: True)] if paths else []
+    wanted = work_access.WantedFiles(context, work, work_access.pathspecs(context, work, paths, among=changed))
+
+    def is_wanted(path: str) -> bool:
+        return wanted(root, path)
+
+    if context.json:
+        files = stats(is_wanted)
+        document = {
+            "branch": repo_paths.to_wire(branch.name),
+            "main": repo_paths.to_wire(main.name),
+            "base": base,
+            "worktree": repo_paths.to_wire(root) if branch.root else None,
+            "added": sum(file.added for file in files),
+            "removed": sum(file.removed for file in files),
+            "files": [file.document() for file in files],
+        }
+        patch = {} if stat else work_access.patch_document(made(patches.TO_APPLY, is_wanted))
+        output.structure(document | wanted.document() | patch)
+        return
+    shown = made(pager.patch_options(work.tree.root, context.env, stat=stat), is_wanted)
+    subject = branch.shown or work_access.typed_path(root)
+    if branch.name == main.name:
+        output.message(f"That is {main.shown} itself, so this is all that is uncommitted there.")
+    elif shown or wanted.unreadable:
+        output.message(f"What {subject} has and {main.shown} lacks:")
+    else:
+        output.message(f"{subject} has nothing{' in those paths' * bool(paths)} that {main.shown} lacks.")
+    pager.show(shown, work.tree.root, context.env)
+    work_access.mention_unreadable(wanted.unreadable)
+
+
+def _comparison(context: Context, work: Work, name: str | None) -> Comparison:
+    """Raises: UsageError."""
+    here = context.checkout
+    if name is None or name == YOU:
+        return branch_review.of_worktree(here, work.tree.root)
+    if comparison := branch_review.of_agent(work.store, here, name):
+        return comparison
+    if comparison := branch_review.of_branch(here, name):
+        return comparison
+    if turns.of(work.store, name):
+        fix = f"To see what it did: synapse-git turns {texts.shell(name)}"
+        raise UsageError(f"the worktree and the branch of {texts.said(name)} are gone. {fix}")
+    raise UsageError(f"no agent or branch here is called {texts.said(name)}. To see the agents: synapse-git status")
