@@ -7,14 +7,16 @@ import logging
 import os
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 from synapse_git.base import hub_process
 from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS, MAX_HOOK_PAYLOAD_BYTES
 from synapse_git.changes.undo import Outcome, Request
 from synapse_git.client import hook_protocol
+from synapse_git.history.recorder import Change, Recorder
 from synapse_git.isolation import moving
 from synapse_git.repo import checkout, git
+from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls import unchecked
 from synapse_hub.guard.calls.agent_hooks import AgentHooks
 from synapse_hub.guard.calls.briefing import Briefing
@@ -30,7 +32,7 @@ from synapse_hub.guard.calls.running_record import RunningRecords
 from synapse_hub.guard.calls.session_events import SessionEvents
 from synapse_hub.guard.calls.shared_files import SharedFiles
 from synapse_hub.guard.calls.tool_call import CallStages
-from synapse_hub.guard.claims import killed_commands
+from synapse_hub.guard.claims import discarded_work, killed_commands
 from synapse_hub.guard.claims.after_commit import AfterCommit
 from synapse_hub.guard.claims.after_split import AfterSplit
 from synapse_hub.guard.claims.after_undo import AfterUndo
@@ -83,7 +85,7 @@ class Hooks:
         running = RunningRecords(state_env)
         self._reports = LossReports(services.hub, checkouts, sessions, running.had_yes)
         line_claims = LineClaims(services, sessions)
-        publisher = Publisher(services, event_loop, checkouts, self._reports, line_claims)
+        publisher = Publisher(services, event_loop, checkouts, self._reports, line_claims, self._end_discarded)
         self.histories = Histories(state, os.environ, publisher.publish)
         work, authorship = WorkOwners(self.histories), Authorship(self.histories, sessions)
 
@@ -91,7 +93,7 @@ class Hooks:
         claims = ClaimChecks(services, event_loop, presence, line_claims, state_env)
         passing = ClaimPassing(services.hub, checkouts, self.histories, sessions, claims, presence)
         services.hub.subscribe(passing.follow)
-        claim_ends = ClaimEnds(services, event_loop, work, passing)
+        self._claim_ends = claim_ends = ClaimEnds(services, event_loop, work, passing)
         guard_log = GuardLog(services, event_loop)
         after_commit = AfterCommit(services, event_loop, sessions, work, authorship, claim_ends)
         self._after_undo = AfterUndo(sessions, work, claim_ends)
@@ -176,6 +178,9 @@ class Hooks:
         told = first.result() if first else self._compute(raw)
         # A bare refusal repeats an earlier one, which a hook that timed out has not shown.
         return told if told != "no" else f"no\nsynapse-git: {self._git_hooks.refused[1]}"
+
+    def _end_discarded(self, here: Checkout, recorder: Recorder, changes: Sequence[Change]) -> None:
+        discarded_work.end_claims(self._claim_ends, here, recorder, changes)
 
     def _answer_by_pipe(self, raw: bytes) -> str:
         if not raw.startswith(f"{hook_protocol.PROTOCOL}\0".encode()):

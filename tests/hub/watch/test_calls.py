@@ -101,7 +101,7 @@ def test_a_call_outlasts_a_hub_that_is_killed_in_its_midst(box, claude):
     box.write("generated")
     box.done("synapse-git", "hub", "start")
     claude.end(call)
-    assert "took away uncommitted work of the person you work for: mine" in claude.heard()
+    assert "took away uncommitted work of the user: mine" in claude.heard()
     assert owners(box) == {"generated": [claude.name]}
     box.done("synapse-git", "recover", "mine")
     assert (box.cwd / "mine").read_text() == "by hand\n"

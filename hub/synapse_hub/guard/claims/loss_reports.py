@@ -108,9 +108,9 @@ class LossReports:
         self._log(loss, restored=restored)
 
     def _tell_causer(self, loss: Loss, listeners: Sequence[str], way: str, *, restored: bool) -> None:
-        owners = (name if name in listeners else "the person you work for" for name in loss.victims)
+        owners = (name if name in listeners else "the user" for name in loss.victims)
         whose = " and ".join(dict.fromkeys(owners))
-        remedy = "undo that" if loss.kept else "tell the person you work for"
+        remedy = "undo that" if loss.kept else "tell the user"
         advice = "" if restored else f"Unless you were asked to discard it, {remedy}. "
         self._tell(
             loss.writer.agents, loss, f"This call took away uncommitted work of {whose}: {loss.files()}. {advice}{way}"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Callable, Sequence
 from weakref import WeakKeyDictionary
 
 from synapse_git.history import losses
@@ -26,10 +27,19 @@ _RECOUNT_LOSSES_S = 300.0
 
 
 class Publisher:
+    """``on_changes``: called with the changes of a checkout once they are judged."""
+
     def __init__(
-        self, services: Services, loop: EventLoop, checkouts: Checkouts, reports: LossReports, lines: LineClaims
+        self,
+        services: Services,
+        loop: EventLoop,
+        checkouts: Checkouts,
+        reports: LossReports,
+        lines: LineClaims,
+        on_changes: Callable[[Checkout, Recorder, Sequence[Change]], None],
     ) -> None:
         self._lines = lines
+        self._on_changes = on_changes
         self._services = services
         self._loop = loop
         self._checkouts = checkouts
@@ -57,12 +67,13 @@ class Publisher:
             return False
         with one.lock:
             changes, one.edits = [*one.edits.values()], {}
-        changes = [change for change in changes if _is_an_edit(change)]
         if changes and one.recorder.tree.exists():
             here = self._checkouts.at(one.root)
-            trespasses = (change for change in changes if not self._is_allowed(here, one.recorder, change))
-            seen = [_seen(here.spell(change.path), change) for change in trespasses]
-            self._loop.wait(claimed_files.judge(self._services, here.namespace(), here.tree(), seen))
+            if edits := [change for change in changes if _is_an_edit(change)]:
+                trespasses = (change for change in edits if not self._is_allowed(here, one.recorder, change))
+                seen = [_seen(here.spell(change.path), change) for change in trespasses]
+                self._loop.wait(claimed_files.judge(self._services, here.namespace(), here.tree(), seen))
+            self._on_changes(here, one.recorder, changes)
         return True
 
     def _is_allowed(self, here: Checkout, recorder: Recorder, change: Change) -> bool:

@@ -43,7 +43,7 @@ def test_the_persons_ignored_and_hidden_files_are_covered(box, repo):
         box.write(path, f"mine in {path}\n")
     claude = SimulatedAgent.started(box)
     claude.run_script("echo X=1 >.env; git show HEAD:src/a.py >src/a.py; rm run.log")
-    assert "the person you work for: .env, src/a.py." in claude.heard().replace(" and ", ", ")
+    assert "the user: .env, src/a.py." in claude.heard().replace(" and ", ", ")
     box.done("synapse-git", "recover", ".")
     assert [(repo / path).read_text() for path in (".env", "src/a.py")] == ["mine in .env\n", "mine in src/a.py\n"]
     assert claude.heard_by_next_call() == "" and lost(box) == {}
@@ -121,7 +121,7 @@ def test_an_ignored_database_is_lost_when_a_script_resets_it_and_not_when_it_upd
     claude.run_script("echo row >>dev.db")
     assert claude.heard() == ""
     claude.run_script("head -c 10 /dev/zero >dev.db")
-    assert "the person you work for: dev.db" in claude.heard()
+    assert "the user: dev.db" in claude.heard()
 
 
 def test_an_agent_hears_of_its_new_files_too_when_the_person_stashes_them(box, pair):
@@ -138,7 +138,7 @@ def test_settings_that_a_script_replaces_with_similar_lines_are_lost(box, repo):
     file = box.write(".env", mine)
     claude = SimulatedAgent.started(box)
     claude.run_script("printf 'DATABASE_PASSWORD=example\\nSERVICE_TOKEN=sk-xxxx\\nPORT=3000\\n' >.env")
-    assert "the person you work for: .env" in claude.heard()
+    assert "the user: .env" in claude.heard()
     claude.run("synapse-git recover .env")
     assert file.read_text() == mine
     claude.run_script(f"cat >.env <<END\n{mine.replace('3000', '3001')}END")

@@ -1,0 +1,21 @@
+"""An automatic claim ends when the person throws its edit away."""
+
+from synapse_git.client import hub_client
+from tests.hub.guard.commanding import box, repo, sh
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.waiting import until
+
+__all__ = ["box", "repo"]
+
+
+def test_only_the_files_whose_edits_are_gone_for_good_become_free(box, repo):
+    agent = SimulatedAgent(box, repo)
+    for path in ("src/a.py", "src/b.py", "docs/guide.md", "new.py", "kept.py"):
+        assert agent.write(path, f"written into {path}\n").ok
+    sh(box, repo, "git stash -q -- docs/guide.md; echo more >>kept.py; git restore src/a.py; rm new.py")
+    sh(box, repo, "git restore src/b.py; echo 'my own way' >>src/b.py")
+
+    def claimed():
+        return {path for claim in hub_client.claims(box.env) for path in claim["paths"]}
+
+    until(lambda: claimed() == {"docs/guide.md", "kept.py"})
