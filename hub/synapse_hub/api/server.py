@@ -129,7 +129,12 @@ class Server(uvicorn.Server):
     def __init__(self, config: uvicorn.Config, services: Services) -> None:
         super().__init__(config)
         self._services = services
+        self._stopped = asyncio.Event()
         self.restarts = False
+
+    async def main_loop(self) -> None:
+        """uvicorn's polls ten times a second, for features that the hub does not use."""
+        await self._stopped.wait()
 
     @contextmanager
     def capture_signals(self) -> Iterator[None]:
@@ -147,6 +152,7 @@ class Server(uvicorn.Server):
     def _stop(self) -> None:
         self.restarts = False
         self.should_exit = True
+        self._stopped.set()
         self._services.feed.close()
 
 
