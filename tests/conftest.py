@@ -61,6 +61,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 def pytest_collection_finish() -> None:
     """Thousands of collected tests need not be walked whenever garbage is collected."""
     gc.freeze()
+    gc.set_threshold(20_000)  # model checks and syntax trees make many objects without cycles
     gc.enable()
 
 

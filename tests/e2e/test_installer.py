@@ -20,7 +20,7 @@ from tests.waiting import until
 ROOT = Path(__file__).resolve().parent.parent.parent
 # What a machine's owner sets so that packages can be fetched at all.
 _REACH = ("PIP_", "UV_", "SSL_", "REQUESTS_CA_BUNDLE", "HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY")
-_NOT_COPIED = shutil.ignore_patterns(".*", "__pycache__", "dist", "build")
+_NOT_COPIED = shutil.ignore_patterns(".*", "dist", "build", "tests")
 
 
 @pytest.fixture
