@@ -149,7 +149,7 @@ def test_the_sessions_in_a_page_run_as_printed(page: Path, box: Box) -> None:
     if page.name != "tutorial.md":  # a new user has no hub yet
         box.done("synapse-git", "hub", "start")  # forked, which is far quicker than from the shell
     script = "exec 2>&1 </dev/null\n" + "".join(f"{command}\nprintf '\\0'\n" for command, _ in steps)
-    printed = box.run("bash", "-c", script, timeout_s=120).out.split("\0")
+    printed = box.run("bash", "-c", script, env={"TMPDIR": str(box.home)}, timeout_s=120).out.split("\0")
     assert len(printed) == len(steps) + 1
     for (command, expected), actual in zip(steps, printed, strict=False):
         assert _matches(expected, actual), f"$ {command}\n{actual}\nis not what the page shows:\n" + "\n".join(expected)

@@ -12,11 +12,13 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError, UsageError
 from synapse_git.base.interruptions import interruptible
 from synapse_git.changes import commit as committing
+from synapse_git.changes import whereabouts
 from synapse_git.changes.work import Work, by, names_of
 from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.command import command, text
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.own_writer import own_writer
+from synapse_git.history.writers import YOU
 from synapse_git.isolation import launch, places, private_copy, running
 from synapse_git.isolation.private_copy import Layer, PrivateCopy
 
@@ -73,6 +75,8 @@ def alone(context: Context, words: tuple[str, ...], writers: tuple[str, ...], cl
             output.message(f"note: {note}")
         status = _run(prepared, quiet=context.json)
         changed = copy.changed_files()
+        if copy.has_new_commits():
+            output.message("note: HEAD has moved in the private copy only. To commit: synapse-git commit -m TEXT")
     if changed:
         output.message(
             f"note: the command changed {output.listed(changed)} in the private copy only. These changes stay in "
@@ -90,6 +94,9 @@ def _notes(context: Context, work: Work, layers: Sequence[Layer], names: Sequenc
     chosen = by(*names)
     if names and not any(layer.parts for layer in layers):
         yield f"there are no uncommitted changes by {' and '.join(map(texts.said, names))}, so this runs on HEAD"
+        elsewhere = whereabouts.with_lines(work.store, work.tree.common_dir, chosen) if YOU not in names else []
+        if elsewhere := [root for root in elsewhere if root != work.tree.root]:
+            yield f"there are some in another worktree. To use those, add: -C {work_access.typed_path(elsewhere[0])}"
     for name, paths in work.uncertain(names).items():
         yield f"the copy lacks changes in {output.listed(paths)} that {texts.said(name)} made"
     for layer in layers:

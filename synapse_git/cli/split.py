@@ -108,6 +108,8 @@ def _notes(work: Work, root: str, writer: str, answer: Mapping[str, Any]) -> Ite
         yield f"the index had other lines of {_listed(answer['unstaged'])}. See: synapse-git recover --list PATH"
     if unignored := ignored_files.not_ignored_in(root, ignored_files.environment(work.tree.root).carried):
         yield f"do not commit {output.listed(unignored)}: the rule that ignores it here is not on the branch"
+    for name, paths in work.uncertain([writer]).items():
+        yield f"the changes in {output.listed(paths)} that {texts.said(name)} made stay here"
     if work.tree.submodules():
         yield "its submodules are empty. To fill them there: git submodule update --init --recursive"
     if submodules := work.submodules_with(by(writer)):

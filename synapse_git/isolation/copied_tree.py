@@ -19,7 +19,7 @@ from synapse_git.history.working_tree import WorkingTree
 from synapse_git.isolation import mirror, own_changes, own_repository
 from synapse_git.isolation.ignored_files import is_within
 from synapse_git.isolation.own_changes import Change
-from synapse_git.repo import git
+from synapse_git.repo import git, refs
 
 _VERSION = 1
 # Filters may have large files to convert.
@@ -85,6 +85,7 @@ class CopiedTree:
         if not is_at_head:
             self._git("read-tree", *(["--reset", "-u", head] if head else ["--empty"]))
             self._save(_State(head=head, links=self._list_links(), placed=placed))
+        earlier = {path: self._stamp(path) for path in changed}
         for change in changes:
             own_changes.write(change, self._original.root, self.root)
         repaired = self._repair(changed, {*spared})
@@ -92,6 +93,12 @@ class CopiedTree:
             self._repair(changed, {*spared})
         own_repository.write(self._original, self.root, head, self._index_file)
         self._stamps = {path: self._stamp(path) for path in changed}
+        for path in (*repaired, *(path for path in changed if earlier[path] != self._stamps[path])):
+            self._remove_bytecode(path)
+
+    def has_new_commits(self) -> bool:
+        """Has HEAD of the copy's own repository moved since the refresh?"""
+        return refs.head(f"{self.root}/.git") not in ("", self._state.head)
 
     def changed_since_refresh(self) -> list[str]:
         """The files of the commit and of the changes that have been written since."""
@@ -110,6 +117,15 @@ class CopiedTree:
                 words = [*self._options(), "checkout-index", "--force", "--index", "-z", "--stdin"]
                 index.run(self.root, words, self._variables(), listed)
         return [*strays, *outdated]
+
+    def _remove_bytecode(self, path: str) -> None:
+        """Python takes a source for unchanged if it has the same size, and was written in the same second."""
+        folder, name = os.path.split(path)
+        cache = os.path.join(folder, "__pycache__")
+        if name.endswith(".py") and mirror.is_directory(f"{self.root}/{cache}"):
+            for compiled in os.listdir(f"{self.root}/{cache}"):
+                if compiled.startswith(name.removesuffix("py")):
+                    mirror.remove_below(self.root, f"{cache}/{compiled}")
 
     def _status(self, *options: str) -> _Status:
         """It saves what it has learned in our index, which makes the next one quick."""

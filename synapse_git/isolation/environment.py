@@ -73,6 +73,8 @@ class Carrier:
             if not os.path.lexists(target):
                 self._progress(f"Copying {repo_paths.show(path)}…")
             mirror.copy_tree(source, target, self._retarget, self._relocation.content)
+        else:  # a sandbox may have hidden it since the last run
+            mirror.remove(target)
 
     def _retarget(self, link: str, target: str) -> str:
         """A relative link that stays in the checkout leads into the copy as it is."""

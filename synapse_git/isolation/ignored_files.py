@@ -16,7 +16,10 @@ from synapse_git.repo import git
 
 INCLUDE_FILE = ".worktreeinclude"
 
-_DEPENDENCIES = "node_modules bower_components vendor Pods .bundle .yarn .pnp.* *.egg-info"
+_DEPENDENCIES = (
+    "node_modules bower_components vendor Pods .bundle .yarn .pnp.* *.egg-info "
+    "uv.lock poetry.lock yarn.lock Cargo.lock Gemfile.lock composer.lock"
+)
 _MAX_SMALL_FILE_BYTES = 1 << 20
 _SNIFFED_BYTES = 512
 
@@ -84,7 +87,8 @@ def _small_files(root: str, ignored: Iterable[str]) -> Iterator[str]:
             if not os.path.isdir(full):
                 yield from [path] if _is_small_file(full) else []
             elif not rules.looks_rebuildable(root, path):
-                settings = (f"{path}/{name}" for name in os.listdir(full) if selection.is_settings(name))
+                inside = (f"{path}/{name}" for name in os.listdir(full))
+                settings = (file for file in inside if selection.is_settings(path) or selection.is_settings(file))
                 yield from (file for file in settings if _is_small_file(f"{root}/{file}"))
 
 

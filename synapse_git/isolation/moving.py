@@ -161,7 +161,7 @@ def _owner(file: FileWork, writer: str) -> Writer:
 
 def _removal(work: Work, request: Request) -> undo.Request:
     """An agent's undo takes what it has inherited only by name."""
-    files = [file for file in work.files() if any(map(by(request.writer), file.owners))]
+    files = [file for file in work.files() if any(map(by(request.writer), file.owned.writers))]
     has_inherited = any(owner.inherited for file in files for owner in file.owners)
     return undo.Request(request.writer, request.actor, [file.path for file in files] if has_inherited else ())
 

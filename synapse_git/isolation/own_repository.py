@@ -12,6 +12,7 @@ from synapse_git.changes import index
 from synapse_git.history.working_tree import WorkingTree
 from synapse_git.isolation import mirror
 from synapse_git.repo import git, refs
+from synapse_git.repo.guard_settings import SETUP_EXCLUDE
 
 _SETTINGS = r"^(user\.|filter\.|core\.(autocrlf|eol|filemode|symlinks|ignorecase|precomposeunicode|excludesfile)$)"
 _SHARED_FILES = ("shallow", "info/exclude", "info/attributes")
@@ -45,7 +46,7 @@ def _configuration(original: WorkingTree) -> str:
     listed = git.run(
         ["-C", original.root, "config", "-z", "--get-regexp", _SETTINGS], git.scrubbed(os.environ), ok=(0, 1)
     )
-    settings = git.parsed(listed)
+    settings = git.parsed(listed) | {SETUP_EXCLUDE: "*"}
     if (object_format := index.object_format(original)) != "sha1":
         settings |= {"core.repositoryformatversion": "1", "extensions.objectformat": object_format}
     lines = []

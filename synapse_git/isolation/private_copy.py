@@ -102,6 +102,10 @@ class PrivateCopy:
                 changed += [prefix + path for path in tree.changed_since_refresh()]
         return changed
 
+    def has_new_commits(self) -> bool:
+        """Has the command committed? The next run discards that."""
+        return any(tree.has_new_commits() for tree in self._trees.values())
+
     def _refresh(self, wanted: Sequence[Layer]) -> None:
         self.warnings.clear()
         for layer in wanted:

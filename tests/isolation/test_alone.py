@@ -3,6 +3,7 @@
 import os
 import signal
 import subprocess
+import sys
 from pathlib import Path
 
 from synapse_git.isolation import places
@@ -58,6 +59,13 @@ def test_the_next_run_repairs_the_copy_follows_head_and_keeps_caches(project):
     assert project.seen("cat other") == "1\n"
 
 
+def test_python_does_not_run_the_bytecode_of_an_earlier_version(project):
+    line = f'touch -t 202001010000 src/shop.py; cd src; {sys.executable} -c "import shop"'
+    for word in ("one", "two"):
+        project.write("you", "src/shop.py", f'print("{word}")\n')
+        assert project.seen(line) == f"{word}\n"
+
+
 def test_it_says_where_the_copy_is_not_just_the_writers_work(project):
     project.run("ana", r"printf '\0a' >image; echo 'def f():' >>long.txt")
     project.run("ben", f"printf '\\0b' >image; echo '    pass' >>long.txt; ln -s {project.root}/src back")
@@ -65,6 +73,7 @@ def test_it_says_where_the_copy_is_not_just_the_writers_work(project):
     for expected in ("build on those of ana", "lead into the original checkout: back", "names the original checkout"):
         assert expected in notes
     assert "runs on HEAD" in project.alone("true")["notes"][0]
+    assert "HEAD has moved" in project.box.synapse("alone", "--of", "ana", "git", "commit", "-qam", "x").err
 
 
 def test_a_submodule_has_only_the_writers_changes_too(project, box):

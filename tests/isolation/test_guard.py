@@ -18,6 +18,7 @@ IN_THE_ORIGINAL = [
     "python -m synapse_git alone -- sh -c 'cd {root}; git checkout .'",
     "synapse-git alone -- cp src/a.py {root}/src/b.py",
     "synapse-git alone -- true >src/b.py",
+    "synapse-git alone -- cd /tmp; rm src/b.py",
     "synapse-git alone -- true && rm src/b.py",
 ]
 

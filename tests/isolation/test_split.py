@@ -31,7 +31,7 @@ def test_an_agent_takes_its_changes_and_the_environment_to_a_branch(box, repo, o
     two.write("src/b.py")
     assert "only its own" in two.run("synapse-git split x --of claude-1", check=False).result.err
 
-    suggested = one.dry_run("git switch -c feature/cart").refusal.rpartition(":  ")[2]
+    suggested = one.dry_run("git switch -c feature/cart").refusal.rpartition(":  ")[2].splitlines()[0]
     call = one.run(f"{suggested} --json")
 
     there = Path(json.loads(call.result.out)["worktree"])

@@ -15,6 +15,7 @@ from synapse_git.base.errors import CheckoutError, SynapseError
 from synapse_git.history import damage, disk_use, location, moved_repository, selection, upkeep
 from synapse_git.history.store import HistoryDamaged, Store
 from synapse_git.history.writers import names
+from synapse_git.isolation import places as private_copies
 from synapse_git.repo import checkout, checkout_ids
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.threads import in_thread
@@ -116,6 +117,7 @@ class Histories:
         if time.monotonic() > self._upkeep_at + (_UPKEEP_WHEN_FULL_S if is_full else _UPKEEP_EVERY_S):
             self._upkeep_at = time.monotonic()
             self._in_background("upkeep", partial(self.thin_all, skip_unchanged=True))
+            self._in_background("private copies", private_copies.remove_old, self._env)
 
     def has_work(self, agent: str) -> bool:
         """Does ``agent`` own uncommitted lines anywhere? In doubt it does."""

@@ -469,7 +469,7 @@ class _Shell:
                 directory = self._disk.path(directory, move)
         if not words:
             return _SILENT
-        if words[0] in ("cd", "pushd", "popd"):
+        if words[0] in ("cd", "pushd", "popd") and wrappers.Move.INTO_PRIVATE_COPY not in moves:
             succeeds = self._scope.change_directory(words, self._disk)
             self._add(words, self._scope.directory, env)
             return _Outcome(succeeds, str if words[0] == "cd" else _unknown)
