@@ -1,6 +1,7 @@
-"""Claims on paths in Git checkouts, for agents and people who work side by side.
+"""Keep coding agents and people in one Git repository from destroying or committing each other's work.
 
-Importing this package does nothing: hooks import modules of it on their hot path.
+This package has the command line, and the code that it shares with the hub. Every command imports this file, so it
+imports nothing.
 """
 
 __version__ = "0.4.0"

@@ -1,1 +1,4 @@
-"""The watcher: a process of its own that sees what is written in checkouts, keeps copies of it, and tells the hub."""
+"""The watcher: threads of the hub that record what is written in checkouts in the edit history.
+
+Only the search for conflicts between worktrees runs in a child process.
+"""
