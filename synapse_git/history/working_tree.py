@@ -10,12 +10,15 @@ import unicodedata
 from collections import deque
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
+from typing import TYPE_CHECKING
 
 from synapse_git.base import files, hub_process, repo_paths
 from synapse_git.history.blobs import Blobs
 from synapse_git.history.git_objects import GitObjects
-from synapse_git.history.selection import Selection
 from synapse_git.repo import checkout, git, refs, uncommitted
+
+if TYPE_CHECKING:
+    from synapse_git.history.selection import Selection
 
 # Ignored files that one scan lists. The shallowest come first.
 MAX_LISTED_IGNORED = 10_000
@@ -50,6 +53,8 @@ class WorkingTree:
         return any(os.path.islink(self.full(above)) for above in repo_paths.upwards(path.rpartition("/")[0]) if above)
 
     def selection(self) -> Selection:
+        from synapse_git.history.selection import Selection  # `diff` does without it
+
         home = hub_process.home(os.environ)
         places = (f"{self.common_dir}/config", f"{home}/.gitconfig", f"{_user_directory()}/config")
         stamp = [files.written_at(path) for path in places]
