@@ -173,6 +173,8 @@ def mention_uncertain(work: Work, writers: Sequence[str], specs: Sequence[str], 
 
 def mention_worktrees(work: Work, writers: Sequence[str], typed: str) -> None:
     """The same for the other worktrees. Without ``writers``, those in which any agent has changes."""
+    if not _has_other_worktrees(work):
+        return
     chosen = by(*writers) if writers else lambda writer: bool(writer.agents)
     roots = [
         root for root in whereabouts.with_lines(work.store, work.tree.common_dir, chosen) if root != work.tree.root
@@ -189,13 +191,18 @@ def where_lines_are(context: Context, work: Work, writers: Sequence[str], typed:
     The person's changes are not looked for, since `you` stands for every edit by hand. Raises as `one_of`.
     """
     agents = [name for name in writers if name not in (YOU, GIT)]
-    if not agents:
+    if not agents or not _has_other_worktrees(work):
         return work
     store, common_dir = work.store, work.tree.common_dir
     roots = whereabouts.with_lines(store, common_dir, by(*agents)) or whereabouts.with_lines(
         store, common_dir, lambda writer: writer.is_uncertain and any(map(writer.may_be, agents))
     )
     return one_of(context, work, roots, f"the changes of {' and '.join(map(texts.said, agents))}", typed)
+
+
+def _has_other_worktrees(work: Work) -> bool:
+    """A search of the worktrees reads the state of each changed file."""
+    return any(worktree.id != work.worktree for worktree in work.store.worktrees())
 
 
 def one_of(context: Context, work: Work, roots: Sequence[str], what: str, typed: str) -> Work:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator
 from enum import StrEnum
+from functools import partial
 from typing import Any, NamedTuple
 
 import msgspec
@@ -17,7 +18,7 @@ from synapse_git.history import database
 from synapse_git.history.queries.connection import Connection
 from synapse_git.history.records import Entry
 
-_ENTRY = msgspec.msgpack.Decoder(Entry)
+_decode_entry = partial(msgspec.msgpack.decode, type=Entry)  # a Decoder would be built by every command
 _FIRST_PAGE = 8
 _MAX_PAGE = 2000
 _MAX_REMOVALS = 20
@@ -194,7 +195,7 @@ class EntryQueries(Connection):
 
     def _stored(self, number: int, worktree: int, path: bytes, status: str, entry: bytes) -> Stored:
         name = repo_paths.from_bytes(path)
-        return Stored(number, worktree, name, self.decode(Status, status), self.decode(_ENTRY.decode, entry))
+        return Stored(number, worktree, name, self.decode(Status, status), self.decode(_decode_entry, entry))
 
     def _paged(self, where: str, *values: object) -> Iterator[Stored]:
         page = self._entries_where(where, *values, limit=_FIRST_PAGE)
