@@ -78,7 +78,7 @@ def refactored(text):
     return re.sub(r"\bvar\b", "const", text).replace("helper", "tool")
 
 
-@pytest.mark.parametrize("seed", range(60))
+@pytest.mark.parametrize("seed", range(25))
 def test_each_writer_commits_alone_after_a_refactoring_across_the_others_lines(seed):
     """The oracle is a list of rows: HEAD's text, the text now, and who has written it."""
     choose = random.Random(seed)

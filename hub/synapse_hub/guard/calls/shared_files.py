@@ -135,6 +135,8 @@ class SharedFiles:
         recorder = self._work.checkout(file.here).recorder
         state = recorder.store.file(recorder.id, file.path)
         others = other_live_agents(self._sessions, agent, state.ownership.owners) if state else []
+        if others and self._claims.lines.is_exclusive(agent, file.here, recorder, file.path):
+            return None, []  # the claim refuses, and no advice about lines would work
         if state and others and file.share is Shared.LINES:
             self._passing.catch_up()
             if not self._claims.lines.claims_on(file.here, file.path):  # a guess alone protects nothing

@@ -70,6 +70,10 @@ class LineClaims:
             and _is_divisible(recorder, path)
         }
 
+    def is_exclusive(self, agent: str, here: Checkout, recorder: Recorder, path: str) -> bool:
+        """Does a claim keep ``agent`` out of the whole file?"""
+        return bool(self._of_others(agent, here, path)) and not self.giving_way(agent, here, recorder, [path])
+
     def is_by_an_edit_here(self, claim: Claim, here: Checkout) -> bool:
         """Is it an automatic claim of an agent whose hooks tell us which lines of this checkout it writes?"""
         if not claim.task_id.startswith(AUTOMATIC) or not self._sessions.has_hooks(claim.owner):

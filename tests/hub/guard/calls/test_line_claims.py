@@ -49,6 +49,10 @@ def test_a_released_file_passes_on_and_its_old_holders_lines_are_free(box, pair)
     assert "SCOPE_CONFLICT" in one.edit(FILE, "by two\n", "", check=False).refusal
     assert two.edit(FILE, "send(body)\n", "").ok
 
+    assert two.run(f"synapse-git claim {FILE} -t mine").ok
+    for old in ("by two\n", "line(4)\n"):
+        assert "held by claude-2" in one.edit(FILE, old, "", check=False).refusal
+
 
 def test_a_rename_is_told_once_and_a_rewrite_waits_until_the_holder_is_idle(box, pair):
     one, two = pair
