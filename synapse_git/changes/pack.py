@@ -16,6 +16,8 @@ Kind = Literal["tree", "blob"]
 
 _TYPES = {"tree": 2, "blob": 3}
 _LARGE_OFFSET = 1 << 31
+# The smallest. Nothing is compressed, and setting up a larger window takes longer than the copying.
+_WINDOW_BITS = 9
 
 
 class Pack:
@@ -28,7 +30,8 @@ class Pack:
     def add(self, kind: Kind, content: bytes) -> str:
         """Returns the object's id."""
         object_id = self._digest(b"%s %d\0%s" % (kind.encode(), len(content), content))
-        self._entries[object_id] = _entry_header(kind, len(content)) + zlib.compress(content, 0)
+        if object_id not in self._entries:
+            self._entries[object_id] = _entry_header(kind, len(content)) + zlib.compress(content, 0, _WINDOW_BITS)
         return object_id.hex()
 
     def write(self, objects: str) -> None:

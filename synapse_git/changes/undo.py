@@ -69,13 +69,13 @@ class Request(NamedTuple):
 class Done(msgspec.Struct, frozen=True):
     """``result``: the file is gone, is as HEAD has it, still has changes, or is an ignored one that is back.
 
-    ``kept``: `recover` can reverse it. ``writers``: whose changes it still has.
+    ``kept``: `recover` can reverse it. ``writers``: whose changes it still has; None in a dry run.
     """
 
     path: str
     result: Result
     kept: bool = True
-    writers: Sequence[str] = ()
+    writers: Sequence[str] | None = None
 
 
 class Unstaged(msgspec.Struct, frozen=True):
@@ -251,7 +251,8 @@ def _only_relabels(step: Step, file: FileWork | None) -> bool:
 
 
 def _result(work: Work, path: str) -> Result:
-    if not os.path.lexists(work.tree.full(path)):
+    full = work.tree.full(path)
+    if not os.path.islink(full) and not os.path.isfile(full):  # a directory may have come back in its place
         return "deleted"
     state = work.store.file(work.worktree, path)
     return "clean" if state is None else "restored" if state.ignored else "modified"

@@ -70,14 +70,14 @@ def _result(context: Context, writer: str, file: Row) -> str:
         return _RESULTS[file["result"]]
     names = file.get("writers") or ()
     staying = [_changes_of(context, others)] if (others := [name for name in names if name != writer]) else []
-    staying += ["its other changes"] if writer in names else []
+    staying += [_changes_of(context, [writer], "other changes")] if writer in names else []
     return f"undone; {' and '.join(staying) or 'other changes'} stay"
 
 
-def _changes_of(context: Context, names: Sequence[str]) -> str:
+def _changes_of(context: Context, names: Sequence[str], what: str = "changes") -> str:
     """``your changes``, ``claude-2's and your changes``."""
     called = (work_access.called(context, name) for name in names)
-    return " and ".join("your" if name == YOU else f"{name}'s" for name in called) + " changes"
+    return " and ".join("your" if name == YOU else f"{name}'s" for name in called) + f" {what}"
 
 
 def _why(context: Context, writer: str, place: Row) -> str:

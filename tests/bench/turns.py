@@ -5,7 +5,7 @@ from __future__ import annotations
 import resource
 import statistics
 
-from tests.bench.measure import Row, hub_processor_s, process
+from tests.bench.measure import Row, process
 from tests.box import PROGRAMS, Box
 from tests.changes.recorded import numbered
 from tests.history.grown import grow
@@ -15,9 +15,7 @@ from tests.simulated_agent.routes import OwnProcess
 
 ENTRIES = 100_000
 GOAL = 2.0
-ROUNDS = 5
-# The hub's processor time is counted in steps of 10 ms, so each sample has several runs.
-RUNS = 5
+ROUNDS = 15
 TURNS = 20
 FILES_IN_A_TURN = 3
 LINES = 300
@@ -33,12 +31,12 @@ def rows(box: Box) -> list[Row]:
     session = SimulatedAgent.started(box, route=OwnProcess, batches=False)
     try:
         _work(session)
-        box.stop_hub()
-        with store_of(box.env, box.cwd) as store:
-            grow(store, store.worktree(str(box.cwd)).id, ENTRIES, "src/busy.py")
-        return _measure(box, session)
     finally:
         session.exit()
+    box.stop_hub()  # these commands ask no hub, and it would thin the history
+    with store_of(box.env, box.cwd) as store:
+        grow(store, store.worktree(str(box.cwd)).id, ENTRIES, "src/busy.py")
+    return _measure(box)
 
 
 def _work(session: SimulatedAgent) -> None:
@@ -51,32 +49,28 @@ def _work(session: SimulatedAgent) -> None:
             session.run("git commit -qam work")
 
 
-def _measure(box: Box, session: SimulatedAgent) -> list[Row]:
+def _measure(box: Box) -> list[Row]:
     listed = box.synapse("turns", "claude-1", "--json").json()["turns"]
     assert [len(turn["files"]) for turn in listed] == [FILES_IN_A_TURN] * TURNS, listed
     commands = {
         "start": ["--version"],
         f"`turns` of one agent, {TURNS} turns": ["turns", "claude-1"],
         "`turns` of all agents": ["turns"],
+        "`turns` of an agent whose last prompt precedes them": ["turns", "earlier-0"],
         "`diff --turn`": ["diff", "claude-1", "--turn", "3"],
     }
     samples: dict[str, list[float]] = {what: [] for what in commands}
     for _ in range(ROUNDS):
         for what, words in commands.items():
-            box.stop_hub()  # before it would thin the history
-            box.done("synapse-git", "hub", "start")
-            session.run("true")
-            box.done(PROGRAMS / "synapse-git", *words)
-            run, before_s = process([PROGRAMS / "synapse-git", *words], box.env, box.cwd), _spent_s(box)
-            for _ in range(RUNS):
-                run()
-            samples[what].append((_spent_s(box) - before_s) / RUNS * 1e3)
+            before_s = _children_s()
+            process([PROGRAMS / "synapse-git", *words], box.env, box.cwd)()
+            samples[what].append((_children_s() - before_s) * 1e3)
     with store_of(box.env, box.cwd) as store:
         assert len(store.entries()) >= ENTRIES, "the hub has thinned the history meanwhile"
     start_ms = statistics.median(samples.pop("start"))
     return [
         Row(
-            f"processor time of {what}, {ENTRIES:,} entries; baseline: `--version`",
+            f"{ENTRIES:,} entries: processor time of {what}; baseline: `--version`",
             statistics.median(ms),
             start_ms,
             GOAL,
@@ -85,5 +79,5 @@ def _measure(box: Box, session: SimulatedAgent) -> list[Row]:
     ]
 
 
-def _spent_s(box: Box) -> float:
-    return hub_processor_s(box) + sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
+def _children_s() -> float:
+    return sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])

@@ -8,6 +8,8 @@ from msgspec.structs import replace
 
 from synapse_git.history import handover, turns, upkeep
 from tests.changes.recorded import Recorded, numbered
+from tests.history.in_process import store_of
+from tests.simulated_agent.agent import SimulatedAgent
 
 
 @pytest.fixture
@@ -225,3 +227,23 @@ def test_the_turns_of_release_0_3_0_show_and_their_numbers_go_on(repo):
     assert [(row["turn"], row["prompt"]) for row in listed(repo, "ana")] == [(1, ""), (2, ""), (3, ""), (4, "Go on")]
     assert shown(repo, "--turn", "1") == ["-line 2", "+cart"]
     assert shown(repo, "--turn", "2") == SECOND_TURN
+
+
+def test_each_turn_of_codex_has_its_prompt_until_show_task_is_off(box):
+    repo = box.cwd = box.init()
+    box.done("synapse-git", "install")
+    box.done("synapse-git", "agents", "install", "codex")
+    session, messages = SimulatedAgent(box, repo, "one", program="codex"), []
+
+    def answer(prompt):
+        """Without any tool call."""
+        messages.append(json.dumps({"payload": {"type": "user_message", "message": prompt}}))
+        transcript = box.write("rollout.jsonl", "\n".join(messages), cwd=box.home)
+        session.event("Stop", **session.recorded("stop") | {"transcript_path": str(transcript)})
+        with store_of(box.env, repo) as store:
+            return [turn.prompt for turn in turns.of(store, "codex-1")]
+
+    answer("What is this?")
+    assert answer("Why?") == ["What is this?", "Why?"]
+    box.done("git", "config", "synapse.guard.showTask", "false")
+    assert answer("A secret") == ["", "", ""]

@@ -59,12 +59,12 @@ def test_force_takes_the_lines_from_under_the_others(box):
     assert repo.read("a") == "1\n    pass\n"
 
 
-def test_a_change_that_may_be_anothers_stays_until_both_are_undone(box):
+def test_a_change_that_may_be_anothers_stays_until_its_file_is_named(box):
     repo = Recorded(box, {"a": "1\n"})
     repo.run(("ana", "bob"), r"echo two >>a; printf '\0' >bin")
-    assert left(repo.undo("ana")) == [("a", "shared", 0, ["bob"]), ("bin", "shared", 0, ["bob"])]
+    assert repo.undo("ana").done == repo.undo("bob").done == []
     assert repo.status() == [" M a", "?? bin"]
-    repo.undo("bob")
+    repo.undo("bob", "a", "bin")
     assert repo.status() == []
 
 

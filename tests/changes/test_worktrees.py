@@ -4,8 +4,7 @@ import shlex
 
 import pytest
 
-from synapse_git.history import turns
-from tests.history.in_process import store_of
+from tests.faults.scale import long_only
 from tests.simulated_agent.agent import SimulatedAgent
 
 
@@ -38,6 +37,7 @@ def test_diff_undo_and_commit_act_where_the_lines_are(box, repo, cart):
     assert (src / "a.py").read_text() == "by hand\n" and box.done("git", "show", "HEAD:src/a.py") == "a = 1\n"
 
 
+@long_only
 def test_several_other_worktrees_are_named_and_none_is_changed(box, repo, cart):
     box.done("git", "worktree", "add", "-q", "trees/second")
     SimulatedAgent(box, repo / "trees/second", "s1").edit("src/b.py", "b", "second")
@@ -61,10 +61,3 @@ def test_a_branch_and_its_turns_show_whole_also_once_the_worktree_is_gone(box, r
     assert files("claude-1", "--branch") == ["cart.txt"]
     assert "+uses the cart" in box.done("synapse-git", "diff", "claude-1", "--last")
     assert "which is gone" in box.synapse("undo", "claude-1", "--last").err
-
-
-def test_prompts_are_erased_once_show_task_is_off(box, repo, cart):
-    box.done("git", "config", "synapse.guard.showTask", "false")
-    cart.event("UserPromptSubmit", prompt="A secret")
-    with store_of(box.env, repo) as store:
-        assert [turn.prompt for turn in turns.of(store, "claude-1")] == ["", "", ""]

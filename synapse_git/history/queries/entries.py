@@ -84,10 +84,6 @@ class EntryQueries(Connection):
         rows = self._execute("SELECT path FROM entries WHERE worktree = ? ORDER BY id DESC LIMIT ?", worktree, limit)
         return [repo_paths.from_bytes(path) for (path,) in dict.fromkeys(rows)]
 
-    def entries_since(self, worktree: int, at: float) -> list[Stored]:
-        """All changes from that time on, oldest first."""
-        return self._entries_where("worktree = ? AND at >= ?", worktree, at)[::-1]
-
     def recent_entries(self, worktree: int, *, after: float, among_last: int) -> list[Stored]:
         """The changes after that time, as far as they are among the last entries of the whole history."""
         where = "id > (SELECT MAX(id) FROM entries) - ? AND worktree = ? AND at > ?"
