@@ -28,6 +28,7 @@ MEASURES = (
     "large",
     "diff",
     "history",
+    "turns",
     "idle",
 )
 
