@@ -27,6 +27,7 @@ MEASURES = (
     "land",
     "large",
     "diff",
+    "alone",
     "history",
     "turns",
     "idle",
