@@ -18,7 +18,7 @@ _FOLD_S = 600.0
 
 @dataclass
 class Line:
-    """``place``: the repository, where several are shown."""
+    """``place``: the repository, where several are shown. ``times``: 0 if a later line has replaced it."""
 
     at: float
     text: str
@@ -48,7 +48,8 @@ class Narrator:
         # By namespace and task: the claims without a name.
         self._claims: dict[tuple[str, str], _Claim] = {}
         # By agent: its last refusal, and the line that tells it.
-        self._refusals: dict[str, tuple[Event, Line]] = {}
+        self._last_refusals: dict[str, tuple[Event, Line]] = {}
+        self._refusal_lines: dict[str, Line] = {}
 
     def tell(self, event: Event) -> Line | None:
         """None if the event needs no line of its own."""
@@ -103,18 +104,22 @@ class Narrator:
         return Line(event["at"], f'{actor} took {files} away from {self._reader.name(owner)}: "{why}"')
 
     def _refused(self, event: Event, line: Line) -> Line | None:
-        earlier, told = self._refusals.get(event["agent"], (event, line))
+        agent = event["agent"]
+        earlier, earlier_line = self._last_refusals.pop(agent, (event, None))
         holders = [holder["owner"] for holder in earlier.get("holders", ())]
-        if told is not line and refusals.is_same_call(
-            event["at"] - earlier["at"], holders, event.get("reason_text", "")
-        ):
-            told.text = line.text
-        elif told is not line and self.amends and line.text == told.text and line.at < told.at + _FOLD_S:
-            told.times += 1
-        else:
-            told = line
-        self._refusals[event["agent"]] = event, told
-        return line if told is line else None
+        if earlier_line and refusals.is_same_call(event["at"] - earlier["at"], holders, event.get("reason_text", "")):
+            if not self.amends:
+                return None
+            earlier_line.times -= 1
+        first = self._refusal_lines.get(line.text)
+        if self.amends and first and first.times and line.at < first.at + _FOLD_S:
+            first.times += 1
+            self._last_refusals[agent] = event, first
+            return None
+        self._last_refusals[agent] = event, line
+        if self.amends:
+            self._refusal_lines[line.text] = line
+        return line
 
 
 def _is_internal(claim: Event) -> bool:

@@ -37,7 +37,7 @@ class Story:
         self._narrator = Narrator(self._reader, amends=True)
         lines = [line for event in events if (line := self.of_new_event(event))]
         self._narrator.amends = False
-        return lines
+        return [line for line in lines if line.times]
 
     def of_new_event(self, event: Event) -> Line | None:
         namespace = (event.get("claim") or event).get("namespace", "")
