@@ -12,16 +12,16 @@ from shop.prices import price_of
 
 class Cart:
     def __init__(self):
-        self.items = {}
+        self.items = []
 
-    def add(self, product, count=1):
-        self.items[product] = self.items.get(product, 0) + count
+    def add(self, product):
+        self.items.append(product)
 
     def total(self):
-        return sum(price_of(product) * count for product, count in self.items.items())
+        return sum(map(price_of, self.items))
 '''
-TOTAL = "        return sum(price_of(product) * count for product, count in self.items.items())\n"
-DISCOUNTED = """        full = sum(price_of(item) * count for item, count in self.items.items())
+TOTAL = "        return sum(map(price_of, self.items))\n"
+DISCOUNTED = """        full = sum(map(price_of, self.items))
         return round(full * (1 - self.discount), 2)
 
     def redeem(self, code):
@@ -55,15 +55,14 @@ def in_worktree(box: Box, branch: str, prompt: str) -> SimulatedAgent:
     return agent
 
 
-def add_coupons(agent: SimulatedAgent, *, commits: bool) -> None:
+def add_coupons(agent: SimulatedAgent) -> None:
     """Three turns, the first of which has begun. The last one goes on."""
     agent.write("shop/coupons.py", 'COUPONS = {"WELCOME": 0.1, "STAFF": 0.25}\n')
-    if commits:
-        agent.run("git add shop/coupons.py && git commit -qm 'List the coupons'")
+    agent.run("git add shop/coupons.py && git commit -qm 'List the coupons'")
     agent.event("Stop")
     agent.event("UserPromptSubmit", prompt="Apply them to the total")
     agent.edit("shop/cart.py", "from shop.prices", "from shop.coupons import COUPONS\nfrom shop.prices")
-    agent.edit("shop/cart.py", "        self.items = {}\n", "        self.items = {}\n        self.discount = 0\n")
+    agent.edit("shop/cart.py", "        self.items = []\n", "        self.items = []\n        self.discount = 0\n")
     agent.edit("shop/cart.py", TOTAL, DISCOUNTED)
     agent.event("Stop")
     agent.event("UserPromptSubmit", prompt="Now test it")
@@ -72,25 +71,12 @@ def add_coupons(agent: SimulatedAgent, *, commits: bool) -> None:
     )
 
 
-def one_checkout(box: Box) -> list[SimulatedAgent]:
-    """Two agents and the person in one checkout."""
-    create(box)
-    first, second = SimulatedAgent.started(box), SimulatedAgent.started(box)
-    first.event("UserPromptSubmit", prompt="Add coupons to the cart")
-    add_coupons(first, commits=False)
-    second.event("UserPromptSubmit", prompt="Add coffee to the price list")
-    second.edit("shop/prices.py", "4.5}", '4.5, "coffee": 6.0}')
-    second.event("Stop")
-    box.write("README.md", "# Shop\n\nTea and coffee.\n")
-    return [first, second]
-
-
 def four_worktrees(box: Box) -> list[SimulatedAgent]:
     """Beside main: one branch at work, one that failed the tests, and one that has landed."""
     create(box)
     box.done("git", "config", "synapse.land.test", "test ! -e shop/search.py")
     coupons = in_worktree(box, "coupons", "Add coupons to the cart")
-    add_coupons(coupons, commits=True)
+    add_coupons(coupons)
     agents = [coupons]
     for branch, prompt in (("search", "Add a product search"), ("invoices", "Print invoices as text")):
         agent = in_worktree(box, branch, prompt)

@@ -27,7 +27,7 @@ _HELP = (
     ("→ ← Tab", "go between agents, changes, files and the diff"),
     ("Space b", "scroll the diff by a page"),
     ("d", "open the diff in Git's pager"),
-    ("u", "undo what is selected: uncommitted changes, a turn, or one file of them"),
+    ("u", "undo what is selected: the uncommitted changes, a turn, or a file"),
     ("U", "undo the selected turn and all later ones"),
     ("c", "commit this writer's uncommitted changes, or the selected file's"),
     ("L", "land this worktree's branch"),
@@ -82,5 +82,5 @@ def hints(worktrees: Sequence[Document], selected: Selected, width: int) -> Text
 
 
 def help_lines() -> list[Text]:
-    last = Text("Undo, commit and land first show what they would do, and ask. `synapse-git recover` reverses an undo.")
+    last = Text("  Undo, commit and land first show what they would do, and ask.")
     return [*(Text.assemble("  ", (f"{keys:<9}", "bold"), does) for keys, does in _HELP), Text(), last]

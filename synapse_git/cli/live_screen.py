@@ -80,12 +80,17 @@ class Screen:
         scroll = max(0, min(scroll, len(text) - room))
         if len(text) > room:
             heading += f", {scroll + 1}–{scroll + room} of {len(text)}"
-        rule, body = _rule(heading, right + 1, has_focus=focus is Pane.DIFF), text[scroll : scroll + room]
+        rule, body = (
+            _rule(heading, right + 1 if left else width, has_focus=focus is Pane.DIFF),
+            text[scroll : scroll + room],
+        )
         if left:
             whose = f"Changes by {texts.said(selected.row.name)}" if selected.row and selected.row.name else "Changes"
-            rule = Text.assemble(_rule(whose, left + 1, has_focus=focus is Pane.CHANGES), ("┬", "dim"), rule)
-            lists = _lists(selected, focus, left, room)
-            body = [Text.assemble(one, (_DIVIDER, "dim"), other or "") for one, other in zip_longest(lists, body)]
+            left_rule = _rule(whose, min(left + 1, width), has_focus=focus is Pane.CHANGES)
+            rule = Text.assemble(left_rule, ("┬", "dim"), rule) if right > 0 else left_rule
+            divider = (_DIVIDER if right > 0 else "", "dim")
+            pairs = zip_longest(_lists(selected, focus, left, room), body, fillvalue=Text())
+            body = [Text.assemble(listed, divider, line) for listed, line in pairs]
         lines = [*top, rule, *body, *[Text()] * (room - len(body))]
         return Frame(lines[:height], scroll, room)
 
@@ -182,6 +187,7 @@ def _item(text: Text, width: int, *, is_selected: bool, has_focus: bool) -> Text
     """The mark differs with the focus, so that it shows without colours too."""
     mark = ("▶ " if has_focus else "▌ ", "blue" if has_focus else "dim") if is_selected else "  "
     line = Text.assemble(mark, text, style="bold" if is_selected else "")
+    line.rstrip()
     line.truncate(width, overflow="ellipsis", pad=True)
     return line
 

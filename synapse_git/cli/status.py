@@ -35,7 +35,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_git.views import worktree_rows
 from synapse_git.views.reader import Reader
 
-_NEXT_LINE = "\n  "
+_MAX_CONFLICTS = 5
 
 
 @command()
@@ -188,12 +188,11 @@ def _rows(
 def _print(context: Context, overview: Overview, here: Checkout | None, warnings: Sequence[str]) -> None:
     reader, width = Reader.of(context), columns.output_width()
     listed = [item for item in overview.listed if item["worktree"] in overview.names]
-    failures = list(worktree_table.failed_landings(overview.rows))
     # A warning names a failed branch that has no worktree.
     told = tuple(f"{texts.said(row['branch'])} did not land " for row in overview.rows)
     attention = [
         *_questions(overview.rows, reader),
-        *(f"{what}{' ' if len(what + way) < width else _NEXT_LINE}{way}" for what, way in failures),
+        *(f"{what} {way}" for what, way in worktree_table.failed_landings(overview.rows)),
         *_conflicts(overview.rows),
         *(
             f"{texts.span(overview.now - edit['at'])} ago {log_lines.foreign_edit(edit, reader)}"
@@ -202,6 +201,9 @@ def _print(context: Context, overview: Overview, here: Checkout | None, warnings
         ),
         *(f"warning: {warning}" for warning in warnings if not warning.startswith(told)),
     ]
+    if here and context.directory == here.root:  # the commands in them need no absolute paths then
+        attention = [text.replace(f" {here.root}/", " ./") for text in attention]
+    attention = [columns.in_two_lines(text, width) for text in attention]
     for section in filter(None, (_table(overview, reader, width, here), attention)):
         output.result("\n".join(section) + "\n")
     _print_claims(context, overview, here, reader, width)
@@ -241,7 +243,8 @@ def _conflicts(rows: Sequence[Mapping[str, Any]]) -> list[str]:
             pair = sorted((names[row["worktree"]], names.get(conflict["with"], "the main branch")))
             files = output.listed([*map(repo_paths.from_wire, conflict["paths"])], most=3)
             lines.add(f"{' and '.join(pair)} conflict in {files}. See: synapse-git conflicts")
-    return sorted(lines)
+    more = len(lines) - _MAX_CONFLICTS
+    return [*sorted(lines)[:_MAX_CONFLICTS], *([f"and {texts.count(more, 'more conflict')}"] if more > 0 else [])]
 
 
 def _print_claims(context: Context, overview: Overview, here: Checkout | None, reader: Reader, width: int) -> None:

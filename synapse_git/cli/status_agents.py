@@ -87,6 +87,7 @@ def _lines(context: Context, worktrees: Sequence[Worktree]) -> Mapping[str, Line
             return recorded
     except SynapseError as error:
         output.message(f"note: uncommitted lines cannot be counted: {error}")
+        return {root: {} for root in roots}
     return side_by_side.read_each(roots, _from_git) if len(roots) > 1 else {roots[0]: {}}
 
 

@@ -1,13 +1,8 @@
 """`status`, the live view and the page show each agent's task, state and changes, the losses, and who really waits."""
 
 import json
-import os
-import pty
-import select
-import signal
 import subprocess
 import time
-from contextlib import contextmanager
 
 import pytest
 
@@ -16,6 +11,7 @@ from synapse_git.client import hub_client
 from tests import browser
 from tests.box import PROGRAMS, Box
 from tests.cli.test_views import fetch, link
+from tests.live_terminal import live_view
 from tests.shop import as_person
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.waiting import until
@@ -55,35 +51,6 @@ def shop(tmp_path_factory):
         yield box
 
 
-@contextmanager
-def live_view(box):
-    """It is orphaned, as the person's: every descendant of this process counts as run by its agents."""
-    terminal, other_end = pty.openpty()
-    env = {"TERM": "xterm", "NO_COLOR": "1", "COLUMNS": "120", "LINES": "16", "GIT_PAGER": "sed s/^/paged:/"}
-    start = 'synapse-git status --watch <"$0" >"$0" 2>&1 & echo $!'
-    child = int(box.done("sh", "-c", start, os.ttyname(other_end), env=env))
-    unread = b""
-
-    def type_until(keys, text):
-        """What was shown, up to ``text``."""
-        nonlocal unread
-        os.write(terminal, keys.encode())
-        end = time.monotonic() + 30
-        while text.encode() not in unread:
-            assert time.monotonic() < end, f"{text!r} is not in {unread.decode(errors='replace')}"
-            if select.select([terminal], [], [], 0.1)[0]:
-                unread += os.read(terminal, 65536)
-        shown, _, unread = unread.partition(text.encode())
-        return shown.decode(errors="replace") + text
-
-    try:
-        yield type_until
-    finally:
-        os.kill(child, signal.SIGKILL)
-        os.close(terminal)
-        os.close(other_end)
-
-
 def overview(box):
     return hub_client.query(box.env, "/v2/overview").document
 
@@ -102,6 +69,7 @@ def test_status_tells_task_state_and_lines(shop):
     }
     text = shop.done("synapse-git", "status")
     assert "claude-1 working +2 -1 in 1 file Repair the login <img src=x" in " ".join(text.split())
+    assert max(map(len, text.splitlines())) <= 100 and "synapse-git recover ./notes.txt" in text
     assert "the menu" in text and "\x1b" not in text
 
 

@@ -6,6 +6,7 @@ import json
 import os
 import time
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 
 from synapse_git import __version__
@@ -57,7 +58,9 @@ def test_a_disk_that_hangs_stops_the_hub_for_nobody_else(repo: Path, box: Box) -
     claim(box, "cyd", "docs", cwd=elsewhere, task="t3")
     for checkout in (repo, elsewhere):
         box.done("git", "switch", "-qc", "looked-at", cwd=checkout)
-    until(lambda: hub_client.query(box.env, "/v2/overview").body.count(b'"branch":"looked-at"') == 2)
+    for listed in hub_client.query(box.env, "/v2/worktrees").document["worktrees"]:
+        look = partial(hub_client.query, box.env, "/v2/overview", worktree=listed["worktree"])  # reads no disk
+        until(lambda look=look: b'"branch":"looked-at"' in look().body)
     _hang(repo)
     with ThreadPoolExecutor(_QUESTIONS) as pool:
         waiting = [_ask_through_pipe(box.state / "pipes", 41 - n, _edit(repo, n)) for n in range(_QUESTIONS)]

@@ -41,13 +41,17 @@ class Location(NamedTuple):
 
 @dataclass(frozen=True)
 class CheckoutDetails:
-    """``work``: by writer. ``losses``: documents, newest first. ``problem``: why the history cannot be read."""
+    """``work``: by writer. ``losses``: documents, newest first. ``problem``: why the history cannot be read.
+
+    ``slow``: its work has not been read yet.
+    """
 
     work: Mapping[str, Summary] = field(default_factory=dict)
     losses: tuple[dict[str, Any], ...] = ()
     asking: tuple[PendingCall, ...] = ()
     problem: str = ""
     gone: bool = False
+    slow: bool = False
     branch: BranchState | None = None
 
     @property
@@ -103,7 +107,7 @@ class DetailReader:
         calls = [(call.worktree(roots), call) for call in pending_calls.awaited(self._env)]
         details = {
             worktree: replace(
-                checkouts.get(place, CheckoutDetails()),
+                checkouts.get(place, CheckoutDetails(slow=True)),
                 asking=tuple(call for root, call in calls if root == place.root),
                 branch=branches.get(place.repository, {}).get(place.root),
             )

@@ -113,6 +113,7 @@ class Places:
             "lost": self._checkouts.watched(worktree).lost,
             "losses": list(details.losses),
             "problem": details.problem,
+            "slow": details.slow,
             "branch": os.fsencode(branch.branch).decode("utf-8", "replace"),
             "conflicts": [
                 {

@@ -1,0 +1,66 @@
+"""With a worktree for each agent: its row in `status`, the review in the live view, and the day in `log`."""
+
+import json
+
+import pytest
+
+from tests import shop
+from tests.box import Box
+from tests.live_terminal import live_view
+from tests.shop import as_person
+
+
+@pytest.fixture(scope="module")
+def day(tmp_path_factory):
+    with Box(tmp_path_factory.mktemp("day")) as box:
+        shop.four_worktrees(box)
+        box.done("sh", "-c", "git worktree add -q ../own && git -C ../own commit -q --allow-empty -m Mine")
+        yield box
+
+
+def test_status_has_a_row_for_each_worktree_the_most_urgent_first(day):
+    text = as_person(day, "synapse-git status")
+    assert [" ".join(line.split()) for line in text.splitlines()[1:6]] == [
+        "shop-search search claude-2 idle 1 ahead, did not land Add a product search",
+        "own own 1 ahead",
+        "shop-coupons coupons claude-1 working +12 -1 1 ahead Add coupons to the…",
+        "shop (here) main",
+        "shop-invoices invoices claude-3 idle landed Print invoices as t…",
+    ]
+    assert max(map(len, text.splitlines())) <= 100 and str(day.home) not in text
+    assert "Try again: synapse-git land search" in text
+
+
+def test_a_turn_is_reviewed_undone_and_recovered_a_branch_lands_and_log_tells_it_all(day):
+    cart = day.home / "shop-coupons/shop/cart.py"
+    with live_view(day, LINES="30") as type_until:
+        type_until("", "+def search(query):")
+        type_until("?", "undo the selected turn and all later ones")
+        type_until("?jj", "Turn 3")
+        type_until("\tjjj", "─ 1 file")
+        assert "-from shop.coupons import COUPONS" in type_until("u", "Undo turn 2?")
+        type_until("y\n", "Press Enter")
+        assert cart.read_text() == shop.CART and (cart.parents[1] / "tests/test_cart.py").exists()
+        type_until("\n", "Changes by claude-1")
+        type_until("\x1b[Dk", "Whole branch")
+        type_until("L", "Land own, with its 1 commit?")
+        type_until("\n", "Nothing was changed")
+        type_until("L", "[y/N]")
+        type_until("y\n", "Press Enter")
+    told = [
+        line[21:] for line in as_person(day, f"synapse-git recover {cart} >/dev/null; synapse-git log").splitlines()
+    ]
+    expected = [
+        'claude-1 began turn 2: "Apply them to the total"',
+        "invoices landed on main",
+        "search did not land: the tests fail together with main (exit status 1)",
+        "you undid claude-1's turn 2 in shop/cart.py",
+        "own landed on main",
+        "you recovered shop/cart.py",
+    ]
+    assert [line for line in told if line in expected] == expected
+    commits = [(line.split()[0], line.split('"')[1]) for line in told if " committed " in line]
+    assert commits[:3] == [("claude-1", "List the coupons"), ("claude-2", "Add search"), ("claude-3", "Add invoices")]
+    assert len(commits) == len(set(commits)) and not any("landing" in line or "@" in line for line in told)
+    document = day.synapse("log", "--json").json()
+    assert "undo" in {one["kind"] for one in document["activity"]} and "Apply them" not in json.dumps(document)

@@ -1,0 +1,113 @@
+"""Each worktree's commits ahead of main, its last landing, and the order of the rows."""
+
+import os
+import random
+import threading
+
+import pytest
+
+from synapse_git.landing import results
+from synapse_git.landing.outcome import NotLanded, Outcome, Reason, Status
+from synapse_git.views import branch_states, side_by_side, worktree_rows
+from synapse_git.views.branch_states import BranchState
+from synapse_hub.service.overview.refreshed import Refreshed, Source
+from tests.waiting import until
+
+
+def progress(root):
+    states = branch_states.read(f"{root}/.git").values()
+    return {
+        state.branch: worktree_rows.summary(state, [], conflicts=False, losses=False)["progress"] for state in states
+    }
+
+
+def test_commits_ahead_are_what_git_counts_in_a_tangled_history(box):
+    root, chance = box.init(), random.Random(5)
+    stream = ""
+    for mark in range(1, 41):
+        parents = [f":{parent}" for parent in chance.sample(range(1, mark), min(mark - 1, chance.choice((1, 1, 2))))]
+        stream += f"commit refs/heads/c{mark}\nmark :{mark}\ncommitter T <t@example.invalid> {mark} +0000\ndata 0\n"
+        stream += "".join(f"{word} {parent}\n" for word, parent in zip(("from", "merge"), parents, strict=False))
+    box.done("git", "fast-import", "--quiet", cwd=root, stdin=stream.encode())
+    script = "git reset -q --hard c20; for n in 7 25 33 39; do git worktree add -q ../w$n c$n; done"
+    box.done("sh", "-ec", f"{script}; git worktree add -q --detach ../loose c40", cwd=root)
+    states = branch_states.read(f"{root}/.git")
+    counted = {place: int(box.done("git", "-C", place, "rev-list", "--count", "main..HEAD")) for place in states}
+    assert {place: state.ahead for place, state in states.items()} == counted
+    assert len(states) == 6 and max(counted.values()) > 2
+
+
+def test_a_landing_is_told_for_as_long_as_it_says_something_about_the_branch(box):
+    root = box.init()
+    common_dir = f"{root}/.git"
+    os.makedirs(f"{common_dir}/synapse/land")
+
+    def sh(script):
+        box.done("sh", "-ec", script, cwd=root)
+
+    sh("git worktree add -q ../one; git -C ../one commit -q --allow-empty -m one")
+    assert progress(root) == {"main": "", "one": "1 ahead"}
+    results.record(common_dir, Outcome("one", "", failure=NotLanded(Reason.TESTS, "the tests fail")), "main")
+    assert progress(root)["one"] == "1 ahead, did not land"
+    sh("git -C ../one commit -q --allow-empty -m mend")
+    assert progress(root)["one"] == "2 ahead, failed before"
+    sh("git merge -q one")
+    assert progress(root)["one"] == ""
+    results.record(common_dir, Outcome("one", "", Status.LANDED), "main")
+    assert progress(root)["one"] == "landed"
+    sh("git -C ../one commit -q --allow-empty -m more")
+    assert progress(root)["one"] == "1 ahead"
+
+
+@pytest.mark.parametrize("stored", ['{"format": 2, "results": []}', '{"results": [{"at": []}]}', "[", '{"results": 1}'])
+def test_results_that_cannot_be_read_are_none_and_newer_ones_stay(box, stored):
+    root = box.init()
+    file = box.write(results.path(f"{root}/.git"), stored)
+    assert results.read(f"{root}/.git") == []
+    results.record(f"{root}/.git", Outcome("main", "", Status.LANDED), "main")
+    assert (file.read_text() == stored) is ("2" in stored)
+
+
+def test_whoever_needs_the_person_comes_first():
+    def row(name, branch=None, state="idle", asks=(), files=0, conflicts=False, losses=False):
+        agents = [{"state": state, "asks": asks, "work": {"files": files}}]
+        return {"name": name} | worktree_rows.summary(
+            branch or BranchState(), agents, conflicts=conflicts, losses=losses
+        )
+
+    failed = BranchState("b", "tip", ahead=1, landing=results.Result("b", "main", "tip", 0.0, "the tests fail"))
+    rows = [
+        row("asks", asks=["id"]),
+        row("lost work", losses=True),
+        row("failed", failed),
+        row("conflicts", conflicts=True),
+        row("finished", files=1),
+        row("is mending its failure", failed, state="working"),
+        row("has nothing"),
+    ]
+    assert worktree_rows.by_urgency(rows[::-1]) == rows
+
+
+def test_short_names_tell_worktrees_apart():
+    names = {"/home/a/shop": "a/shop", "/home/a/.codex/1f/shop": "1f/shop", "/home/a/cart": "cart", "/shop": "/shop"}
+    assert worktree_rows.short_names(names) == names
+
+
+def test_a_worktree_that_hangs_holds_up_no_other(monkeypatch):
+    monkeypatch.setattr(side_by_side, "_PATIENCE_S", 0.2)
+    disk, refreshed = threading.Event(), Refreshed()
+
+    def read(root):
+        return root.upper() if root != "slow" or disk.wait() else ""
+
+    def look(stamp):
+        sources = {root: Source(lambda: stamp, lambda root=root: (read(root), stamp)) for root in ("slow", "a")}
+        return refreshed.get(sources, at_once=False)
+
+    try:
+        assert side_by_side.read_each(["slow", "a"], read) == {"a": "A"}
+        until(lambda: look(1) == {"a": ("A", 1)})
+        until(lambda: look(2) == {"a": ("A", 2)})
+    finally:
+        disk.set()
+    until(lambda: look(2) == {"slow": ("SLOW", 2), "a": ("A", 2)})
