@@ -28,6 +28,7 @@ MEASURES = (
     "large",
     "diff",
     "alone",
+    "status",
     "history",
     "turns",
     "idle",
