@@ -18,10 +18,12 @@ _LINE, _LETTER, _MARGIN = 19, 8.43, 18
 _STYLE = """
 svg { font: 14px ui-monospace, SFMono-Regular, Menlo, Consolas, "DejaVu Sans Mono", monospace; }
 text { fill: #1f2328; white-space: pre; } rect { fill: #f6f8fa; stroke: #d1d9e0; }
-.bold { font-weight: 600; }
+.bold { font-weight: 600; } .dim { opacity: 0.62; }
+.color3 { fill: #9a6700; } .color4 { fill: #0969da; }
 .color1 { fill: #cf222e; } .color2 { fill: #1a7f37; } .color5 { fill: #8250df; } .color6 { fill: #0969da; }
 @media (prefers-color-scheme: dark) {
 text { fill: #f0f6fc; } rect { fill: #151b23; stroke: #3d444d; }
+.color3 { fill: #d29922; } .color4 { fill: #58a6ff; }
 .color1 { fill: #ff7b72; } .color2 { fill: #3fb950; } .color5 { fill: #bc8cff; } .color6 { fill: #58a6ff; } }
 """
 
@@ -71,6 +73,7 @@ def _spans(line: str) -> str:
     for part in text.divide(sorted({at for span in text.spans for at in (span.start, span.end)})):
         styles = [span.style for span in part.spans if not isinstance(span.style, str)]
         names = [f"color{one.color.number}" for one in styles if one.color] + ["bold" for one in styles if one.bold]
+        names += ["dim" for one in styles if one.dim]
         found.append(f'<tspan class="{" ".join(names)}">{html.escape(part.plain)}</tspan>')
     return "".join(found)
 

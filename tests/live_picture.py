@@ -1,0 +1,28 @@
+"""``python -m tests.live_picture``: run ``status --watch`` in a terminal, and draw it as ``docs/live.svg``."""
+
+from __future__ import annotations
+
+import tempfile
+from pathlib import Path
+
+from tests import recording, shop
+from tests.box import Box
+from tests.live_terminal import live_view
+
+PICTURE = recording.PICTURE.with_name("live.svg")
+_HOME = "\x1b[H"
+
+
+def main() -> None:
+    with tempfile.TemporaryDirectory(prefix="picture-") as folder, Box(Path(folder)) as box:
+        shop.four_worktrees(box)
+        with live_view(box, COLUMNS="110", LINES="34", TERM="xterm-256color", NO_COLOR="") as type_until:
+            type_until("", "Turn 1")
+            type_until("j", "Turn 3")
+            shown = type_until("\tjjj", "1 file") + type_until("", "hand over")
+    frame = shown.rpartition(_HOME)[2].replace("\r", "")
+    PICTURE.write_text(recording.draw(frame), encoding="utf-8")
+
+
+if __name__ == "__main__":
+    main()
