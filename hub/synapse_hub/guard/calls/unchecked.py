@@ -49,7 +49,7 @@ def _answer(dialect: Dialect, found: AgentEvent, event: str, why: str, *, discar
     if discards:
         return dialect.deny(
             f"synapse-git: this call may discard work, and it could not be checked: {why}\n"
-            "Nothing was changed. If that persists, tell the person you work for. To find the cause: synapse-git doctor"
+            "Nothing was changed. If that persists, tell the user. To find the cause: synapse-git doctor"
         )
     root = guarded_root(found.directory)
     if root and found.moment is Moment.BEFORE:

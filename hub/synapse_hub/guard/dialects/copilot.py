@@ -69,7 +69,7 @@ class Copilot(Dialect):
 
     def ask(self, reason: str) -> dict[str, Any]:
         """Under ``-p`` and on autopilot this is a denial, and the hook cannot tell."""
-        hint = "If nobody can be asked, the person can type `synapse-git allow` before the call is repeated."
+        hint = "If nobody can be asked, the user can type `synapse-git allow` before the call is repeated."
         return {"permissionDecision": "ask", "permissionDecisionReason": f"{reason}\n{hint}"}
 
 
