@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
@@ -13,6 +13,8 @@ from synapse_git.isolation import mirror
 
 _IMPORT = ("import ", "import\t")
 _QUOTED_PATH = re.compile(r"""['"](/[^'"\n]+)['"]""")
+# Also within a shell line.
+_PREFIX_OF_PROGRAM = re.compile(r"""(?:^|(?<=[\s'"=;:(]))(/[^\s'";:]+)/bin\b""")
 
 
 class StartupFiles(NamedTuple):
@@ -30,13 +32,13 @@ class StartupFiles(NamedTuple):
         return [path for text in self.code.values() for path in _QUOTED_PATH.findall(text)]
 
 
-def prefixes_in_use(env: Mapping[str, str], program: str = "python") -> list[str]:
-    """The virtualenvs and installations of Python that ``program`` may use with ``env``."""
+def prefixes_in_use(env: Mapping[str, str], words: Sequence[str] = ("python",)) -> list[str]:
+    """The virtualenvs and installations of Python that the command ``words`` may use with ``env``."""
     folders = [folder for folder in env.get("PATH", "").split(":") if folder.startswith("/")]
-    names = ("python", "python3", *([] if "/" in program else [program]))
+    names = ("python", "python3", *([] if "/" in words[0] else words[:1]))
     firsts = (next((folder for folder in folders if os.path.exists(f"{folder}/{name}")), "") for name in names)
-    typed = os.path.dirname(program) if program.startswith("/") else ""
-    prefixes = [os.path.dirname(folder.rstrip("/")) for folder in (*firsts, typed)]
+    prefixes = [os.path.dirname(folder.rstrip("/")) for folder in (*firsts, os.path.dirname(words[0]))]
+    prefixes += [prefix for word in words for prefix in _PREFIX_OF_PROGRAM.findall(word)]
     prefixes += [env.get(name, "") for name in ("VIRTUAL_ENV", "UV_PROJECT_ENVIRONMENT")]
     prefixes.append(f"{hub_process.home(env)}/.local")
     return [*dict.fromkeys(os.path.normpath(prefix) for prefix in prefixes if prefix.startswith("/"))]

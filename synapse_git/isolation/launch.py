@@ -36,8 +36,8 @@ def prepare(copy: PrivateCopy, words: Sequence[str], directory: str, env: Mappin
     env = {name: value for name, value in env.items() if not _DROPPED.fullmatch(name)}
     try:
         env |= _poetry_virtualenv(copy, env, sources)
-        prefixes = editable_installs.prefixes_in_use(env, words[0])
-        relocation = copy.relocation.with_moves(_thin_virtualenvs(copy, prefixes, sources))
+        prefixes = editable_installs.prefixes_in_use(env, words)
+        thin = _thin_virtualenvs(copy, prefixes, sources)
         there = os.path.normpath(f"{copy.root}/{os.path.relpath(os.path.realpath(directory), copy.original)}")
         if there != copy.root:
             mirror.make_directory(mirror.make_parents(copy.root, os.path.relpath(there, copy.root)))
@@ -45,6 +45,10 @@ def prepare(copy: PrivateCopy, words: Sequence[str], directory: str, env: Mappin
         imported, warnings = _installed_without_virtualenv(installations, sources)
     except OSError as error:
         raise CheckoutError(f"the environment of the private copy cannot be made: {error}") from error
+    relocation = copy.relocation.with_moves(thin)
+    if thin:
+        programs = Relocation({f"{original}/bin": f"{path}/bin" for original, path in thin.items()})
+        words = [*map(programs.text, words)]
     moved = {name: value if _UNCHANGED.fullmatch(name) else relocation.text(value) for name, value in env.items()}
     if "PATH" in env:
         moved["PATH"] = ":".join(_if_there(relocation, entry) for entry in env["PATH"].split(":"))

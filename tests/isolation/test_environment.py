@@ -45,6 +45,7 @@ def test_an_editable_install_leads_into_the_copy(project, box, place, kind):
     assert box.done(directory / "bin/shop") == "half done\n"
     check = "import shop; assert 'alone' in shop.__file__"
     assert box.synapse("alone", "--", directory / "bin/python", "-c", check).code == 0
+    assert project.seen(f". {directory}/bin/activate; shop") == "base\n"
 
 
 def test_variables_and_the_users_packages_lead_into_the_copy(project, box):

@@ -41,3 +41,7 @@ def test_only_what_reaches_the_original_is_refused(one, repo):
 def test_a_save_during_the_command_stays_the_persons(one, box):
     one.call("Bash", {"command": "synapse-git alone -- ./generate"}, lambda: box.write("docs/r.md", "by hand\n"))
     assert "+by hand" in box.done("synapse-git", "diff", "you")
+
+    script = f"synapse-git alone -- python3 <<PY\nopen('{box.cwd}/src/c.py', 'w').write('escaped')\nPY"
+    one.call("Bash", {"command": script}, lambda: box.write("src/c.py", "escaped"))
+    assert "+escaped" in box.done("synapse-git", "diff", "claude-1")

@@ -20,9 +20,9 @@ def enter(directory: str, disk: Disk) -> str:
 
 
 def stays_inside(command: Command) -> bool:
-    """Does it run in a copy, with nothing in its words that leads back? A script on its input may."""
+    """Does it run in a copy, with nothing in its words, variables or input that leads back?"""
     if not repo_paths.covers(_TOP, command.directory):
         return False
     original = layout.root_around(command.directory.removeprefix(_TOP) or "/")
-    leads_back = (word is None or word == "-" or original in word for word in (*command.words, *command.env.values()))
-    return not any(leads_back)
+    given = (*command.words, *command.env.values(), *command.input)
+    return not any(text is None or original in text for text in given)
