@@ -77,8 +77,8 @@ class CopiedTree:
         """Ignored files stay, so builds keep their caches. ``spared``: the paths that the caller fills."""
         changed = {change.path for change in changes}
         placed = [*map(os.fsencode, [*changed, *spared])]
-        for path in {*self._state.placed}.difference(placed):
-            mirror.remove_below(self.root, os.fsdecode(path))
+        for path in map(os.fsdecode, {*self._state.placed}.difference(placed)):
+            mirror.remove_below(self.root, path)
         is_at_head = self._state.head == head and os.path.exists(self._index_file)
         self._save(_State(head=head if is_at_head else None, links=self._state.links, placed=placed))
         mirror.remove(f"{self._index_file}.lock")

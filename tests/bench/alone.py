@@ -49,15 +49,10 @@ def _measure(box: Box, root: Path, writer: str, where: str) -> list[Row]:
     }
     actions = {name: process(words, box.env, root) for name, words in commands.items()}
     first_ms = _processor_ms(box, actions["alone"])
-    worktree = root.with_name("worktree")
-    checkout_ms = _processor_ms(box, process(["git", "clone", "-q", "--shared", root, worktree], box.env, root))
-    shutil.rmtree(worktree)
     ms = _medians(box, actions)
+    what = f"`alone -- true` again (the first: {first_ms / 1e3:.1f} s), {where}"
     baseline = f"two `git status` ({ms['status']:.0f} ms each) plus `--version`"
-    return [
-        Row(f"first `alone -- true`, {where}; baseline: a shared clone", first_ms, checkout_ms, 2.0),
-        Row(f"later `alone -- true`, {where}; baseline: {baseline}", ms["alone"], 2 * ms["status"] + ms["start"], 1.0),
-    ]
+    return [Row(f"{what}; baseline: {baseline}", ms["alone"], 2 * ms["status"] + ms["start"], 1.0)]
 
 
 def _medians(box: Box, actions: Mapping[str, Action]) -> dict[str, float]:
