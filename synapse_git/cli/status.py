@@ -207,8 +207,6 @@ def _print(context: Context, overview: Overview, here: Checkout | None, warnings
     for section in filter(None, (_table(overview, reader, width, here), attention)):
         output.result("\n".join(section) + "\n")
     _print_claims(context, overview, here, reader, width)
-    for offer in context.query("/v2/resources", namespace=overview.namespace if here else "").document["resources"]:
-        output.result(output.offer(offer))
     for line in status_worktrees.checks(listed, overview.names, overview.tree if here else ""):
         output.result(line)
     own = next((item for item in listed if item["worktree"] == overview.tree), None)
@@ -216,6 +214,8 @@ def _print(context: Context, overview: Overview, here: Checkout | None, warnings
         output.result(agent_setup.next_step(here.root, context.env))
     elif here and not listed and not here.installed():
         output.result("commits are not checked here yet: synapse-git install")
+    for offer in context.query("/v2/resources", namespace=overview.namespace if here else "").document["resources"]:
+        output.result(f"\n{output.offer(offer)}")
     if here:
         _warn_of_no_owner(here)
 

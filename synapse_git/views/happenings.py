@@ -88,7 +88,7 @@ def _commits(store: Store, common_dir: str, reader: Reader) -> Iterator[Happenin
     for commit, raw in store.facts("commit").items():
         with suppress(ValueError, LookupError, TypeError):  # an earlier release may have stored no time
             fact = json.loads(raw)
-            made.append((float(fact["at"]), commit, str(fact["agent"])))
+            made.append((float(fact["at"]), commit, str(fact.get("name") or fact["agent"])))
     made = sorted(made)[-_MAX_COMMITS:]
     descriptions = _describe(common_dir, tuple(commit for _, commit, _ in made)) if made else {}
     told = set()

@@ -10,11 +10,13 @@ import threading
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from pathlib import Path
 
 import pytest
 
 from synapse_git.client import hub_client
 from tests.box import PROGRAMS, Box
+from tests.waiting import until
 
 RENEWALS = 60
 
@@ -144,3 +146,11 @@ def test_the_log_is_about_this_repository(box: Box) -> None:
     assert "ana claimed src" in here and "ben claimed" not in here
     for said in (box.done("synapse-git", "log", "--all", cwd=shop), box.done("synapse-git", "log")):
         assert [line.split()[-1] for line in said.splitlines() if " claimed " in line] == [f"[{shop}]", f"[{blog}]"]
+
+
+def test_a_commit_goes_by_the_name_that_its_maker_has_chosen(box: Box, repo: Path) -> None:
+    for agent in ("bob", ""):
+        box.done("git", "commit", "-q", "--allow-empty", "-m", f"by {agent or 'me'}", agent=agent)
+    until(lambda: '"by me"' in box.done("synapse-git", "log"))
+    commits = [line.split() for line in box.done("synapse-git", "log").splitlines() if " committed " in line]
+    assert [(words[2], words[-1]) for words in commits] == [("bob", 'bob"'), ("you", 'me"')]

@@ -31,8 +31,10 @@ class Authorship:
         self._histories = histories
         self._sessions = sessions
 
-    def record(self, here: Checkout, kind: Kind, keys: Iterable[str], agent: str) -> None:
-        value = json.dumps({"agent": agent, "session": self._sessions.id_of(agent), "at": time.time()}).encode()
+    def record(self, here: Checkout, kind: Kind, keys: Iterable[str], agent: str, *, name: str = "") -> None:
+        """``name``: what its maker went by, for `log`. A person may have chosen one."""
+        fact = {"agent": agent, "session": self._sessions.id_of(agent), "at": time.time(), "name": name}
+        value = json.dumps(fact).encode()
         for key in keys:
             self._histories.of(here).store.put_fact(kind, key, value)
 
