@@ -108,7 +108,11 @@ def _notes(context: Context, work: Work, layers: Sequence[Layer], names: Sequenc
             if is_whole:
                 yield f"{path} cannot be divided, so the copy also has the changes by {whose}"
             elif others:
-                yield f"in {path}, these changes build on those of {whose}, which the copy does not have"
+                both = " ".join(f"--of {texts.shell(name)}" for name in (*names, *names_of(others)))
+                yield (
+                    f"in {path}, these changes build on those of {whose}, which the copy does not have. "
+                    f"Wait until those are committed, or test both: synapse-git alone {both} -- COMMAND"
+                )
             elif objection := committing.objection(layer.work.tree, part, chosen):
                 yield f"{path} may be divided wrongly: {objection}"
 

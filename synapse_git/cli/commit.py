@@ -255,7 +255,7 @@ def _report(context: Context, names: Sequence[str], planned: Sequence[Part], out
         path, others = repo_paths.show(part.file.path), part.file.others(chosen)
         whose = _called(context, others)
         if part.partial:
-            notes.append(f"{path} went in only in part, without the changes by {whose}. That version was never tested.")
+            notes.append(f"{path} went in only in part, without the changes by {whose}.")
         elif others and part.file.owned.lines is None:
             notes.append(f"{path} cannot be divided, so it went in with the changes by {whose}.")
     more = [f"The same holds for {len(notes) - _SHOWN} more files."] if len(notes) > _SHOWN else []
@@ -264,7 +264,9 @@ def _report(context: Context, names: Sequence[str], planned: Sequence[Part], out
         whose = _called(context, NOBODY.union(*touched_up.values()))
         more.append(f"Lines in {output.listed([*touched_up])} went in as they now read, with a touch-up by {whose}.")
     if any(part.partial for part in planned):
-        more.append("To test the commit:  synapse-git alone --clean -- COMMAND")
+        more.append(
+            "That version was never tested, unless you used `alone`. To test it:  synapse-git alone --clean -- COMMAND"
+        )
     replaced = [
         f"The index had lines of {repo_paths.show(path)} that were not in the file. To see them: git show {blob}"
         for path, blob in outcome.unstaged

@@ -81,7 +81,8 @@ def undo(context: Context, writer: str, paths: tuple[str, ...], **options: Any) 
             work_access.mention_uncertain(work, [writer], target.pathspecs, typed)
             work_access.mention_submodules(work, [writer], typed)
             work_access.mention_worktrees(work, [writer], typed)
-    tolerated = _EXPECTED if answer["undone"] else ("shared",)
+    # `--last` has always succeeded where the whole turn is committed.
+    tolerated = _EXPECTED if answer["undone"] or options["last"] else ("shared",)
     return EXIT_REFUSED if any(place["why"] not in tolerated for place in answer["left"]) else 0
 
 
