@@ -36,6 +36,7 @@ class LeftAlone(StrEnum):
     CHANGED = "this repository was configured while the agent was running"
     EXCLUDED = f"{SETUP_EXCLUDE} covers this repository"
     PROGRAMS = "this repository's own configuration names a program, which the hub would run"
+    FAILED = "the last attempt to install it failed"
 
 
 def is_set_up(env: Mapping[str, str]) -> bool:
@@ -73,8 +74,9 @@ def why_left_alone(root: str, env: Mapping[str, str], agent_began: float = math.
         return LeftAlone.NOT_SET_UP
     git_dir = layout.git_dir_of(root)
     common_dir = os.path.realpath(layout.common_dir(git_dir))
-    if (marked := _marks(env).get(common_dir, "")) in LeftAlone.__members__:
-        return LeftAlone[marked]
+    marked = LeftAlone.__members__.get(_marks(env).get(common_dir, ""))
+    if marked and marked is not LeftAlone.FAILED:  # that one is tried again, unless there is another reason
+        return marked
     around = [*layout.projects_around(root)]
     if root not in around:
         return LeftAlone.HOME
@@ -93,7 +95,7 @@ def why_left_alone(root: str, env: Mapping[str, str], agent_began: float = math.
     own += _settings_of_submodules(common_dir, env)
     if any(_STARTS_A_PROGRAM.fullmatch(key) and not _KNOWN_VALUE.fullmatch(value) for key, value in own):
         return LeftAlone.PROGRAMS
-    return None
+    return marked
 
 
 def _spellings(pattern: str) -> set[str]:

@@ -66,6 +66,16 @@ def test_the_guard_comes_with_the_first_agent_and_goes_with_uninstall_all(box, s
     assert not (second / ".gemini").exists()
 
 
+def test_a_write_by_path_installs_and_a_clone_made_meanwhile_is_named(box, set_up):
+    older = box.init("older")
+    agent = SimulatedAgent(box, box.home, route=InstalledHooks)
+    hook_says(agent, "SessionStart", source="startup")
+    newer = box.init("newer")
+    command = f"sed -i s/a/b/ {older}/src/a.py {newer}/src/a.py"
+    told = hook_says(agent, "PreToolUse", tool_name="Bash", tool_input={"command": command})
+    assert is_guarded(older) and f"{newer} is not protected, because" in told
+
+
 def test_a_repository_stays_without_the_guard_after_uninstall_and_doctor_says_so(box, set_up):
     box.cwd = root = box.init()
     box.done("synapse-git", "uninstall")
@@ -83,6 +93,10 @@ def test_the_person_hears_of_a_failed_installation_and_the_agent_goes_on(box, se
     agent = SimulatedAgent(box, root, route=InstalledHooks)
     assert f"{root} is not protected: " in hook_says(agent, "SessionStart", source="startup")
     agent.run("touch new")
+    assert setup_scope.why_left_alone(str(root), box.env) is LeftAlone.FAILED
+    (root / ".git/hooks").unlink()
+    later = SimulatedAgent(box, root, route=InstalledHooks)
+    assert f"{root} is protected from now on" in hook_says(later, "SessionStart", source="startup")
 
 
 def test_which_repositories_are_left_alone(box, monkeypatch):

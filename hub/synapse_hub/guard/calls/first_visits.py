@@ -24,8 +24,8 @@ from synapse_hub.guard.shell import programs
 from synapse_hub.guard.shell.new_checkouts import made_checkout
 from synapse_hub.guard.shell.parser import TooComplex, read
 
-# Only a command with one of these words is parsed here, to find where it works and which repositories it makes.
-_GOES_ELSEWHERE = re.compile(r"\b(cd|pushd|clone|init)\b|\s-C\s")
+# Only a command with such a word or path is parsed here, to find where it works and which repositories it makes.
+_GOES_ELSEWHERE = re.compile(r"\b(cd|pushd|clone|init)\b|\s-C\s|\.\./|\$\{?HOME|[\s'\">=](~|/(?!dev/null))")
 _MAX_PARSED_CHARACTERS = 100_000
 _MAX_VISITS = 1000
 # The person has chosen these, or knows of them.
@@ -71,7 +71,8 @@ class FirstVisits:
                         setup_scope.mark(self._env, f"{made}/.git", LeftAlone.MADE_BY_AGENT)
                     elif not programs.only_reads(command) and not command.new_checkouts:
                         directories.append(table.step_of(command).directory)
-        return [directory for directory in directories if directory]
+                        directories += (os.path.dirname(change.path) for change in command.changes)
+        return [*filter(None, dict.fromkeys(directories))]
 
     def _visit(self, event: AgentEvent, root: str, *, is_home: bool) -> str:
         session = self._sessions.with_id(event.harness, event.session)
@@ -79,13 +80,15 @@ class FirstVisits:
         began = math.inf if starts_here else session.began if session else time.time()
         by_hand = f"To install it: synapse-git -C {texts.shell(root)} install"
         try:
+            common_dir = layout.common_dir(layout.git_dir_of(root))
             why = setup_scope.why_left_alone(root, self._env, began)
             if why is LeftAlone.CHANGED:
-                setup_scope.mark(self._env, layout.common_dir(layout.git_dir_of(root)), why)
-            if why:
-                is_told = starts_here and why not in _UNTOLD
+                setup_scope.mark(self._env, common_dir, why)
+            if why and why is not LeftAlone.FAILED:
+                is_told = why not in _UNTOLD and (starts_here or why is not LeftAlone.MADE_BY_AGENT)
                 return f"{repo_paths.show(root)} is not protected, because {why}. {by_hand}" if is_told else ""
-            problem = self._install(root)
+            if problem := self._install(root):
+                setup_scope.mark(self._env, common_dir, LeftAlone.FAILED)
         except (SynapseError, OSError) as error:
             problem = str(error)
         if problem:

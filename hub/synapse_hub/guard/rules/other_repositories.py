@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import glob
 import os
 import time
 from collections import deque
@@ -30,7 +31,8 @@ def removed(scene: Scene, effect: Removes) -> Iterator[RemovedRepositories]:
     paths = git_dir_lookups.unlinked(effect.paths)
     folders = [path for path in paths if os.path.isdir(path) and not os.path.islink(path)]
     home = os.path.realpath(os.path.expanduser("~"))
-    if any(repo_paths.covers(folder.rstrip("/"), home) for folder in folders):
+    is_emptied = not effect.by_name and _are_all_in(home, paths)
+    if is_emptied or any(repo_paths.covers(folder.rstrip("/"), home) for folder in folders):
         yield RemovedRepositories((), home)
         return
     # `rm -r repo.git/*` and `find -delete` name what is in a git dir.
@@ -40,6 +42,14 @@ def removed(scene: Scene, effect: Removes) -> Iterator[RemovedRepositories]:
     foreign = (git_dir for git_dir in git_dirs if not scene.sessions.commands.ran_at(scene.agent, _made_at(git_dir)))
     if roots := tuple(dict.fromkeys(git_dir.removesuffix("/.git") for git_dir in foreign)):
         yield RemovedRepositories(roots)
+
+
+def _are_all_in(folder: str, paths: Sequence[str]) -> bool:
+    """Are ``paths`` all that ``folder/*`` stands for?"""
+    if not any(os.path.dirname(path) == folder for path in paths):
+        return False
+    everything = glob.glob(f"{glob.escape(folder)}/*")
+    return len(everything) > 1 and set(paths).issuperset(everything)
 
 
 def _git_dirs(folders: Sequence[str]) -> list[str]:

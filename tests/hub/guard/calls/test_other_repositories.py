@@ -9,6 +9,8 @@ def test_a_removal_that_takes_a_repository_or_the_home_asks(box, repo):
         box.done("git", "init", "-q", outside / path)
     box.done("git", "init", "-q", "--bare", outside / "server/shop.git")
     (outside / "link").symlink_to(outside / "code")
+    for name in ("letters", "photos"):
+        (box.home / name).mkdir()
     agent = SimulatedAgent.started(box, repo)
     asking = {
         f"rm -rf {outside}/code": "code/shop",
@@ -17,10 +19,11 @@ def test_a_removal_that_takes_a_repository_or_the_home_asks(box, repo):
         f"find {outside}/server -type f -delete": "server/shop.git",
         f"find {outside} -maxdepth 1 -name code -exec rm -rf {{}} +": "code/shop",
         "rm -rf ~/": "home directory",
+        "rm -rf ~/*": "home directory",
     }
     for command, named in asking.items():
         assert named in agent.dry_run(command).question, command
-    for command in ("rm -rf app", "rm link", "mv code old", "rm -rf code/shop/build", "rm code"):
+    for command in ("rm -rf app", "rm link", "mv code old", "rm -rf code/shop/build", "rm code", "rm -r ~/p*"):
         assert agent.dry_run(f"cd {outside} && {command}").refusal == "", command
 
     agent.run_script(f"git init -q {outside}/scratch/one")
