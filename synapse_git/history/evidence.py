@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from enum import IntEnum
-from itertools import groupby
+from itertools import groupby, islice
 from typing import NamedTuple
 
 from synapse_git.history import line_matching, words
@@ -19,6 +19,7 @@ from synapse_git.history.writing_steps import Kind, Reach, WritingStep
 _TELLING_WORDS = 5
 # A larger change is judged as a whole. Each line costs a search in each step's text.
 _MAX_LINES = 5000
+_MAX_ANCHORS = 32
 
 
 class Evidence(IntEnum):
@@ -71,10 +72,14 @@ class Suspect(NamedTuple):
 
 
 class Finding(NamedTuple):
-    """``suspects``: all that fit equally well; none if no step has written the lines."""
+    """``suspects``: all that fit equally well; none if no step has written the lines.
+
+    ``is_whole_edit``: the one suspect has made the edit that its text describes, though no new word shows it.
+    """
 
     suspects: tuple[Suspect, ...] = ()
     evidence: Evidence = Evidence.NONE
+    is_whole_edit: bool = False
 
     @property
     def agents(self) -> tuple[str, ...]:
@@ -183,6 +188,7 @@ class _Change:
         old = _words(line for line in self._old[hunk.start : hunk.end] if _hashed(line) not in self._added)
         new = _words(line for line in hunk.new if _hashed(line) not in self._removed)
         gained, gone = ({words.hashed([word]) for word in changed} for changed in (new - old, old - new))
+        anchors = self._anchors(hunk, at_work)
 
         def judged(suspect: Suspect) -> tuple[Suspect, Evidence, int]:
             text, is_at_work = suspect.step.text, suspect in at_work
@@ -191,9 +197,31 @@ class _Change:
                 return suspect, Evidence.LEFTOVER if is_spent else Evidence.WORDS, sum(word in text for word in gone)
             if self._is_foreign(hunk, suspect):
                 return suspect, Evidence.NONE if is_at_work else min(_standing(suspect), Evidence.LEFTOVER), 0
-            return suspect, max(suspect.standing, Evidence.MENTION) if is_at_work else _standing(suspect), 0
+            standing = max(suspect.standing, Evidence.MENTION) if is_at_work else _standing(suspect)
+            if anchors and suspect.has_text and suspect.step.kind is Kind.SCRIPT and not anchors[suspect]:
+                standing = min(standing, Evidence.MENTION)
+            return suspect, standing, anchors[suspect]
 
-        return _best(map(judged, self._suspects))
+        finding = _best(map(judged, self._suspects))
+        match finding.suspects:
+            # An empty file may be the middle of a write.
+            case [only] if only.step.self_contained and hunk != Hunk(0, len(self._old), hunk.new[:0]):
+                return finding._replace(is_whole_edit=only in anchors or finding.evidence is Evidence.TARGET)
+        return finding
+
+    def _anchors(self, hunk: Hunk, at_work: Collection[Suspect]) -> Counter[Suspect]:
+        """How many pairs of words of the hunk's lines each script quotes, if it names the file.
+
+        That decides where no word has changed, as with another operator, or a block that is cut out by its first line.
+        """
+        lines = [*map(words.split, (*self._old[hunk.start : hunk.end], *hunk.new))]
+        if not any(lines):
+            lines = [*map(words.split, self._old[max(hunk.start - 2, 0) : hunk.end + 2])]
+        pairs = (line[at : at + 2] for line in lines if line for at in range(max(len(line) - 1, 1)))
+        anchors = {*map(words.hashed, islice(pairs, _MAX_ANCHORS))}
+        scripts = (suspect for suspect in self._with_text if suspect.step.kind is Kind.SCRIPT)
+        naming = (script for script in scripts if script in at_work or _standing(script) >= Evidence.MENTION)
+        return Counter(script for script in naming for anchor in anchors if anchor in script.step.text)
 
     def _is_foreign(self, hunk: Hunk, suspect: Suspect) -> bool:
         """Has the hunk a word that is neither in the step's text nor in the file, the only two that it reads?"""

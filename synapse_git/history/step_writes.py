@@ -28,9 +28,10 @@ class StepWrites:
 
     def note(self, changed: Changed, finding: Finding) -> None:
         """An edit tool is left out: it may be seen in the middle of its write."""
-        if finding.evidence < Evidence.TARGET or len(finding.agents) > 1:
+        has_written_text = finding.is_whole_edit or finding.evidence > Evidence.TARGET
+        if not (has_written_text or finding.evidence is Evidence.TARGET) or len(finding.agents) > 1:
             return
-        write = _Write(Earlier.WROTE if finding.evidence is Evidence.TARGET else Earlier.WROTE_TEXT, changed.at)
+        write = _Write(Earlier.WROTE_TEXT if has_written_text else Earlier.WROTE, changed.at)
         with self._lock:
             for suspect in finding.suspects:
                 if suspect.step.kind is not Kind.EDIT:

@@ -12,13 +12,15 @@ from collections.abc import Iterable
 from zlib import crc32
 
 WORD_BYTES = 4
-_ESCAPE = re.compile(rb"\\+[0-9A-Za-z]")
+_CODE_POINT = re.compile(rb"(?<!\\)\\++u([0-9A-Fa-f]{4})")
+_ESCAPE = re.compile(rb"(?<!\\)\\++[0-9A-Za-z]")
 # A name counts by its parts, since a script may replace only one of them.
 _WORD = re.compile(rb"[A-Z]?[a-z\x80-\xff]+|[A-Z]+(?![a-z])|[0-9]+")
 
 
 def split(text: bytes) -> list[bytes]:
-    return [word.lower() for word in _WORD.findall(_ESCAPE.sub(b" ", text))]
+    decoded = _CODE_POINT.sub(lambda escape: chr(int(escape[1], 16)).encode(errors="replace"), text)
+    return [word.lower() for word in _WORD.findall(_ESCAPE.sub(b" ", decoded))]
 
 
 def hashed(words: Iterable[bytes]) -> bytes:

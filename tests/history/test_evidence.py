@@ -74,6 +74,10 @@ def appending(text, path="app.py"):
         f"sed -i '$a {LINE}' app.py",
         f"git apply <<'E'\n--- a/app.py\n+++ b/app.py\n@@\n     return None\n+{LINE}\nE",
         "python edit.py",
+        "cat edit.py | python",
+        python(f"open('%s.py' % 'app', 'a').write({LINE!r}); open('other.py', 'w')"),
+        python(f"for n in '''other.py\napp.py'''.split(): open(n, 'a').write({LINE!r}); open('edit.py', 'w')"),
+        f"cat >p.diff <<'E'\n--- a/app.py\n+++ b/app.py\n@@\n+{LINE}\nE\ncat p.diff | patch -p1",
         f"cat >new.py <<'E'\nopen('app.py', 'a').write('{LINE}')\nE\npython new.py; rm new.py",
     ],
 )
@@ -89,6 +93,13 @@ def test_a_line_is_of_the_call_that_has_it_in_a_step_that_writes(scene, command)
         f"echo '{LINE}' >>other.py",
         python(f"print({LINE!r} in open('app.py').read())"),
         "python -c 'import app; print(app.__file__)'; pytest",
+        python("ast.parse(open('app.py').read())"),
+        python("sys.stdout.write(Path('app.py').read_text())"),
+        python(f"open('other.py', 'w').write(open('app.py').read() + {LINE!r})"),
+        python(f"open('other.py', 'w').write('''See app.py\nfor f in glob('*'): subprocess.run(f)\n{LINE}''')"),
+        python("open('other.py', 'w').write('global x')"),
+        f"git apply <<'E'\n--- a/other.py\n+++ b/other.py\n@@\n+{LINE}\nE",
+        f"git apply --check <<'E'\n--- a/app.py\n+++ b/app.py\n@@\n+{LINE}\nE",
     ],
 )
 def test_a_step_that_cannot_write_the_file_is_no_evidence(scene, command):
@@ -120,6 +131,39 @@ def test_the_words_that_changed_count_and_those_that_stayed_do_not(scene, comman
 def test_a_removal_is_of_the_call_that_quotes_the_line(scene):
     removing = python("p = Path('app.py'); p.write_text(p.read_text().replace('import os\\n', ''))")
     assert scene(appending("x = 1"), removing).save(BEFORE.replace("import os\n", "")) == {"b": []}
+
+
+@pytest.mark.parametrize(
+    ("edit", "old", "new"),
+    [
+        ("s.replace('limit = read', 'limit += read')", "limit = read", "limit += read"),
+        ("s.replace('    return None', '\\treturn None')", "    return", "\treturn"),
+        ("s.replace('import os', 'import os\\n')", "import os", "import os\n"),
+        ("s[: s.index('def main')]", "def main():\n    return None\n", ""),
+        (r"s.replace('shop', 'caf\u00e9')", "shop", "café"),
+    ],
+)
+@pytest.mark.parametrize("rival", ["sed -i 's/alpha/beta/' app.py; pytest", appending("unrelated = True")])
+def test_a_change_without_plain_new_words_is_of_the_script_that_quotes_its_place(scene, rival, edit, old, new):
+    command = python(f"p = Path('app.py'); s = p.read_text(); p.write_text({edit})")
+    assert [*scene(rival, command).save(BEFORE.replace(old, new))] == ["b"]
+
+
+@pytest.mark.parametrize(
+    "command",
+    ["sed -i 4d app.py; pytest", python("p = Path('app.py'); p.write_text(re.sub('var name.*', '', p.read_text()))")],
+)
+def test_a_script_that_only_removes_lines_is_done_afterwards_too(scene, command):
+    shorter = BEFORE.replace("var name = 'shop'\n", "")
+    removal, truncation = scene(command), scene(command)
+    assert removal.save(shorter) == {"a": []}
+    assert [*removal.save(shorter.replace("3", "9"))] == [""]
+    truncation.save("")
+    assert [*truncation.save(shorter)] == ["a"]
+
+
+def test_sed_can_insert_another_file(scene):
+    assert scene("make", "sed -i '$r other.py' app.py").save(WITH_LINE) == {"b": [LINE]}
 
 
 def test_equal_evidence_is_uncertain(scene):

@@ -25,6 +25,9 @@ _INTERPRETER = re.compile(r"(python|pypy|node|nodejs|bun|deno|tsx|ts-node|ruby|p
 _INLINE_OPTIONS = ("c", "e", "E", "p", "eval", "print")
 _INTERPRETER_VALUED = "c e E p r W X I eval print require import input-type"
 _STREAM_EDITORS = ("sed", "gsed", "perl")
+_READS_ANOTHER_FILE = re.compile(r"[;{}/\d$\n] ?[rR] ")  # sed's commands
+_PATCHED_FILE = re.compile(r"^(?:---|\+\+\+|(?:rename|copy) (?:from|to)) (?:[ab]/)?([^\t\r\n]+)", re.MULTILINE)
+_PATCH_CHECKS = frozenset({"--check", "--stat", "--numstat", "--dry-run", "--cached"})
 
 
 class _TooLong(Exception):
@@ -74,7 +77,8 @@ class _StepReader:
         is_editor = command.program in _STREAM_EDITORS
         text = "\n".join([*(_arguments(command) if is_editor or command.program == "awk" else ()), *command.input])
         self._written.update(dict.fromkeys(paths, text))
-        is_whole = is_editor and None not in command.words and programs.writes_besides(command) == "nothing"
+        is_known = None not in command.words and programs.writes_besides(command) == "nothing"
+        is_whole = is_editor and is_known and not _READS_ANOTHER_FILE.search(text)
         return WritingStep(Kind.SCRIPT, Reach.NAMED, self._hashed(text), _targets(paths), self_contained=is_whole)
 
     def _of_program(self, command: Command) -> Iterator[WritingStep]:
@@ -82,9 +86,8 @@ class _StepReader:
         if any(not change.path for change in command.changes):  # such as `sed -i` on files that only the shell knows
             yield WritingStep(Kind.SCRIPT, Reach.SEARCHED, self._hashed("\n".join([*given, *command.input])))
         elif command.program == "patch" or programs.git_verb(command) == "apply":
-            patches = [*command.input, *(self._file_text(command.directory, word) for word in given)]
-            yield WritingStep(Kind.SCRIPT, Reach.SEARCHED, self._hashed("\n".join(patches)))
-        elif script := _inline_script(command):
+            yield from self._of_patch(command)
+        elif script := _inline_script(command, self._input(command)):
             yield from self._of_script(script, command, is_inline=True)
         elif script := self._file_text(command.directory, _script_file(command)):
             yield from self._of_script(script, command, is_inline=False)
@@ -93,26 +96,44 @@ class _StepReader:
         else:
             yield WritingStep(Kind.PROGRAM, Reach.UNKNOWN, self._hashed("\n".join(given)), mentions=_mentions(given))
 
+    def _of_patch(self, command: Command) -> Iterator[WritingStep]:
+        given = _arguments(command)
+        if not _PATCH_CHECKS.isdisjoint(given) and "--apply" not in given:
+            return
+        patch = "\n".join([self._input(command), *(self._file_text(command.directory, word) for word in given)])
+        paths = _PATCHED_FILE.findall(patch)
+        # Otherwise the headers may not be the paths: Git quotes unusual names, and `-p` strips directories.
+        is_plain = bool(paths) and all(os.path.isfile(joined(command.directory, path)) for path in paths[:_MAX_STEPS])
+        reach = Reach.NAMED if is_plain else Reach.SEARCHED
+        yield WritingStep(Kind.SCRIPT, reach, self._hashed(patch), mentions=_mentions([*paths, *given]))
+
     def _of_script(self, script: str, command: Command, *, is_inline: bool) -> Iterator[WritingStep]:
         text = self._hashed(script)
         if is_inline and script_text.only_prints(script):
             return
         given = [word for word in _arguments(command) if word != script]
-        paths = script_text.possible_paths("\n".join([script, *given]))
-        named = script_text.named_files(script, paths, command.directory) - {_script_file(command)}
+        code = script_text.code_of(script)
+        writing = script_text.without_reads(code)
+        paths = script_text.possible_paths("\n".join([writing, *given]))
+        named = script_text.named_files(writing, paths, command.directory) - {_script_file(command)}
+        read = script_text.opened_files(code)
         can_write = script_text.can_write(script)
-        if can_write and (not named or None in command.words or script_text.searches(script)):
+        if can_write and (not named or None in command.words or script_text.searches(code)):
             reach = Reach.SEARCHED
-        elif not named or not is_inline or script_text.starts_programs(script):
+        elif not (named or read) or not is_inline or script_text.starts_programs(code):
             reach = Reach.UNKNOWN
         else:
             reach = Reach.NAMED
-        is_whole = reach is Reach.NAMED and len(named) == 1 and not given[1:]
+        is_whole = reach is Reach.NAMED and len(named | read) == 1 and not given[1:]
         yield WritingStep(Kind.SCRIPT, reach, text if can_write else b"", (), _mentions(paths), is_whole)
+
+    def _input(self, command: Command) -> str:
+        """Its standard input, with the text of the files that are piped in."""
+        return "\n".join(self._file_text(command.directory, text) or text for text in command.input)
 
     def _file_text(self, directory: str, word: str) -> str:
         """'' unless ``word`` names a text file of moderate size."""
-        if not word or not os.path.isabs(path := joined(directory, word)):
+        if not word or "\n" in word or not os.path.isabs(path := joined(directory, word)):
             return ""
         if path in self._written:
             return self._written[path]
@@ -136,13 +157,13 @@ def _arguments(command: Command) -> list[str]:
     return [word for word in command.words[1:] if word]
 
 
-def _inline_script(command: Command) -> str:
+def _inline_script(command: Command, standard_input: str) -> str:
     """The script that an interpreter gets as an argument or on its standard input."""
     if not _INTERPRETER.fullmatch(command.program):
         return ""
     given = arguments(command.words[1:], _INTERPRETER_VALUED, leading=True)
     reads_input = "m" not in given.options and given.operands[:1] in ([], ["-"], ["/dev/stdin"])
-    return given.value(*_INLINE_OPTIONS) or ("\n".join(command.input) if reads_input else "")
+    return given.value(*_INLINE_OPTIONS) or (standard_input if reads_input else "")
 
 
 def _script_file(command: Command) -> str:

@@ -11,16 +11,27 @@ _PATH = re.compile(r"[^\s()\[\]{}<>=;:,*?|\\]{1,255}")
 _EXTENSION = re.compile(r"[^/]\.[A-Za-z]\w{0,7}$")
 _OPENED = re.compile(r"(?:open|Path|FileSync|File\.(?:read|write))\(\s*['\"`]([^'\"`\n{}$]{1,255})['\"`]\s*[,)]")
 _WRITING = re.compile(
-    r"write|dump\(|save|appendFile|put_contents|inplace|to_csv|to_json|file\s?="
+    r"(?<!stdout\.)(?<!stderr\.)write|dump\(|save|appendFile|put_contents|inplace|to_csv|to_json|file\s?="
     r"|unlink|os\.re(move|place)|rename|shutil|rmSync|copyFile|truncate|touch"
     r"|, ?['\"](?:[wax]b?|r\+|>>?)['\"]"  # the mode of an open file
     r"|\s>>?\s?[\w$/.\"']{1,255}[./]\w|\bsed\b|\btee\b",  # in a shell script
     re.IGNORECASE,
 )
 # A search for files, or a path that is put together from a stem and an extension.
-_SEARCHING = re.compile(r"glob|\bwalk|iterdir|listdir|scandir|readdir|ls-files|['\"`}]\.[A-Za-z]\w{0,7}['\"`]")
+_SEARCHING = re.compile(
+    r"glob(?!al)|\bwalk|iterdir|listdir|scandir|readdir|ls-files|(['\"`}]|%s)\.[A-Za-z]\w{0,7}['\"`]"
+)
 _STARTING = re.compile(r"subprocess|child_process|\bsystem\b|\bpopen\b|\bspawn|\bexec(File)?(Sync)?\(")
 _STRING = re.compile(r"'[^'\n]{0,500}'|\"[^\"\n]{0,500}\"")
+# A string literal, up to the end of its line or of the script if it is not closed.
+_LITERAL = re.compile(
+    r"""(?P<long>'''|"{3}|`)(?:\\.|(?!(?P=long)).)*+(?P=long)?|(?P<short>['"])(?:\\.|(?!(?P=short))[^\n])*+(?P=short)?""",
+    re.DOTALL,
+)
+_ONLY_READ = re.compile(
+    r"""(?:open|readFileSync)\(['"][^'"\n]{1,255}['"](?:, ?(?:encoding=)?['"](?:rb?|utf-?8)['"])?\)(?!\.write)"""
+    r"""|Path\(['"][^'"\n]{1,255}['"]\)\.read_"""
+)
 _CALL = re.compile(r"(\w{1,40})\s{0,2}\(")
 _PRINTING = frozenset({"print", "log"})
 _CONVERTING = frozenset({"repr", "str", "len", "dir", "type", "list", "sorted", "dumps", "stringify", "loads", "parse"})
@@ -30,6 +41,22 @@ _HARMLESS = _PRINTING | _CONVERTING | _READING | _SEARCHING_TEXT
 # Limits on the paths that are kept of one script, and on those that are looked up on the disk.
 _MAX_PATHS = 5000
 _MAX_LOOKUPS = 200
+
+
+def code_of(script: str) -> str:
+    """Without the strings of several lines, which are what it writes: their paths and calls are not its own."""
+
+    def emptied(literal: re.Match[str]) -> str:
+        is_list = script.startswith((".split", ".strip().split", ".trim().split"), literal.end())
+        return "''" if literal["long"] and "\n" in literal[0] and not is_list else literal[0]
+
+    code = _LITERAL.sub(emptied, script)
+    return script if starts_programs(code) else code
+
+
+def without_reads(script: str) -> str:
+    """Without the places where it opens a file by name only to read it."""
+    return _ONLY_READ.sub("", script)
 
 
 def can_write(script: str) -> bool:
@@ -63,9 +90,13 @@ def possible_paths(script: str) -> list[str]:
     return [*islice(paths, _MAX_PATHS)]
 
 
+def opened_files(script: str) -> set[str]:
+    return set(_OPENED.findall(script))
+
+
 def named_files(script: str, paths: list[str], directory: str) -> set[str]:
     """Those of its `possible_paths` that are files, or that it is about to make."""
-    named = {path for path in _OPENED.findall(script) if not os.path.isdir(os.path.join(directory, path))}
+    named = {path for path in opened_files(script) if not os.path.isdir(os.path.join(directory, path))}
     likely_first = sorted(paths, key=lambda path: not _is_file_name(path))
     for path in likely_first[:_MAX_LOOKUPS]:
         full = os.path.join(directory, path)
