@@ -7,6 +7,7 @@ import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager
+from functools import cache
 from typing import Any, NamedTuple
 
 from synapse_git.base import repo_paths
@@ -120,6 +121,20 @@ def earlier_with_changes(store: Store, agent: str, turn: Turn) -> Iterator[Turn]
     for earlier in reversed(turns.of(store, agent)):
         if earlier.number < turn.number and entries_of(store, agent, earlier.start, earlier.end):
             yield earlier
+
+
+def not_hidden() -> Wanted:
+    """People mark a file assume-unchanged or skip-worktree to keep a local secret in it."""
+
+    @cache
+    def hidden_in(root: str) -> frozenset[str]:
+        if not os.path.lexists(f"{root}/.git"):
+            return frozenset()
+        git_dir = checkout.at(root)
+        with closing(GitObjects(checkout.shared(git_dir))) as objects:
+            return WorkingTree(root, git_dir, objects).hidden_paths()
+
+    return lambda root, path: path not in hidden_in(root)
 
 
 @contextmanager

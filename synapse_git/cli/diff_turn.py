@@ -26,8 +26,11 @@ def show_turn(
     entries = turn_review.entries_of(work.store, agent, turn.start, turn.end)
     changed = sorted({stored.path for stored in entries})
     wanted = work_access.WantedFiles(context, work, work_access.pathspecs(context, work, paths, among=changed))
+    not_hidden = turn_review.not_hidden()
     with closing(TurnReview(work.store, work.tree)) as review:
-        (summary,) = review.summaries([turn], wanted, agent, counted=context.json)
+        (summary,) = review.summaries(
+            [turn], lambda root, path: wanted(root, path) and not_hidden(root, path), agent, counted=context.json
+        )
         if context.json:
             show_prompt = guard_settings.read(context.checkout).policy.show_task
             document = summary.document(show_prompt=show_prompt) | wanted.document()

@@ -8,16 +8,13 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator, Mapping
 from contextlib import closing, contextmanager
-from functools import cache
 from typing import Any, NamedTuple
 
 from synapse_git.base import layout, repo_paths, texts
 from synapse_git.base.errors import CheckoutError, UsageError
 from synapse_git.changes import turn_review, work_summary
 from synapse_git.history import location, turns
-from synapse_git.history.git_objects import GitObjects
 from synapse_git.history.store import Store
-from synapse_git.history.working_tree import WorkingTree
 from synapse_git.landing import branch_review
 from synapse_git.repo import checkout, guard_settings
 
@@ -45,7 +42,7 @@ def turns_of(env: Mapping[str, str], root: str, writer: str) -> list[dict[str, A
             return []
         shows_prompts = guard_settings.read(checkout.find(root, env)).policy.show_task
         with turn_review.opened(store, os.path.realpath(root)) as review:
-            summaries = review.summaries(recorded, _not_hidden(), writer)
+            summaries = review.summaries(recorded, turn_review.not_hidden(), writer)
     return [
         {
             "number": summary.turn.number,
@@ -79,7 +76,7 @@ def patch(env: Mapping[str, str], root: str, writer: str, part: str) -> Patch:
 
 def _of_turn(store: Store, root: str, writer: str, number: int) -> tuple[bytes, str]:
     with turn_review.opened(store, root) as review:
-        (summary,) = review.summaries([turn_review.find(store, writer, number)], _not_hidden(), writer)
+        (summary,) = review.summaries([turn_review.find(store, writer, number)], turn_review.not_hidden(), writer)
         raw = b"".join(map(review.patch, summary.parts))
     left_out = {
         "Ignored files are not shown": [path for part in summary.parts for path in part.ignored],
@@ -90,20 +87,6 @@ def _of_turn(store: Store, root: str, writer: str, number: int) -> tuple[bytes, 
     if not summary.is_complete:
         notes.append("The history may have dropped some of this turn's changes.")
     return raw, " ".join(notes)
-
-
-def _not_hidden() -> turn_review.Wanted:
-    """People mark a file assume-unchanged or skip-worktree to keep a local secret in it."""
-
-    @cache
-    def hidden_in(root: str) -> frozenset[str]:
-        if not os.path.lexists(f"{root}/.git"):
-            return frozenset()
-        git_dir = checkout.at(root)
-        with closing(GitObjects(checkout.shared(git_dir))) as objects:
-            return WorkingTree(root, git_dir, objects).hidden_paths()
-
-    return lambda root, path: path not in hidden_in(root)
 
 
 @contextmanager

@@ -247,3 +247,8 @@ def test_each_turn_of_codex_has_its_prompt_until_show_task_is_off(box):
     assert answer("Why?") == ["What is this?", "Why?"]
     box.done("git", "config", "synapse.guard.showTask", "false")
     assert answer("A secret") == ["", "", ""]
+
+
+def test_a_file_that_is_hidden_from_git_is_not_shown(repo):
+    repo.run("you", "git update-index --skip-worktree a")
+    assert shown(repo, "--turn", "2") == ["+new"]
