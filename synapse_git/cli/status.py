@@ -30,6 +30,7 @@ from synapse_git.cli.common.own_claims import claim_on
 from synapse_git.cli.status_agents import Writers
 from synapse_git.cli.status_worktrees import Listed, Worktree
 from synapse_git.client import hub_client
+from synapse_git.history import sharing
 from synapse_git.repo import checkout, checkout_ids
 from synapse_git.repo.checkout import Checkout
 from synapse_git.views import worktree_rows
@@ -262,9 +263,12 @@ def _print_claims(context: Context, overview: Overview, here: Checkout | None, r
             width,
         )
         output.result("")
-    for claim in claims:
-        if claim["task_id"].startswith(AUTOMATIC) and (not here or claim["worktree"] in (overview.tree, "")):
-            output.result(columns.cut(f"held by {reader.name(claim['owner'])}: {output.paths(claim, most=3)}", width))
+    automatic = [claim for claim in claims if claim["task_id"].startswith(AUTOMATIC)]
+    automatic = [claim for claim in automatic if not here or claim["worktree"] in (overview.tree, "")]
+    for claim in automatic:
+        output.result(columns.cut(f"held by {reader.name(claim['owner'])}: {output.paths(claim, most=3)}", width))
+    if here and len(automatic) > 1 and _hold_only_lines(here, automatic):
+        output.result("each holds only its own lines there: other agents may edit the rest")
     if not claims and not any(machine["claims"] for machine in overview.machines or ()):
         by = " by agents of this machine" if is_shared else ""
         output.result(f"nothing is claimed{by}. Agents claim files by editing them")
@@ -272,6 +276,12 @@ def _print_claims(context: Context, overview: Overview, here: Checkout | None, r
         team.show_other_machines(overview.machines, overview.now)
     elif is_shared:
         output.message("note: what is claimed on other machines: synapse-git status --all-hosts")
+
+
+def _hold_only_lines(here: Checkout, claims: Sequence[Mapping[str, Any]]) -> bool:
+    rules = sharing.read(here)
+    paths = (repo_paths.from_wire(path) for claim in claims for path in claim["paths"])
+    return all(rules.of(here, path) is not sharing.Shared.NOTHING for path in paths)
 
 
 def _where(claim: Mapping[str, Any], names: Mapping[str, str]) -> str:

@@ -25,8 +25,8 @@ _MAX_READERS = 1000
 _MAX_NAMED = 3
 
 _OWN_LINES = """\
-Leave their changes in place. Plain git and test runs mix them with yours, but never separate them by hand, stash, or \
-copy the repository. Each line's writer is recorded, so when needed, use:
+You may edit the same files, and rename or reformat across their lines, but not remove those. Plain git and test runs \
+mix everybody's changes. Never separate them by hand, stash, or copy the repository. Instead:
   synapse-git diff {agent}  # shows only your changes
   synapse-git alone -- COMMAND  # tests HEAD plus only your changes
   synapse-git commit -m MESSAGE  # commits only your lines, even in shared files"""
