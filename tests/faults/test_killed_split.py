@@ -12,7 +12,7 @@ import pytest
 
 from tests.box import Box
 from tests.changes.recorded import numbered
-from tests.faults.scale import LONG
+from tests.faults.scale import LONG, long_only
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.waiting import until
 
@@ -112,3 +112,15 @@ def test_a_killed_split_loses_nothing_and_can_be_finished(tmp_path, kill, sample
         if not was_killed:
             assert step > sample
             break
+
+
+@long_only
+def test_a_worktree_that_git_was_killed_in_is_made_anew(box):
+    repo = prepare(box)
+    box.write(".git/info/attributes", "src/a.py filter=deadly\n")
+    box.done("git", "config", "filter.deadly.smudge", "kill -9 0")
+    words = [sys.executable, "-m", "synapse_git", *SPLIT]
+    assert subprocess.run(words, cwd=repo, env=box.env, start_new_session=True).returncode == -signal.SIGKILL
+    assert (repo.with_name("repo-cart") / "long.txt").exists()
+    box.done("git", "config", "--unset", "filter.deadly.smudge")
+    check(box, repo)
