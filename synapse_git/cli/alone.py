@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack
+from functools import partial
 
 import click
 
@@ -62,7 +63,8 @@ def alone(context: Context, words: tuple[str, ...], writers: tuple[str, ...], cl
             for writer in writers:
                 work_access.check_known(context, work, writer)
             names = [] if clean else [*dict.fromkeys(writers)] or [own_writer(context, work)]
-            layers = private_copy.layers(work, by(*names), context.env, submodules)
+            record = partial(work_access.refresh, context, work.store)
+            layers = private_copy.layers(work, by(*names), context.env, submodules, record)
             try:
                 folder = stack.enter_context(places.reserved(context.env, here.common_dir, root, names))
             except OSError as error:

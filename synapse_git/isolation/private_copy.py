@@ -34,8 +34,13 @@ class Layer(NamedTuple):
     changes: Sequence[Change]
 
 
-def layers(work: Work, chosen: Chosen, env: Mapping[str, str], stack: ExitStack) -> list[Layer]:
-    """The checkout and then its submodules, which stay open as long as ``stack``. Raises: CheckoutError."""
+def layers(
+    work: Work, chosen: Chosen, env: Mapping[str, str], stack: ExitStack, record: Callable[[str], None]
+) -> list[Layer]:
+    """The checkout and then its submodules, which stay open as long as ``stack``. Raises: CheckoutError.
+
+    ``record`` is called with the root of a submodule that the history does not know yet.
+    """
     access = ReadAccess(env, work.tree.common_dir)
     numbers = {known.root: known.id for known in work.store.worktrees()}
 
@@ -51,9 +56,12 @@ def layers(work: Work, chosen: Chosen, env: Mapping[str, str], stack: ExitStack)
             root, entry = tree.full(path), tree.objects.entry(head, path)
             if os.path.islink(root) or not (path in moved or (entry and entry.mode == GITLINK)):
                 continue
+            if root not in numbers:
+                record(root)
+                numbers.update((known.root, known.id) for known in work.store.worktrees())
             git_dir = checkout.at(root)
             objects = stack.enter_context(closing(GitObjects(checkout.shared(git_dir))))
-            submodule = Work(work.store, numbers.get(root, 0), WorkingTree(root, git_dir, objects))
+            submodule = Work(work.store, numbers[root], WorkingTree(root, git_dir, objects))
             in_head = entry.id if entry and path not in moved else ""
             yield from descend(submodule, f"{prefix}{index.argument(path)}/", in_head)
 

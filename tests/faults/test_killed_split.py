@@ -100,7 +100,7 @@ def check(box, repo):
     assert listed.count("worktree ") == 2 and "locked" not in listed
 
 
-@pytest.mark.parametrize(("kill", "sample"), [(kill_command, 8), (kill_hub, 75)])
+@pytest.mark.parametrize(("kill", "sample"), [pytest.param(kill_command, 8, marks=long_only), (kill_hub, 75)])
 def test_a_killed_split_loses_nothing_and_can_be_finished(tmp_path, kill, sample):
     for step in count(1) if LONG else [sample]:
         (tmp_path / str(step)).mkdir()

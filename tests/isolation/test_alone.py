@@ -79,8 +79,6 @@ def test_it_says_where_the_copy_is_not_just_the_writers_work(project):
 def test_a_submodule_has_only_the_writers_changes_too(project, box):
     box.done("sh", "-c", "git init -q ../lib; cd ../lib; echo 1 >a; git add a; git commit -qm lib")
     project.run("you", "git -c protocol.file.allow=always submodule add -q ../lib lib; git commit -qm lib")
-    project.synapse("install")
-    project.synapse("claim", "src")  # so that a hub records
     box.write("lib/a", "by hand\n")
     assert project.seen("cat lib/a; git status --short", "--clean") == "1\n"
     assert project.seen("cat lib/a") == "by hand\n"

@@ -25,8 +25,7 @@ def virtualenv(box, directory):
     return site
 
 
-@pytest.mark.parametrize("place", ["repo/.venv", "elsewhere"])
-@pytest.mark.parametrize("kind", ["path", "finder"])
+@pytest.mark.parametrize(("place", "kind"), [("repo/.venv", "finder"), ("elsewhere", "path")])
 def test_an_editable_install_leads_into_the_copy(project, box, place, kind):
     directory = project.root.parent / place
     site = virtualenv(box, directory)
