@@ -85,6 +85,10 @@ class Calls:
         """The absolute paths in which the open ``call`` has certainly written."""
         return self._writes.paths(call)
 
+    def forget_writes(self, call: Call) -> None:
+        """``call`` is new. Without ids, an earlier call with the same input has had its id."""
+        self._writes.forget(call)
+
     def put(self, call: Call) -> None:
         """Open ``call``, or note that it runs. Changes that were attributed to it meanwhile are settled."""
         with self._lock, self._store.transaction():
@@ -99,7 +103,8 @@ class Calls:
             self._open.pop(_key(call), None)
             self._store.put_fact(_KIND, _key(call), None)
             self._closed.append((time.monotonic(), replace(call, steps=None)))
-            self._writes.keep_only(self._open.values())
+            # A call may be opened again, when only a part of it has ended.
+            self._writes.keep_only([*self._open.values(), *(closed for _, closed in self._closed)])
             self._settle(call)
 
     def settle_closed_since(self, began: float) -> None:

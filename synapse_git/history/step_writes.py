@@ -48,6 +48,10 @@ class StepWrites:
         with self._lock:
             return [*dict.fromkeys(path for path, _ in self._writes.get((call.agent, call.id), ()))]
 
+    def forget(self, call: Call) -> None:
+        with self._lock:
+            self._writes.pop((call.agent, call.id), None)
+
     def keep_only(self, calls: Iterable[Call]) -> None:
         kept = {(call.agent, call.id) for call in calls}
         with self._lock:

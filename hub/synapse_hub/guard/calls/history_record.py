@@ -36,6 +36,7 @@ class HistoryRecord:
         self._histories = histories
         self._agent = agent
         self._id = call_id
+        self._was_opened = False
 
     def open(self, places: Sequence[Checkout], intent: Intent, event: AgentEvent, synced_at: float) -> None:
         """``synced_at``: when the sync point before the call began."""
@@ -55,7 +56,10 @@ class HistoryRecord:
         for _, earlier in self._calls():  # the same input twice at once, without ids
             call = replace(call, began=earlier.began, named=tuple(dict.fromkeys([*earlier.named, *call.named])))
         for history in histories:
+            if not self._was_opened:
+                history.calls.forget_writes(call)
             history.calls.put(call)
+        self._was_opened = True
 
     def mark_running(self, since: float) -> None:
         """The call is known to run since that Unix time, and no longer waits for permission."""

@@ -117,6 +117,22 @@ def test_the_same_command_twice_without_ids_is_open_until_its_second_end(box, re
     }
 
 
+def test_a_call_that_is_opened_again_knows_what_its_script_has_written(box, repo):
+    gemini = SimulatedAgent.started(box, program="gemini")
+    command = """python -c "open('notes', 'a').write('first')"; sleep 30"""
+    first, second = (gemini.begin_command(command) for _ in range(2))
+    box.write("notes", "first\n")
+    gemini.end(first)
+    box.write("notes", "first\nby hand\n")
+    gemini.end(second)
+    assert "+by hand" not in box.done("synapse-git", "diff", gemini.name)
+
+    anew = gemini.begin_command(command)
+    box.write("notes", "first\nby hand\ncomputed\n")
+    gemini.end(anew)
+    assert "+computed" in box.done("synapse-git", "diff", gemini.name)
+
+
 def test_opencode_may_report_an_interrupted_command_after_the_end_of_its_turn(box, repo):
     def fire(event):
         payload = {"session_id": "s", "cwd": str(repo), "tool_name": "bash", "tool_input": {"command": "./generate"}}
