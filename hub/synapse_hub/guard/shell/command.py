@@ -41,8 +41,8 @@ class Command(NamedTuple):
     ``directory``: where it runs, '' if unknown; it need not exist yet. ``changes``: what it does to files, except by
     Git's verbs. ``patterns``: words that came from a wildcard or a search. ``env``: the variables that the line sets
     for it; None is an unknown value, '' an unset one. ``new_checkouts``: those that earlier commands of the line make.
-    ``input``: what is typed for its standard input: here-documents, and the words of earlier stages of its pipeline.
-    For a redirection, the same of the command whose output it takes, and that command's words.
+    ``input``: what is typed for its standard input: here-documents, the file after ``<``, and the words of earlier
+    stages of its pipeline. For a redirection, the same of the command whose output it takes, and its words.
     """
 
     words: list[Word]

@@ -253,6 +253,7 @@ class _Shell:
         target = words[0] if len(words) == 1 else None
         if ">" not in operator:
             self._stdin = _unknown
+            self._typed = (target,) if target else ()
         if ">" not in operator or (operator == ">&" and target and (target.isdecimal() or target == "-")):
             return []
         path = self._disk.followed(self._disk.path(self._scope.directory, target))

@@ -163,7 +163,7 @@ def _only_checks(words: list[Word]) -> bool:
         inline = given.has("c", "e", "p")
         script = os.path.basename(given.operands[0] or "") if given.operands else ""
         runs_script = not inline and bool(script) and not _INTERPRETER.fullmatch(script)
-        return "test" in given.options or (runs_script and _only_checks(given.operands))
+        return given.has("test", "check") or (runs_script and _only_checks(given.operands))
     if program in _CHECKERS or (program in _FORMATTERS and not _CHECK_OPTIONS.isdisjoint(words)):
         return True
     if program not in _TASK_RUNNERS:
