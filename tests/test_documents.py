@@ -52,7 +52,7 @@ REFERENCE = ROOT / "docs/reference"
 PAGES = [page for page in (*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")) if page.name != "LICENSE.md"]
 SESSIONS = [page for page in PAGES if "```console\n$ " in page.read_text()]
 TWO_MACHINES = ROOT / "docs/how-to/team.md"
-STANDBY = ROOT / "docs/how-to/standby.md"
+STANDBY = ROOT / "docs/reference/teams.md"
 
 # What no client sends.
 FROM_HUB = {"session", "principal", "origin", "number"}
@@ -139,14 +139,17 @@ def _matches(expected: list[str], printed: str) -> bool:
 
 
 # The pages about an agent's work. `nox -s docs` runs the sessions of all pages.
-DAILY = ("tutorial", "coding-agents", "review", "recover", "shared-files", "land")
+DAILY = ("tutorial", "review", "recover", "share", "land")
 
 
 @pytest.mark.parametrize("page", variants(SESSIONS, short=[page for page in SESSIONS if page.stem in DAILY]), ids=_name)
 def test_the_sessions_in_a_page_run_as_printed(page: Path, box: Box) -> None:
     """Typed into one shell, one after the other, the commands print what the page shows."""
     steps = _steps(page)
-    if page.name != "tutorial.md":  # a new user has no hub yet
+    (box.home / "synapse-git").symlink_to(ROOT)  # the reader's clone
+    if page.name == "tutorial.md":  # a new user has a coding agent, but no hub yet
+        (box.home / ".claude").mkdir()
+    else:
         box.done("synapse-git", "hub", "start")  # forked, which is far quicker than from the shell
     script = "exec 2>&1 </dev/null\n" + "".join(f"{command}\nprintf '\\0'\n" for command, _ in steps)
     printed = box.run("bash", "-c", script, env={"TMPDIR": str(box.home)}, timeout_s=120).out.split("\0")
@@ -241,6 +244,17 @@ def test_the_readme_is_short_and_every_page_is_reached_from_it() -> None:
                 reached.add(file)
                 todo.append(file)
     assert [_name(page) for page in PAGES if page not in reached] == []
+
+
+def test_the_manual_is_short_and_the_readme_lists_it() -> None:
+    """At most ten pages. Of the reference, the README's table has only the index, which names every page of it."""
+    manual = {ROOT / "docs/tutorial.md", ROOT / "docs/troubleshooting.md", *(ROOT / "docs/how-to").rglob("*.md")}
+    listed = re.findall(r"\]\((docs/[^)]+)\)", _sections((ROOT / "README.md").read_text(), 2)["Manual"])
+    index = REFERENCE / "README.md"
+    assert len(manual) <= 10
+    assert {ROOT / target for target in listed} == {*manual, index}
+    indexed = re.findall(r"\]\(([\w-]+\.md)\)", index.read_text())
+    assert {REFERENCE / target for target in indexed} == set(REFERENCE.glob("*.md")) - {index}
 
 
 def test_the_promises_name_the_releases_that_upgrades_are_tested_from():

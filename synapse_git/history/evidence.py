@@ -1,6 +1,6 @@
 """Divide one change of a text file among the steps that may have made it, by comparing it with their texts. Pure.
 
-docs/how-to/watch.md has the table of evidence, and docs/decisions/0024-writers-by-text.md the reasons.
+docs/reference/history.md has the table of evidence, and docs/decisions/0024-writers-by-text.md the reasons.
 """
 
 from __future__ import annotations

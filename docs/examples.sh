@@ -1,0 +1,50 @@
+# shellcheck shell=bash
+# Plays a coding agent for the examples in the manual. Load it into bash or zsh:  . ~/synapse-git/docs/examples.sh
+#
+#   new_shop                 make a protected scratch repository in a temporary directory, and go there
+#   prompt AGENT TEXT        begin a turn
+#   edit AGENT FILE OLD NEW  replace text within a line
+#   run AGENT COMMAND        run a shell command
+#
+# Like Claude Code, each calls the hook, acts unless the hook objects, and calls it again. They print the hook's answer.
+
+new_shop() {
+    cd "$(mktemp -d)" && git init -q -b main shop && cd shop &&
+        printf 'def login(): ...\n\ndef search(): ...\n' >shop.py && echo '# Shop' >README.md &&
+        git add . && git commit -qm 'A shop' &&
+        synapse-git install >/dev/null && synapse-git agents install claude >/dev/null
+}
+
+prompt() { _hook UserPromptSubmit "$1" "\"prompt\": $(_json "$2")"; }
+
+edit() {
+    # shellcheck disable=SC2016 # Perl's variables
+    _tool "$1" Edit "\"file_path\": $(_json "$2"), \"old_string\": $(_json "$3"), \"new_string\": $(_json "$4")" \
+        perl -pi -e 'BEGIN { ($old, $new) = splice @ARGV, 0, 2 } s/\Q$old/$new/' -- "$3" "$4" "$2"
+}
+
+run() { _tool "$1" Bash "\"command\": $(_json "$2")" sh -c "$2"; }
+
+_json() { printf '"%s"' "$(printf %s "$1" | sed 's/[\\"]/\\&/g')"; }
+
+# _tool AGENT TOOL INPUT COMMAND…
+_tool() {
+    local agent=$1 fields="\"tool_name\": \"$2\", \"tool_input\": {$3}"
+    shift 3
+    _hook PreToolUse "$agent" "$fields" || return
+    CLAUDE_CODE_SESSION_ID=$agent SYNAPSE_AGENT=$agent "$@"
+    _hook PostToolUse "$agent" "$fields"
+}
+
+# _hook EVENT AGENT FIELDS
+_hook() {
+    printf '{"session_id": "%s", "cwd": %s, %s}' "$2" "$(_json "$PWD")" "$3" |
+        SYNAPSE_AGENT=$2 "${XDG_DATA_HOME:-$HOME/.local/share}/synapse-git/agent-hook" claude "$1" |
+        python3 -IS -c 'import json, sys
+answer = json.load(sys.stdin)
+for_model = answer.get("hookSpecificOutput", {})
+for text in filter(None, [answer.get("systemMessage"), for_model.get("additionalContext")]):
+    print(text)
+if "permissionDecision" in for_model:
+    sys.exit("[{permissionDecision}] {permissionDecisionReason}".format(**for_model))'
+}
