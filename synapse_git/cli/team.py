@@ -322,7 +322,7 @@ def transfer(context: Context, namespace: str, hub: str, from_dead: bool) -> Non
 
     \b
       synapse-git team transfer acme/api build-server              # on the owner so far
-      synapse-git team transfer acme/api build-server --from-dead  # on build-server; read the how-to first
+      synapse-git team transfer acme/api build-server --from-dead  # on build-server; see docs/reference/teams.md
     """
     body = {"namespace": namespace, "to": hub, "from_dead": from_dead}
     reply = context.command("/v2/team/transfer", body, patience_s=_TRANSFER_S)
