@@ -27,6 +27,7 @@ from synapse_git.repo import refs
 _LOCK_PATIENCE_S = 15.0
 _ATTEMPTS = 3
 _SHOWN = 10
+_UNTESTED = "That version was never tested. To test it:  synapse-git alone --clean -- COMMAND"
 _OTHER_FILES = "synapse-git commit -m TEXT -- PATH…"
 
 
@@ -87,7 +88,7 @@ def commit(
         planned, outcome = _commit(context, work, names, pathspecs, Invocation(options, env, edits, context.json))
         if not outcome.commit:
             raise _failure(outcome)
-        _report(context, names, planned, outcome)
+        _report(context, work, names, planned, outcome)
         work_access.mention_uncertain(work, names, pathspecs, f"{_typed(writers)} -m TEXT")
         work_access.mention_submodules(work, names, _typed(writers))
 
@@ -234,7 +235,7 @@ def _refused(detail: str, fix: str) -> Refused:
     return Refused(output.problem("", detail) | {"fix": fix})
 
 
-def _report(context: Context, names: Sequence[str], planned: Sequence[Part], outcome: Outcome) -> None:
+def _report(context: Context, work: Work, names: Sequence[str], planned: Sequence[Part], outcome: Outcome) -> None:
     chosen = by(*names)
     if context.json:
         files = [
@@ -264,9 +265,10 @@ def _report(context: Context, names: Sequence[str], planned: Sequence[Part], out
         whose = _called(context, NOBODY.union(*touched_up.values()))
         more.append(f"Lines in {output.listed([*touched_up])} went in as they now read, with a touch-up by {whose}.")
     if any(part.partial for part in planned):
-        more.append(
-            "That version was never tested, unless you used `alone`. To test it:  synapse-git alone --clean -- COMMAND"
-        )
+        from synapse_git.isolation import private_copy  # slow to load
+
+        has_run = private_copy.has_run_on(work.tree, names, planned, context.env)
+        more.append("The committed files are the ones that `alone` ran on." if has_run else _UNTESTED)
     replaced = [
         f"The index had lines of {repo_paths.show(path)} that were not in the file. To see them: git show {blob}"
         for path, blob in outcome.unstaged

@@ -80,8 +80,8 @@ def demo(context: Context) -> int:
     if context.json:
         output.structure({"passed": passed, "scenes": played})
     elif passed:
-        keep = [f"To keep it:                {typed}"] if (typed := way_to_keep()) else []
-        now = "In a repository of yours:  synapse-git install && synapse-git agents install claude"
+        keep = [f"To keep it:                        {typed}"] if (typed := way_to_keep()) else []
+        now = "To protect your own repositories:  synapse-git setup"
         output.result("\n".join(["", *keep, now]))
     else:
         output.result("\nThis went wrong. See: synapse-git doctor")

@@ -29,7 +29,7 @@ def reserved(env: Mapping[str, str], common_dir: str, root: str, writers: Sequen
 
     Raises: CheckoutError, OSError.
     """
-    start = f"{_top(env)}/{_key(os.path.realpath(common_dir))}-{_key(root, *sorted(writers))}"
+    start = f"{_top(env)}/{_name(common_dir, root, writers)}"
     for number in count(1):
         folder = f"{start}-{number}"
         with suppress(FileExistsError):
@@ -39,6 +39,12 @@ def reserved(env: Mapping[str, str], common_dir: str, root: str, writers: Sequen
                 os.utime(folder)
                 yield folder
                 return
+
+
+def existing(env: Mapping[str, str], common_dir: str, root: str, writers: Sequence[str]) -> list[str]:
+    """The folders that `reserved` has given out for these writers."""
+    name = _name(common_dir, root, writers)
+    return [folder for folder in _folders(env) if os.path.basename(folder).startswith(f"{name}-")]
 
 
 def remove_old(env: Mapping[str, str]) -> None:
@@ -55,6 +61,10 @@ def remove_all(env: Mapping[str, str], common_dir: str) -> list[str]:
     for folder in folders:
         _remove_unless_in_use(folder)
     return [*filter(os.path.lexists, folders)]
+
+
+def _name(common_dir: str, root: str, writers: Sequence[str]) -> str:
+    return f"{_key(os.path.realpath(common_dir))}-{_key(root, *sorted(writers))}"
 
 
 def _key(*parts: str) -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import os
+import stat
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, suppress
 from typing import NamedTuple
@@ -14,10 +15,10 @@ from synapse_git.base.read_access import ReadAccess
 from synapse_git.changes import commit, index
 from synapse_git.changes.commit import Part
 from synapse_git.changes.separation import Chosen
-from synapse_git.changes.work import Work
+from synapse_git.changes.work import Work, by
 from synapse_git.history.git_objects import GITLINK, GitObjects
 from synapse_git.history.working_tree import WorkingTree
-from synapse_git.isolation import ignored_files, mirror, own_changes, relocation
+from synapse_git.isolation import ignored_files, mirror, own_changes, places, relocation
 from synapse_git.isolation.copied_tree import CopiedTree
 from synapse_git.isolation.environment import Carrier
 from synapse_git.isolation.own_changes import Change
@@ -68,6 +69,21 @@ def layers(
     return [*descend(work, "", "")]
 
 
+def has_run_on(tree: WorkingTree, writers: Sequence[str], parts: Sequence[Part], env: Mapping[str, str]) -> bool:
+    """Does a copy of these writers have the files among ``parts`` in just those versions?"""
+    changes = [change for change in own_changes.changes(parts, by(*writers)) if stat.S_ISREG(change.mode)]
+    for folder in places.existing(env, tree.common_dir, tree.root, writers):
+        root = _root_in(folder, tree.root)
+        with suppress(OSError):
+            if all(change.content in (None, mirror.read(f"{root}/{change.path}")) for change in changes):
+                return True
+    return False
+
+
+def _root_in(folder: str, original: str) -> str:
+    return f"{folder}/{os.path.basename(original) or 'root'}"
+
+
 class PrivateCopy:
     """The copy of the checkout ``original`` in ``folder``, which the caller has reserved.
 
@@ -77,7 +93,7 @@ class PrivateCopy:
 
     def __init__(self, folder: str, original: str, env: Mapping[str, str], progress: Callable[[str], None]) -> None:
         self.original = original
-        self.root = f"{folder}/{os.path.basename(original) or 'root'}"
+        self.root = _root_in(folder, original)
         self.state_folder = f"{folder}/.synapse-git"
         self.relocation = self.sources = relocation.between(original, self.root, env)
         self.warnings: list[str] = []

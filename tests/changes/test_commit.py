@@ -38,7 +38,7 @@ def test_what_others_have_staged_stays_staged_and_theirs(repo):
 
     assert told.splitlines() == [
         "a went in only in part, without the changes by you.",
-        "That version was never tested, unless you used `alone`. To test it:  synapse-git alone --clean -- COMMAND",
+        "That version was never tested. To test it:  synapse-git alone --clean -- COMMAND",
     ]
     assert repo.git("log", "-1", "--format=%B") == "subject\n\n# body\n\n"
     assert repo.git("show", "HEAD:a") == MINE.replace("line 12\n", "")

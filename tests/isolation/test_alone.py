@@ -116,3 +116,12 @@ def test_copies_are_private_and_old_ones_are_removed(project):
     os.utime(old, (0, old.stat().st_mtime - places.MAX_UNUSED_S - 1))
     project.alone("true")
     assert recent.exists() and not old.exists()
+
+
+def test_commit_says_whether_a_command_has_run_on_its_version(project):
+    project.edit("ben", "long.txt", "line 9\n", "by ben\n")
+    project.edit("ana", "long.txt", "line 2\n", "by ana\n")
+    project.alone("true", "--of", "ana")
+    assert "the ones that `alone` ran on" in project.synapse("commit", "-m", "one", "--of", "ana")
+    project.edit("ana", "long.txt", "line 4\n", "more by ana\n")
+    assert "never tested" in project.synapse("commit", "-m", "two", "--of", "ana")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Collection, Sequence
 
+from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import LANDING
 from synapse_git.repo import checkout
@@ -56,7 +57,8 @@ class MoveNotices:
             files = Spelling(here).all([path for path in held if claim.owner not in commit.writers.get(path, ())])
             if files and (commit.agent or not self._work.runs(claim.owner)):
                 shown = texts.few([*map(repo_paths.show, files)])
-                text = f"{commit.agent or 'Somebody'} has committed {shown}, which you were working on."
+                who = "The user" if commit.agent == agent_names.person(self._sessions.env) else commit.agent
+                text = f"{who or 'Somebody'} has committed {shown}, which you were working on."
                 self._sessions.notices.add(claim.owner, text)
 
     def changed_unchecked(self, here: Checkout, action: Action, paths: Collection[str]) -> None:
