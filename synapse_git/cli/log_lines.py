@@ -100,7 +100,7 @@ def _overridden(event: Event) -> str:
 
 
 def _sent(event: Event) -> str:
-    if event["sender"] == HUB_AGENT:
+    if event["sender"] == HUB_AGENT or (event.get("client_msg_id") or "").startswith(LANDING):
         return ""  # what it speaks of stands there already
     return f'{event["sender"]} to {event["to"] or "everyone"}: "{texts.first_line(event["body"])}"'
 

@@ -14,6 +14,7 @@ from synapse_git.changes.turn_review import TurnReview, TurnSummary
 from synapse_git.cli.common import output, turn_access, work_access
 from synapse_git.cli.common.command import command, text
 from synapse_git.cli.common.context import Context
+from synapse_git.history import activity
 from synapse_git.history import turns as records
 from synapse_git.history.writers import YOU
 from synapse_git.repo import guard_settings
@@ -50,9 +51,14 @@ def turns(context: Context, agent: str | None, limit: int, everything: bool) -> 
             recorded = sorted(every, key=lambda turn: turn.start)
         listed = recorded if everything else recorded[-limit:]
         summaries = review.summaries(listed, writer=agent or "")
+        undone_turns = activity.undone_turns(work.store)
+    undone = [(summary.turn.agent, summary.turn.number) in undone_turns for summary in summaries]
     more = len(recorded) - len(listed)
     if context.json:
-        documents = [summary.document(show_prompt=show_prompts) for summary in summaries]
+        documents = [
+            summary.document(show_prompt=show_prompts) | {"undone": is_undone}
+            for summary, is_undone in zip(summaries, undone, strict=True)
+        ]
         output.structure({"turns": documents, "earlier": more})
         return
     if not summaries:
@@ -60,21 +66,25 @@ def turns(context: Context, agent: str | None, limit: int, everything: bool) -> 
         return
     if more:
         output.message(f"To list the {more} earlier turn{'s' * (more != 1)} too, add --all.")
-    _print_table(summaries, with_agent=not agent, with_prompt=show_prompts)
+    _print_table(summaries, undone, with_agent=not agent, with_prompt=show_prompts)
     if not all(summary.is_complete for summary in summaries):
         output.result("* The history may have dropped some of this turn's changes.")
     if last := next((summary.turn for summary in reversed(summaries) if summary.files), None):
         output.message(f"To see one: {turn_access.typed('diff', agent or last.agent, last.number)}")
 
 
-def _print_table(summaries: Sequence[TurnSummary], *, with_agent: bool, with_prompt: bool) -> None:
+def _print_table(
+    summaries: Sequence[TurnSummary], undone: Sequence[bool], *, with_agent: bool, with_prompt: bool
+) -> None:
     columns = {
         "AGENT": [texts.said(summary.turn.agent) for summary in summaries],
         "TURN": [f"{summary.turn.number}{'' if summary.is_complete else '*'}" for summary in summaries],
         "TIME": [texts.moment(summary.turn.start) for summary in summaries],
         "PROMPT": [_shortened(summary.turn.prompt) for summary in summaries],
         "LINES": [f"+{summary.added} -{summary.removed}" if summary.files else "" for summary in summaries],
-        "FILES": [_files(summary) for summary in summaries],
+        "FILES": [
+            "(undone) " * is_undone + _files(summary) for summary, is_undone in zip(summaries, undone, strict=True)
+        ],
     }
     if not with_agent:
         del columns["AGENT"]

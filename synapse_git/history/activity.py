@@ -29,6 +29,7 @@ class Activity(msgspec.Struct, frozen=True):
     """``actor``: '' for the person. ``files``: some of them, in words. ``at``: in Unix seconds.
 
     Of an undo, ``writer`` says whose changes it took out, and ``part`` which, such as ``turn 2``; '' for all.
+    ``whole_turns``: the numbers of the turns of which it left nothing.
     """
 
     format: int
@@ -38,17 +39,25 @@ class Activity(msgspec.Struct, frozen=True):
     files: str
     writer: str = ""
     part: str = ""
+    whole_turns: tuple[int, ...] = ()
 
 
 _ACTIVITY = msgspec.msgpack.Decoder(Activity)
 
 
 def record(
-    store: Store, action: Action, actor: str, paths: Collection[str], *, writer: str = "", part: str = ""
+    store: Store,
+    action: Action,
+    actor: str,
+    paths: Collection[str],
+    *,
+    writer: str = "",
+    part: str = "",
+    whole_turns: tuple[int, ...] = (),
 ) -> None:
     """Best effort: the files have been changed already."""
     files = texts.few([*map(repo_paths.show, sorted(paths))], _MAX_NAMED_FILES)
-    activity = Activity(FORMAT, action, time.time(), actor, files, writer, part)
+    activity = Activity(FORMAT, action, time.time(), actor, files, writer, part, whole_turns)
     with suppress(HistoryError):
         store.put_fact(_KIND, f"{activity.at:.6f}", msgspec.msgpack.encode(activity))
 
@@ -60,3 +69,13 @@ def read(store: Store) -> list[Activity]:
         with suppress(msgspec.DecodeError):
             activities.append(_ACTIVITY.decode(raw))
     return [activity for activity in activities if activity.format <= FORMAT]
+
+
+def undone_turns(store: Store) -> set[tuple[str, int]]:
+    """By agent and number. A recovery may have reversed any earlier undo, so none of those counts."""
+    undone: set[tuple[str, int]] = set()
+    for activity in sorted(read(store), key=lambda activity: activity.at):
+        if activity.action is Action.RECOVERY:
+            undone.clear()
+        undone.update((activity.writer, number) for number in activity.whole_turns)
+    return undone

@@ -47,7 +47,8 @@ def _in_use(here: Checkout, root: str, people: Sequence[str]) -> str:
     if refs.common_dir(checkout.at(root)) == checkout.at(root):
         return "it is checked out in the repository's first worktree"
     if people:
-        return f"{' and '.join(map(texts.said, people))} {'are' if people[1:] else 'is'} in its worktree"
+        who = f"{' and '.join(map(texts.said, people))} {'are' if people[1:] else 'is'}"
+        return f"{who} in its worktree. Close the session, then run this again"
     if os.path.lexists(f"{checkout.at(root)}/locked") and not _has_stale_lock(root):
         return f"its worktree is locked. Unlock it: git worktree unlock {texts.shell(root)}"
     if any(other != root and repo_paths.covers(root, other) for other in checkout.all_of(here.common_dir, os.environ)):

@@ -252,3 +252,17 @@ def test_each_turn_of_codex_has_its_prompt_until_show_task_is_off(box):
 def test_a_file_that_is_hidden_from_git_is_not_shown(repo):
     repo.run("you", "git update-index --skip-worktree a")
     assert shown(repo, "--turn", "2") == ["+new"]
+
+
+def test_an_undone_turn_is_marked_until_something_is_recovered(box):
+    box.cwd = box.init()
+    box.done("synapse-git", "install")
+    agent = SimulatedAgent.started(box)
+    for name in ("first", "second"):
+        agent.event("UserPromptSubmit", prompt=name)
+        agent.append("src/a.py", name)
+    box.done("synapse-git", "undo", agent.name, "--last")
+    assert [row["undone"] for row in box.synapse("turns", "--json").json()["turns"]] == [False, True]
+    assert "(undone) src/a.py" in box.done("synapse-git", "turns")
+    box.done("synapse-git", "recover", "src/a.py")
+    assert "undone" not in box.done("synapse-git", "turns")

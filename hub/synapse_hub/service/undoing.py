@@ -29,7 +29,16 @@ def undo_in(histories: Histories, here: Checkout, request: Request) -> Outcome:
             watched.wake()
     if paths := [file.path for file in outcome.done]:
         part = _turns_in_words(outcome.turns)
-        activity.record(history.store, activity.Action.UNDO, request.actor, paths, writer=request.writer, part=part)
+        whole_turns = () if request.pathspecs or outcome.left else tuple(outcome.turns)
+        activity.record(
+            history.store,
+            activity.Action.UNDO,
+            request.actor,
+            paths,
+            writer=request.writer,
+            part=part,
+            whole_turns=whole_turns,
+        )
     return outcome
 
 
