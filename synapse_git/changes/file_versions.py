@@ -128,18 +128,24 @@ class FileVersions:
         return self.at_head(stored) if stored.entry.clean and after.mode else after
 
     def _by_reflog(self, stored: Stored) -> Version:
-        """The reflog counts whole seconds. A commit in the entry's second that has its result came after it."""
+        """The reflog counts whole seconds. A commit in that second came after the entry if it has a later result."""
         entry, path = stored.entry, stored.path
         moves = [move for move in self._head_moves if move.at <= entry.at]
         for move in moves:
             version = Version.of_git(path, index.file_at(self._tree, move.commit, path))
-            is_result = self.is_same(version, Version.of_copy(path, entry.after))
-            if move.at < int(entry.at) or entry.clean or not is_result:
+            if move.at < int(entry.at) or entry.clean or not self._is_result_since(stored, version):
                 return version
         if not self._head_moves:
             return Version.of_git(path, index.file_at(self._tree, refs.head(self._tree.git_dir), path))
         is_before_first_commit = self._head_moves[-1].message.startswith("commit (initial)")
         return Version(path) if is_before_first_commit else Version(path, stat.S_IFREG, outdated=True)
+
+    def _is_result_since(self, first: Stored, version: Version) -> bool:
+        """Has this entry, or a later one of the same second, left the file as ``version``?"""
+        latest = self._store.latest_entries_of(first.worktree, first.path, MAX_HEAD_MOVES)
+        later = (stored for stored in latest if stored.id > first.id and stored.entry.at < int(first.entry.at) + 1)
+        results = (stored.entry.after for stored in (first, *later) if not stored.entry.clean)
+        return any(self.is_same(version, Version.of_copy(first.path, result)) for result in results)
 
     @cached_property
     def _head_moves(self) -> list[refs.LogEntry]:
