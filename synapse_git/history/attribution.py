@@ -56,7 +56,7 @@ class Job(NamedTuple):
 
     def wrote(self, changed: Changed) -> bool:
         at = changed.at
-        if at < self.call.began - CLOCK_STEP_S or (self.ended and at > self.ended + CLOCK_STEP_S):
+        if at < self.call.began - CLOCK_STEP_S or (self.ended and at > self.ended):
             return False
         if _names(self.call, changed.path):
             return True
