@@ -58,6 +58,7 @@ class Entries:
             ignored=old.ignored if old else one.ignored,
             at_head=one.base_key,
             late=not draft.changed,
+            restored=cause.restores,
         )
         known = bool(one.blob) and self._store.had_content(self._worktree, one.path, one.blob)
         if old and draft.changed:
@@ -94,7 +95,8 @@ class Entries:
         if lost and not own:
             lost = _without_formatting(lost, draft, reset=reset)
             removal = removal and (reset or _matters([*lost, *stashed]))
-        return replace(entry, lost=tuple(lost), stashed=tuple(stashed), stash=stash, removal=removal)
+        entry = replace(entry, lost=tuple(lost), stashed=tuple(stashed), stash=stash, removal=removal)
+        return replace(entry, ownership=old.ownership) if entry.victims and not stash and old.ownership.runs else entry
 
 
 def is_worth_keeping(draft: Draft, entry: Entry) -> bool:
@@ -130,15 +132,15 @@ def _without_formatting(hunks: list[Undone], draft: Draft, *, reset: bool) -> li
         return hunks
 
     def gained(text: bytes) -> int:
-        return new.count(unwrapped(text)) - old.count(unwrapped(text)) if is_significant(text) else 0
+        return new.count(unwrapped(text)) - old.count(unwrapped(text))
 
     rest = []
     for hunk in hunks:
-        added = tuple(text for text in hunk.added if gained(text) < 0)
-        removed = tuple(text for text in hunk.removed if gained(text) > 0)
-        if added or removed:
-            rest.append(Undone(hunk.owners, added, removed))
-    return rest
+        # Brackets and blank lines stay in the hunk, so that they come back to its owner with the other lines.
+        added = tuple(text for text in hunk.added if not is_significant(text) or gained(text) < 0)
+        removed = tuple(text for text in hunk.removed if not is_significant(text) or gained(text) > 0)
+        rest.append(Undone(hunk.owners, added, removed))
+    return [hunk for hunk in rest if hunk.size]
 
 
 def _is_generated(draft: Draft) -> bool:

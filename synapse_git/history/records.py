@@ -72,6 +72,7 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
     ``undone``: for a change made by `undo`, the state before it. It is deliberate, and so no loss.
     ``at_head``: HEAD's version at the time, as `FileState.base`; None in entries of 0.3.0.
     ``late``: it only adds the copy of an earlier change, so ``before`` says nothing.
+    ``ownership``: for a loss, whose each line of ``before`` was. ``restored``: it brought a lost version back.
     """
 
     at: float
@@ -94,6 +95,8 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
     undone: FileState | None = None
     at_head: str | None = None
     late: bool = False
+    ownership: Ownership | None = None
+    restored: bool = False
 
     @property
     def is_disposable(self) -> bool:

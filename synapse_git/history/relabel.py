@@ -44,4 +44,5 @@ def _relabelled(entry: Entry, relabel: Relabel) -> Entry:
     if not writer.agents:
         entry = replace(entry, call="", reason="")
     owners = frozenset(map(relabel, entry.owners))
+    entry = replace(entry, ownership=entry.ownership and entry.ownership.relabelled(relabel))
     return replace(entry, writer=writer, owners=owners, lost=hunks(entry.lost), stashed=hunks(entry.stashed))

@@ -123,7 +123,12 @@ class Returns:
             self.reduced[stored.id] = stored._replace(entry=rest, status=stored.status if is_open else Status.CLOSED)
         else:
             return
-        if (put_back or entry.stashed or entry.victims) and not self._is_typed(draft, stored, back):
+        if not (put_back or entry.stashed or entry.victims) or self._is_typed(draft, stored, back):
+            return
+        if put_back and entry.ownership and entry.base == draft.reading.base_key and not draft.cause.exact:
+            # Equal lines of several writers, such as brackets, cannot be told apart by their text.
+            draft.owned = entry.ownership.with_text(draft.new.texts)
+        else:
             # An agent that repairs its damage with an edit tool shares the line with its owner.
             also = frozenset({draft.cause.writer}) if draft.cause.exact else NOBODY
             draft.returned += [replace(hunk, owners=hunk.owners | also) for hunk in back]

@@ -62,7 +62,7 @@ class LineNotices:
         writes = defaultdict[str, list[Entry]](list)
         for stored in recorder.store.recent_entries(recorder.id, after=since, among_last=_MAX_RECENT_ENTRIES):
             entry = stored.entry
-            is_own = entry.writer.agents == (agent,) and not entry.undone
+            is_own = entry.writer.agents == (agent,) and not (entry.undone or entry.restored)
             if is_own and other_live_agents(self._sessions, agent, entry.owners):
                 writes[stored.path].append(entry)
         return writes

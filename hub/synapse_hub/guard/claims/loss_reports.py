@@ -64,6 +64,10 @@ class LossReports:
                     self._report(history, checkouts.get(loss.root), loss._replace(entries=entries))
             return not waiting
 
+    def withdraw(self, restored: Collection[str]) -> None:
+        """`recover` has brought these paths back."""
+        self._sessions.notices.withdraw_losses(restored)
+
     def _has_to_wait(self, history: RepositoryHistory, loss: Loss, *, at_once: bool) -> bool:
         age_s = time.time() - loss.at
         # One report covers all that a call took, and the call may yet put it back.
@@ -102,7 +106,12 @@ class LossReports:
         way = "It was put back at once" if restored else loss.way_back()
         how = f" ({loss.reason})" if loss.reason else ""
         caution = _SAVED_OVER if _was_saved_over(loss) else ""
-        self._tell(listeners, loss, f"{by} has taken away your uncommitted work in {loss.files()}{how}. {caution}{way}")
+        self._tell(
+            listeners,
+            loss,
+            f"{by} has taken away your uncommitted work in {loss.files()}{how}. {caution}{way}",
+            is_back=restored,
+        )
         if loss.reason != REWIND and (listeners or not self._had_yes(loss.writer.agents, loss.at)):
             self._tell_causer(loss, listeners, way, restored=restored)
         self._log(loss, restored=restored)
@@ -113,12 +122,17 @@ class LossReports:
         remedy = "undo that" if loss.kept else "tell the user"
         advice = "" if restored else f"Unless you were asked to discard it, {remedy}. "
         self._tell(
-            loss.writer.agents, loss, f"This call took away uncommitted work of {whose}: {loss.files()}. {advice}{way}"
+            loss.writer.agents,
+            loss,
+            f"This call took away uncommitted work of {whose}: {loss.files()}. {advice}{way}",
+            is_back=restored,
         )
 
-    def _tell(self, agents: Sequence[str], loss: Loss, text: str) -> None:
+    def _tell(self, agents: Sequence[str], loss: Loss, text: str, *, is_back: bool = False) -> None:
         for agent in agents:
-            self._sessions.notices.add(self._sessions.listener(agent), f"synapse-git: {text}", lost=loss.paths)
+            self._sessions.notices.add(
+                self._sessions.listener(agent), f"synapse-git: {text}", lost=loss.paths, is_back=is_back
+            )
 
     def _restore(self, history: RepositoryHistory, one: WatchedCheckout, loss: Loss) -> bool:
         """Put it all back, if the policy says so and an agent's command took it, and nothing has happened since."""

@@ -26,6 +26,8 @@ class Notices:
         self._said: dict[str, dict[str, None]] = {}
         # By agent: when it was told of a loss in each path, in Unix seconds.
         self._losses: dict[str, dict[str, float]] = {}
+        # The paths whose loss a waiting notice reports, by its agent and its key.
+        self._waiting_losses: dict[tuple[str, str], frozenset[str]] = {}
         # By agent: when the last change of each path was made that needs no further notice.
         self._changes: dict[str, dict[str, float]] = {}
 
@@ -39,8 +41,11 @@ class Notices:
             trim(self._said, _MAX_AGENTS)
             return is_first
 
-    def add(self, agent: str, text: str, about: str = "", *, lost: Collection[str] = ()) -> None:
-        """It replaces what waits ``about`` the same thing. ``lost``: the paths whose loss it reports."""
+    def add(self, agent: str, text: str, about: str = "", *, lost: Collection[str] = (), is_back: bool = False) -> None:
+        """It replaces what waits ``about`` the same thing.
+
+        ``lost``: the paths whose loss it reports; ``is_back``: it also says that they were put back.
+        """
         with self._lock:
             waiting = self._waiting.setdefault(agent, {})
             waiting[about or text] = tokens.cut(text, _MAX_NOTICE_TOKENS)
@@ -51,6 +56,17 @@ class Notices:
                 losses.update(dict.fromkeys(lost, time.time()))
                 trim(losses, _MAX_REMEMBERED)
                 trim(self._losses, _MAX_AGENTS)
+            if lost and not is_back:
+                self._waiting_losses[agent, about or text] = frozenset(lost)
+                trim(self._waiting_losses, _MAX_AGENTS)
+
+    def withdraw_losses(self, restored: Collection[str]) -> None:
+        """These paths are back. An agent that has not read of their loss yet would recover them a second time."""
+        with self._lock:
+            for (agent, key), paths in [*self._waiting_losses.items()]:
+                if paths.issubset(restored):
+                    del self._waiting_losses[agent, key]
+                    self._waiting.get(agent, {}).pop(key, None)
 
     def take(self, agent: str, room: int) -> list[str]:
         """The oldest notices that fit into ``room`` tokens. The others go on waiting."""

@@ -84,3 +84,20 @@ def test_an_open_command_holds_no_file_and_a_refactored_line_may_be_edited(box, 
     assert one.run("synapse-git commit -m one").ok
     assert box.done("git", "show", f"HEAD:{FILE}").count("row") == 1
     assert two.run("git commit -qam two").ok
+
+
+def test_a_fixer_writes_over_new_lines_and_recover_gives_each_back_to_its_owner(box, pair):
+    """The fixer read the file before the other two wrote. Their brackets and blank lines look alike."""
+    one, two = pair
+    fixer = SimulatedAgent(box, box.cwd, "s3")
+    one.edit(FILE, "send(body)\n", "send(body)\nvar kept = 1\n")
+    stale = (box.cwd / FILE).read_text()
+    with fixer.calling("Bash", command=f"npx eslint --fix {FILE}"):
+        for agent, number in ((one, 4), (two, 7), (one, 10)):
+            agent.edit(FILE, f"line({number})\n", f"line({number})\n\nfunction f{number}() {{\n  go({number})\n}}\n")
+        before = box.synapse("diff", "--json").json()["writers"]
+        box.write(FILE, stale.replace("var", "const"))
+
+    assert "rewrote" not in fixer.run(f"synapse-git recover {FILE}").told
+    assert box.synapse("diff", "--json").json()["writers"] == before
+    assert "synapse-git recover" not in two.heard_by_next_call()
