@@ -37,6 +37,8 @@ __all__ = ["Cause", "CauseOf", "Change", "Recorder"]
 _SCAN_ABOVE = 500
 # A file that is being written grows in multiples of this.
 _PAGE_BYTES = 4096
+# A command that has truncated a file is given this long to fill it.
+_WRITING_S = 3.0
 
 CauseOf = Callable[[Reading], Cause]
 
@@ -51,7 +53,7 @@ class Recorder:
         self.head = worktree.head
         self._copier = Copier(store, tree)
         self._stashes = Stashes(tree)
-        # Files that an edit tool was still writing. The next pass reads them again.
+        # Files that a call was still writing. The next pass reads them again.
         self._half_written: set[str] = set()
 
     @property
@@ -102,6 +104,7 @@ class Recorder:
         self._half_written.difference_update(paths)
         states = {path: self.store.file(self.id, path) for path in paths}
         readings = reader.read(states, ignored, lambda one: self._skip_half_written(one, cause_of))
+        readings = self._without_emptied(readings, cause_of)
         merged = MergeResult.of(self.tree) if readings else None
         git_returns = GitReturns(self.store, self.tree, self._stashes, self.head, head)
         changes: list[Change] = []
@@ -118,21 +121,33 @@ class Recorder:
         return [*changes, *self._save(drafts, survival, git_returns, head)]
 
     def _skip_half_written(self, one: Reading, cause_of: CauseOf) -> None:
-        """Read a file as unchanged while an edit tool has truncated it and not finished writing.
-
-        An exact edit loses nothing by definition. So the missing lines would be forgotten, and be the editor's once
-        they are back.
-        """
+        """Read a recorded file as unchanged while it is half written."""
         old = one.old
-        if old is None or old.pending or one.raw is None or one.size >= old.copy.size or one.size % _PAGE_BYTES:
+        if old is None or old.pending or one.size >= old.copy.size or not self._is_half_written(one, cause_of):
             return
-        cause = cause_of(one)
-        is_running = bool(cause.writer.seen)
-        if cause.exact and is_running and (recorded := self.store.blobs.get(old.copy.blob)) is not None:
+        if (recorded := self.store.blobs.get(old.copy.blob)) is not None:
             one.raw = recorded
             one.size = len(recorded)
             one.stamp = replace(old.stamp, settled=False)
             self._half_written.add(one.path)
+
+    def _without_emptied(self, readings: list[Reading], cause_of: CauseOf) -> list[Reading]:
+        """The same for files that were as HEAD has them."""
+        emptied = (one for one in readings if one.base and not one.old and not one.size)
+        skipped = {one.path for one in emptied if self._is_half_written(one, cause_of)}
+        self._half_written |= skipped
+        return [one for one in readings if one.path not in skipped]
+
+    def _is_half_written(self, one: Reading, cause_of: CauseOf) -> bool:
+        """Has a running call truncated the file, and perhaps not finished writing? The call's end records it anyway.
+
+        Otherwise the missing lines would count as lost, or be the call's once they are back.
+        """
+        if one.raw is None or one.size % _PAGE_BYTES:
+            return False
+        cause = cause_of(one)
+        is_just_now = not one.ignored and one.changed_at > time.time() - _WRITING_S
+        return bool(cause.writer.seen) and (cause.exact or is_just_now)
 
     def _record_gone(self, cause_of: CauseOf) -> list[Change]:
         """Git cannot be asked any more. What is left on the disk stays as it was recorded."""

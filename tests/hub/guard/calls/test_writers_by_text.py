@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 
 from synapse_git.history import location
+from tests.hub.watch.watching import lost, recorded
 from tests.simulated_agent.agent import SimulatedAgent
 
 LINES = "".join(f"item_{word} = load({number})\n" for number, word in enumerate("abcdefghijklmnopqrstuvwxyz"))
@@ -104,3 +105,32 @@ def test_an_uncertain_line_is_nobodys_until_a_candidate_names_its_file(box, repo
     second.run("synapse-git commit -m generated -- one.gen")
     box.done("synapse-git", "undo", "claude-1", "--", "two.gen")
     assert box.done("git", "status", "--short") == "" and (repo / "one.gen").exists()
+
+
+@pytest.mark.parametrize("is_changed_before", [True, False])
+def test_a_file_that_is_seen_empty_in_the_middle_of_a_write_loses_nothing(box, agents, is_changed_before):
+    first, second = agents
+    if is_changed_before:
+        second.edit("src/items.py", "load(9)\n", "load(9)\nearlier = True\n")
+    before = (box.cwd / "src/items.py").read_text()
+    calls = (
+        begin(first, script("load(3)", "load(3, cache=True)")),
+        begin(second, script("load(20)", "load(20, lazy=1)")),
+    )
+    box.write("src/items.py", "")
+    recorded(box)
+    box.write("src/items.py", before.replace("load(3)", "load(3, cache=True)").replace("load(20)", "load(20, lazy=1)"))
+    told = [agent.end(call).told for agent, call in zip(agents, calls, strict=True)]
+    assert "recover" not in "".join(told) and lost(box) == {}
+    assert added(box) == {
+        "claude-1": ["item_d = load(3, cache=True)"],
+        "claude-2": [*["earlier = True"] * is_changed_before, "item_u = load(20, lazy=1)"],
+    }
+
+
+def test_a_command_that_really_empties_a_file_is_recorded_when_it_ends(box, agents):
+    box.write("src/items.py", LINES + "by_hand = 1\n")
+    with agents[0].calling("Bash", command="make"):
+        box.write("src/items.py", "")
+        recorded(box)
+    assert [*lost(box)] == ["src/items.py"]
