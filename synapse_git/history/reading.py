@@ -102,6 +102,7 @@ class Reader:
         found = list(self._selected([one for one in found if one.old or one.base or one.mode], ignored))
         found = [one for one in found if not self._is_as_recorded(one)]
         self._read_contents(found)
+        found = [one for one in found if not _is_still_unsettled(one)]
         for one in found:
             one.private = self._private_above(one.path) if one.mode else ()
             amend(one)
@@ -282,6 +283,15 @@ class Reader:
         if one.base is None or one.base.mode == GITLINK:
             return None
         return self._tree.objects.read(one.base.id, HISTORY_MAX_FILE_BYTES)
+
+
+def _is_still_unsettled(one: Reading) -> bool:
+    """A file that was just written is read again at each pass, since its stamp proves nothing. Is nothing new?"""
+    old = one.old
+    if old is None or old.pending or one.stamp.settled or not stat.S_ISREG(one.mode) or not one.blob:
+        return False
+    recorded = old.stamp, old.base, old.copy.mode, old.ignored, old.copy.blob
+    return recorded == (one.stamp, one.base_key, one.mode, one.ignored, one.blob)
 
 
 def _is_large(one: Reading) -> bool:

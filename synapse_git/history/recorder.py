@@ -105,6 +105,8 @@ class Recorder:
         states = {path: self.store.file(self.id, path) for path in paths}
         readings = reader.read(states, ignored, lambda one: self._skip_half_written(one, cause_of))
         readings = self._without_emptied(readings, cause_of)
+        if not (readings or is_scan or head != self.head):
+            return []
         merged = MergeResult.of(self.tree) if readings else None
         git_returns = GitReturns(self.store, self.tree, self._stashes, self.head, head)
         changes: list[Change] = []

@@ -22,7 +22,7 @@ from tests.box import Box, Result
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import Route
 
-ROUNDS = 9
+ROUNDS = 21
 FORMATTED = 8
 COMMITS = 8
 WORKTREES = 30
