@@ -77,6 +77,8 @@ class FileVersions:
     def at_head(self, stored: Stored) -> Version:
         """What HEAD had when the change was made."""
         at_head = stored.entry.at_head
+        if at_head is None and (previous := self._store.entry_before(stored)):
+            at_head = previous.entry.at_head  # the copies that `recover` and `undo` add name no version
         if at_head is None:
             return self._by_reflog(stored)
         mode, _, blob = at_head.partition(" ")

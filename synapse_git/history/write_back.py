@@ -85,7 +85,7 @@ def _keep(store: Store, root: str, path: str, full: str, standing: Snapshot) -> 
         return _kept_by_the_hub(store, root, path, standing)
     safe_copies.keep(store.blobs, full, standing)
     now = time.time()
-    entry = Entry(now, after=Copy(standing.mode, standing.size, standing.blob, now))
+    entry = Entry(now, after=Copy(standing.mode, standing.size, standing.blob, now), late=True)
     store.put_entry(store.worktree(root).id, path, entry)
     return now
 

@@ -37,6 +37,17 @@ def test_diff_undo_and_commit_act_where_the_lines_are(box, repo, cart):
     assert (src / "a.py").read_text() == "by hand\n" and box.done("git", "show", "HEAD:src/a.py") == "a = 1\n"
 
 
+def test_a_turn_is_undone_after_recover_although_the_reflog_cannot_date_head(box, repo, cart):
+    """It counts whole seconds, so the same goes for a worktree that was made a moment ago."""
+    there = repo / "trees/cart"
+    box.done("git", "reflog", "expire", "--expire=all", "HEAD", cwd=there)
+    box.done("git", "reset", "-q", env={"GIT_COMMITTER_DATE": "2099-01-01T00:00:00"}, cwd=there)
+    told = box.done("synapse-git", "undo", "claude-1", cwd=there)
+    box.done(*shlex.split(told.partition("Reverse it: ")[2]), cwd=there)
+    box.done("synapse-git", "undo", "claude-1", "--last", cwd=there)
+    assert (there / "src/a.py").read_text() == "a = 1\n"
+
+
 @long_only
 def test_several_other_worktrees_are_named_and_none_is_changed(box, repo, cart):
     box.done("git", "worktree", "add", "-q", "trees/second")
