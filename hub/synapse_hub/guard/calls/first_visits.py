@@ -64,9 +64,12 @@ class FirstVisits:
     def _written_directories(self, event: AgentEvent) -> list[str]:
         """Where the call may write. The repositories that it makes are marked as the agent's."""
         directories = [*map(os.path.dirname, event.edited_paths)]
-        if len(event.command) < _MAX_PARSED_CHARACTERS and _GOES_ELSEWHERE.search(event.command):
+        line = event.command
+        if len(line) > _MAX_PARSED_CHARACTERS:  # the rest is mostly the text of a here-document
+            line = line[:_MAX_PARSED_CHARACTERS].rpartition("\n")[0]
+        if _GOES_ELSEWHERE.search(line):
             with suppress(TooComplex, SynapseError, OSError):
-                for command in read(event.command, event.directory):
+                for command in read(line, event.directory):
                     if (made := made_checkout(command)) and programs.git_verb(command) != "worktree":
                         setup_scope.mark(self._env, f"{made}/.git", LeftAlone.MADE_BY_AGENT)
                     elif not programs.only_reads(command) and not command.new_checkouts:
