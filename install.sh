@@ -424,7 +424,7 @@ case ${1-} in
 --demo)
     install_program
     "$bin/synapse-git" demo
-    offer_setup
+    if [ -t 0 ] && [ -t 1 ]; then offer_setup; fi # the demo has named the command
     hint_at_path
     ;;
 --dev) make_development_environment ;;

@@ -106,6 +106,8 @@ def _findings(context: Context, *, with_trial: bool = False) -> Iterator[Finding
         yield from _agents(context, here)
         yield from _watchers(known, seen)
         yield from _shared_mounts(seen)
+    else:
+        yield from _agents(context, None)
     yield from history_findings.find(context.env, here)
     guarded = [root for root, names in layers.items() if worktree_setup.GUARD in names]
     others = [root for root in guarded if root not in seen and os.path.lexists(f"{root}/.git")]
@@ -313,11 +315,12 @@ def _policy(here: Checkout) -> Iterator[Finding]:
             yield Finding(None, what, f"take it out, or set it for yourself: git config {key.typed} VALUE")
 
 
-def _agents(context: Context, here: Checkout) -> Iterator[Finding]:
+def _agents(context: Context, here: Checkout | None) -> Iterator[Finding]:
     """The coding agents of this machine: those that ask before they edit, and those that do not."""
     explained = set()
-    for place in ("checkout", "user"):
-        for one in act("status", (), place, here.root, context.env):
+    directory = here.root if here else "/"
+    for place in ("checkout", "user") if here else ("user",):
+        for one in act("status", (), place, directory, context.env):
             name, install = one["name"], f"synapse-git agents install {one['name']}"
             if one["state"] == "installed":
                 explained.add(name)
@@ -334,7 +337,7 @@ def _agents(context: Context, here: Checkout) -> Iterator[Finding]:
                 if one["plugin"]:
                     yield Finding(False, what, "synapse-git agents plugin-path", partial(plugin_path, context.env))
                 else:
-                    again = partial(act, "install", (name,), place, here.root, context.env)
+                    again = partial(act, "install", (name,), place, directory, context.env)
                     yield Finding(False, what, install + " --user" * (place == "user"), again)
             elif place == "user" and one["found"] and name not in explained:
                 yield Finding(None, f"{title(name)}: no hooks, so only its commits are checked", install)

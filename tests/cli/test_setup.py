@@ -66,6 +66,19 @@ def test_the_guard_comes_with_the_first_agent_and_goes_with_uninstall_all(box, s
     assert not (second / ".gemini").exists()
 
 
+def test_a_very_long_command_installs_where_it_begins(box, set_up):
+    other = box.init("other")
+    command = f"cd {other} && cat >big <<'END'\n" + "some text\n" * 20_000 + "END"
+    agent = SimulatedAgent(box, box.home, route=InstalledHooks)
+    assert "is protected from now on" in hook_says(
+        agent, "PreToolUse", tool_name="Bash", tool_input={"command": command}
+    )
+
+
+def test_doctor_names_the_agents_hooks_outside_of_a_repository(box, set_up):
+    assert "Claude Code: hooks installed" in box.done("synapse-git", "doctor", cwd=box.home)
+
+
 def test_a_write_by_path_installs_and_a_clone_made_meanwhile_is_named(box, set_up):
     older = box.init("older")
     agent = SimulatedAgent(box, box.home, route=InstalledHooks)
