@@ -11,6 +11,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import BinaryIO
 
+Stamp = tuple[int, ...]
+
 
 def read(path: str, most: int) -> bytes:
     """The first ``most`` bytes of the file at ``path``.
@@ -39,6 +41,15 @@ def written_at(path: str, missing: float = 0.0) -> float:
         return os.lstat(path).st_mtime
     except OSError:
         return missing
+
+
+def stamp(path: str) -> Stamp:
+    """A value that changes when the file is written or replaced. It follows links, and is empty for a missing file."""
+    try:
+        status = os.stat(path)
+    except OSError:
+        return ()
+    return status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns
 
 
 def make_folder(path: str) -> None:

@@ -97,8 +97,8 @@ class Calls:
             if call.running_since is not None:
                 self._settle(call)
 
-    def close(self, call: Call) -> None:
-        """If ``call`` never ran, what changed meanwhile is not its own."""
+    def close(self, call: Call, successor: Call | None = None) -> None:
+        """If ``call`` never ran, what changed meanwhile is not its own. ``successor`` opens in the same transaction."""
         with self._lock, self._store.transaction():
             self._open.pop(_key(call), None)
             self._store.put_fact(_KIND, _key(call), None)
@@ -106,6 +106,8 @@ class Calls:
             # A call may be opened again, when only a part of it has ended.
             self._writes.keep_only([*self._open.values(), *(closed for _, closed in self._closed)])
             self._settle(call)
+            if successor:
+                self.put(successor)
 
     def settle_closed_since(self, began: float) -> None:
         """A pass that began at this monotonic time may have attributed changes to calls that were closed meanwhile."""

@@ -67,7 +67,7 @@ class WorkingTree:
         selection = self.selection()
         users_file = os.path.expanduser(selection.ignore_file) or f"{_user_directory()}/ignore"
         places = (f"{self.common_dir}/info/exclude", os.path.join(self.root, users_file))
-        return selection, *map(_file_stamp, places)
+        return selection, *map(files.stamp, places)
 
     def is_nested(self, directory: str, head: str) -> bool:
         """Is it the top of another repository? Where ``head`` has files, Git goes on tracking them regardless."""
@@ -77,7 +77,7 @@ class WorkingTree:
     def added(self) -> frozenset[str]:
         """The files that the index has and HEAD lacks, and the directories above them."""
         head = refs.head(self.git_dir)
-        stamp = head, _file_stamp(f"{self.git_dir}/index")
+        stamp = head, files.stamp(f"{self.git_dir}/index")
         if self._added is None or self._added[0] != stamp:
             new = ["diff-index", "--cached", "-z", "--name-only", "--no-renames", "--diff-filter=A", head, "--"]
             listed = uncommitted.ask(self.root, new if head else ["ls-files", "-z"]).split(b"\0")[:-1]
@@ -146,6 +146,11 @@ class WorkingTree:
             with suppress(git.GitFailed):
                 found |= self._filtered(paths[start : start + _MAX_ARGUMENTS])
         return {path: content for path, content in found.items() if content != contents[path]}
+
+    def may_be_converted(self, paths: Iterable[str]) -> list[str]:
+        """Those of ``paths`` to which an attributes file applies that names a filter or an encoding."""
+        converting: dict[str, bool] = {}
+        return [path for path in paths if self._converts(path, converting)]
 
     def spelled(self, path: str) -> str:
         """``path`` in Git's spelling, on a file system that ignores letter case or decomposes accents."""
@@ -275,15 +280,6 @@ class WorkingTree:
 def git_mode(mode: int) -> int:
     """The mode that Git would record for a file with this one."""
     return 0o100755 if stat.S_ISREG(mode) and mode & 0o100 else 0o100644 if stat.S_ISREG(mode) else stat.S_IFMT(mode)
-
-
-def _file_stamp(path: str) -> tuple[int, ...]:
-    """Follows links, as to a directory of dotfiles. Empty if the file is missing."""
-    try:
-        status = os.stat(path)
-    except OSError:
-        return ()
-    return status.st_mtime_ns, status.st_size, status.st_ino
 
 
 def _user_directory() -> str:

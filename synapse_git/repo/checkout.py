@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import NamedTuple
 
 from synapse_git.base import files, hub_process, layout, repo_paths, texts
@@ -14,6 +14,8 @@ from synapse_git.base.layout import root_around as root_around
 from synapse_git.repo import checkout_ids, git, refs
 
 _LONGEST = 8192
+
+_FindId = Callable[[str, str], str]
 
 
 class Project(NamedTuple):
@@ -99,7 +101,7 @@ class Checkout:
     ``settings``: Git's configuration of ``outer``, lower-case keys, as far as it concerns us.
     """
 
-    __slots__ = ("common_dir", "git_dir", "outer", "prefix", "root", "settings")
+    __slots__ = ("_known_ids", "common_dir", "git_dir", "outer", "prefix", "root", "settings")
 
     def __init__(self, root: str, git_dir: str, common_dir: str, settings: dict[str, str]) -> None:
         self.root = root
@@ -108,6 +110,11 @@ class Checkout:
         self.settings = settings
         self.prefix = repo_paths.ROOT
         self.outer = self
+        self._known_ids: dict[str, str] | None = None
+
+    def cache_ids(self) -> None:
+        """Read `tree` and `namespace` only until they exist. For an object that lives no longer than one request."""
+        self._known_ids = {}
 
     def inside(self, superproject: Checkout) -> Checkout:
         """This checkout as the submodule it is of ``superproject``."""
@@ -119,21 +126,29 @@ class Checkout:
 
     def tree(self, *, create: bool = False) -> str:
         """``wt:<id>``, or '' where no claim was ever made. ``create``: make the id (never in a query)."""
-        act = checkout_ids.ensure if create else checkout_ids.lookup
-        identity = act(self.outer.git_dir, "worktree")
-        return "wt:" + identity if identity else ""
+        return self._id("tree", self._read_tree, create=create)
 
     def namespace(self, *, create: bool = False) -> str:
         """The project that tasks belong to: configured, or told by a remote, else ``local:<repository id>``, else ''.
 
         Raises: CheckoutError, where the remotes belong to several.
         """
-        if configured := self.settings.get("synapse.namespace"):
-            return configured
+        return self.settings.get("synapse.namespace") or self._id("namespace", self._read_namespace, create=create)
+
+    def _id(self, name: str, read: Callable[[_FindId], str], *, create: bool) -> str:
+        known = {} if self._known_ids is None else self._known_ids
+        if create or not known.get(name):
+            known[name] = read(checkout_ids.ensure if create else checkout_ids.lookup)
+        return known[name]
+
+    def _read_tree(self, find: _FindId) -> str:
+        identity = find(self.outer.git_dir, "worktree")
+        return "wt:" + identity if identity else ""
+
+    def _read_namespace(self, find: _FindId) -> str:
         if shared := self.project():
             return shared.namespace
-        act = checkout_ids.ensure if create else checkout_ids.lookup
-        identity = act(self.outer.common_dir, "repository")
+        identity = find(self.outer.common_dir, "repository")
         return "local:" + identity if identity else ""
 
     def project(self) -> Project | None:

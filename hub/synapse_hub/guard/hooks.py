@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable, Sequence
 
 from synapse_git.base import hub_process
-from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS, MAX_HOOK_PAYLOAD_BYTES
+from synapse_git.base.constants import AGENT_CHECK_DEADLINE_SECONDS, CLIENT_DEADLINE_SECONDS, MAX_HOOK_PAYLOAD_BYTES
 from synapse_git.changes.undo import Outcome, Request
 from synapse_git.client import hook_protocol
 from synapse_git.history.recorder import Change, Recorder
@@ -60,6 +60,7 @@ from synapse_hub.guard.work.checkouts import Checkouts
 from synapse_hub.guard.work.work_owners import WorkOwners
 from synapse_hub.service import splitting, undoing
 from synapse_hub.service.services import Services
+from synapse_hub.threads import in_thread
 from synapse_hub.watch.histories import Histories
 
 # Longer than a hook waits, so that the hook decides by synapse.guard.hubDown and SYNAPSE_OVERRIDE, not this timeout.
@@ -172,10 +173,16 @@ class Hooks:
     def answer(self, raw: bytes) -> str:
         """The answer to a request on the socket, '' where another hub is to be asked. Not for the event loop.
 
-        A hook that has given up on the pipes gets the answer that is being computed for it there.
+        A hook that has given up on the pipes gets the answer that is being computed for it there. Hooks wait only
+        briefly at the pipes, so the deadline of an agent's check is enforced here alone.
         """
-        first = self._first_answers.take(raw)
-        told = first.result() if first else self._compute(raw)
+        began, future = self._first_answers.take(raw) or (time.monotonic(), in_thread(self._compute, raw))
+        is_agents = hook_protocol.sender(raw)[0] == hook_protocol.AGENT_HOOK
+        try:
+            told = future.result(began + AGENT_CHECK_DEADLINE_SECONDS - time.monotonic() if is_agents else None)
+        except TimeoutError:
+            log.warning("a call of an agent was not checked: %s", unchecked.TOO_SLOW)
+            return _cannot_check(hook_call.parse_loosely(raw), unchecked.TOO_SLOW)
         # A bare refusal repeats an earlier one, which a hook that timed out has not shown.
         return told if told != "no" else f"no\nsynapse-git: {self._git_hooks.refused[1]}"
 

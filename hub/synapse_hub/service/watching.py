@@ -19,7 +19,9 @@ from synapse_hub.watch.watched_checkout import WatchedCheckout
 
 # How often to look without any news, and how long to rest after each look, in seconds.
 _IDLE_S = 1.0
-_REST_S = 0.2
+_REST_S = 0.15
+# Most news is a claim by a hook, whose answer should not wait for the interpreter lock.
+_HOOK_S = 0.05
 # How often to look without any news while all repositories sleep.
 _ASLEEP_S = 5.0
 
@@ -47,6 +49,7 @@ async def keep_watching(services: Services, histories: Histories, watcher: Watch
                 one = histories.watching(root)
                 services.checkouts.say(worktree, _state(one, histories.failures.get(root, ""), services.hub.now()))
                 wanted[worktree] = services.hub.state.worktrees[worktree].root, one.version if one else 0
+            await asyncio.sleep(_HOOK_S)
             await asyncio.to_thread(watcher.keep, wanted, conflicts_likely=_conflicts_likely(services, wanted))
             await asyncio.sleep(_REST_S)
             if not wanted or watcher.settled(wanted):

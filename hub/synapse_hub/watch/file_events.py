@@ -18,6 +18,9 @@ class FileEvents(Protocol):
     def take(self) -> set[str] | None:
         """The paths that were touched since the last call; None if that is unknown, so that a scan is needed."""
 
+    def is_quiet(self) -> bool:
+        """Is it certain that nothing was written since the last `take`?"""
+
     def head_moved(self, head: str) -> None:
         """A directory that was left out may have tracked files now."""
 

@@ -72,6 +72,11 @@ class InotifyEvents:
             touched, self._touched = self._touched, set() if self._complete.is_set() else None
         return touched
 
+    def is_quiet(self) -> bool:
+        with self._lock:
+            self._drain()
+            return self._touched == set()
+
     def head_moved(self, head: str) -> None:
         if any(self._tree.objects.directory(head, directory) for directory in (*self._skipped, *self._nested)):
             self._watch_anew()

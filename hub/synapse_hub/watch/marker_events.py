@@ -57,6 +57,10 @@ class MarkerEvents:
             touched, self._touched = self._touched, set() if arrived else None
         return touched if arrived else None
 
+    def is_quiet(self) -> bool:
+        """An event may still be on its way."""
+        return False
+
     def head_moved(self, head: str) -> None:
         """No directory is left out."""
 

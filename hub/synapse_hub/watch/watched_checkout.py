@@ -131,6 +131,11 @@ class WatchedCheckout:
     def wake(self) -> None:
         self._news.set()
 
+    def is_quiet_since(self, at: float) -> bool:
+        """Is it certain that nothing was written since the sync point before that Unix time? Raises: CheckoutError."""
+        with self.locked():
+            return self.is_live and self.synced_at < at and bool(self._events and self._events.is_quiet())
+
     def sync(self, named: Collection[str] = (), *, also: Collection[str] = (), thorough: bool = False) -> None:
         """Record everything that has changed up to now. Raises: CheckoutError.
 

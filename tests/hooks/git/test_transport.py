@@ -6,6 +6,7 @@ import os
 import re
 import shutil
 import signal
+import threading
 import time
 from pathlib import Path
 
@@ -55,6 +56,36 @@ def test_only_what_the_hub_reads_is_written_to_disk(box, tmp_path):
     pipes.close()
     (request,) = requests
     assert b"hunter2" not in request and b"\0SYNAPSE_AGENT=it's\nme\0" in request
+
+
+def test_a_check_that_hangs_gives_its_slot_back_and_answers_no_later_hook(box, tmp_path):
+    box.env["XDG_STATE_HOME"] = str(tmp_path)
+    folder, is_asked, may_answer = tmp_path / "synapse-git/pipes", threading.Event(), threading.Event()
+
+    def answer(raw):
+        if raw == b"hangs":
+            is_asked.set()
+            may_answer.wait()
+            return '{"hookSpecificOutput": "stale"}'
+        may_answer.set()
+        until(lambda: len(pipes._busy) == 1)
+        return '{"hookSpecificOutput": "own"}'
+
+    pipes = HookPipes(str(folder), answer)
+    pipes.open()
+    question = folder / "10/question"
+    question.write_bytes(b"hangs")
+    reader = os.open(folder / "10/answer", os.O_RDONLY | os.O_NONBLOCK)
+    (folder / "ring").write_text("10\n")
+    until(is_asked.is_set)
+    os.close(reader)
+    pipes.free()
+    assert question.exists()
+    os.utime(question, (0, 0))
+    pipes.free()
+    assert not question.exists()
+    assert _before(box, "ls") == "own"
+    pipes.close()
 
 
 def test_every_variable_that_tells_who_asks_is_sent():

@@ -53,6 +53,16 @@ def test_the_users_formatter_hook_belongs_to_the_edit(box, claude):
     assert owners(box) == {"new.py": ["", claude.name]}
 
 
+def test_a_formatter_hook_that_the_watcher_has_seen_first_belongs_to_the_edit_too(box, claude):
+    call = claude.begin("Write", {"file_path": str(box.cwd / "new.py"), "content": ""})
+    box.write("new.py", "first = 1\n")
+    claude.end(call)
+    box.write("new.py", "import os\nfirst = 1\n")
+    recorded(box)
+    claude.event("PostToolBatch")
+    assert owners(box) == {"new.py": [claude.name]}
+
+
 def test_of_two_commands_at_once_it_may_be_either(box, claude):
     """Unless one names the file."""
     other = SimulatedAgent.started(box)

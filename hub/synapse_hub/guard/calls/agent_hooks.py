@@ -6,7 +6,6 @@ A call that cannot be checked, for whatever reason, is answered by `unchecked`.
 from __future__ import annotations
 
 import logging
-import os
 from typing import Any
 
 from synapse_git.agents import pending_calls
@@ -30,8 +29,8 @@ from synapse_hub.guard.objection import Objection
 from synapse_hub.guard.rules.scene import Guard
 from synapse_hub.guard.shell.parser import TooComplex
 from synapse_hub.guard.transport.hook_call import HookCall
+from synapse_hub.guard.work import real_directories
 from synapse_hub.guard.work.checkouts import CheckoutLookup
-from synapse_hub.threads import in_thread
 
 log = logging.getLogger("synapse_hub")
 
@@ -59,14 +58,14 @@ class AgentHooks:
     def answer(self, hook: HookCall) -> str:
         """The JSON that the agent's program reads; '' if another hub is to be asked.
 
-        ``hook.arguments``: whose hook it is, and its event.
+        ``hook.arguments``: whose hook it is, and its event. A disk that hangs can keep this past the deadline.
         """
         try:
-            return in_thread(self._checked, hook).result(AGENT_CHECK_DEADLINE_SECONDS)
+            return self._checked(hook)
         except AnotherHub:
             return ""
         except TimeoutError:
-            why = f"the check took more than {AGENT_CHECK_DEADLINE_SECONDS:g} s"
+            why = unchecked.TOO_SLOW
         except Malformed as error:
             why = f"what the agent sent cannot be read: {error}"
         except (SynapseError, TooComplex, OSError) as error:
@@ -78,13 +77,14 @@ class AgentHooks:
         return unchecked.answer(hook.arguments, hook.given, hook.directory, why)
 
     @git.deadline(AGENT_CHECK_DEADLINE_SECONDS)
+    @real_directories.cached()
     def _checked(self, hook: HookCall) -> str:
         harness, event_name, *_ = (*hook.arguments, "", "")
         payload = decode(hook.given)
         dialect = dialect_of(harness, payload)
         event = dialect.read(payload, event_name)
         event = event._replace(
-            directory=os.path.realpath(event.directory or hook.directory),
+            directory=real_directories.of(event.directory or hook.directory),
             arguments=payload.get("toolArgs") or payload.get("tool_input"),
         )
         if event.moment is Moment.BATCH_END:  # it follows every tool, those that only read too, so it must be cheap

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import os
+import logging
 import time
 from collections.abc import Collection, Mapping, Sequence
-from contextlib import suppress
 from typing import NamedTuple
 
 from synapse_git.agents import agent_names
-from synapse_git.base import repo_paths
+from synapse_git.base import files, repo_paths
 from synapse_git.base.errors import SynapseError
 from synapse_git.history.sharing import Shared
 from synapse_git.repo.checkout import Checkout
@@ -28,14 +27,14 @@ UNIDENTIFIED = "-unidentified"
 # Maximum number of files that are claimed after one command.
 MAX_CLAIMED_FILES = 20
 
-_Stamp = tuple[int, ...]
+log = logging.getLogger("synapse_hub")
 
 
 class AnnouncedEdit(NamedTuple):
     """A file as it was before its edit. ``was_claimed``: the agent held it already."""
 
     place: Located
-    stamp: _Stamp
+    stamp: files.Stamp
     was_claimed: bool
 
 
@@ -54,7 +53,7 @@ class EditClaims:
     def announce(self, run: HookRun, paths: Sequence[str]) -> dict[str, AnnouncedEdit]:
         """What `give_back` needs to know of the absolute ``paths``. Call it before `take`."""
         return {
-            path: AnnouncedEdit(place, _stamp(path), self._holds(run.agent, place))
+            path: AnnouncedEdit(place, files.stamp(path), self._holds(run.agent, place))
             for path in paths
             for place in run.checkouts.locate([path])
         }
@@ -82,24 +81,27 @@ class EditClaims:
             return any(announced or not agent_names.related(claim.owner, agent) for claim in claims)
 
         for here, _ in run.checkouts.locate(paths):
-            written = [path for path in self._work.files(here, paths) if self._has_lines(agent, here, path)]
-            with self._checks.lines.claiming(here), suppress(SynapseError):
-                spelled = in_tree([path for path in written if not is_taken(here, path)], here)
-                if spelled and not self._claim(agent, here, spelled, self._shared.among([here], paths)):
-                    self._presence.wrote(agent, here, spelled)
+            try:
+                with self._checks.lines.claiming(here):
+                    free = (path for path in self._work.files(here, paths) if not is_taken(here, path))
+                    spelled = in_tree([path for path in free if self._has_lines(agent, here, path)], here)
+                    if spelled and not self._claim(agent, here, spelled, self._shared.among([here], paths)):
+                        self._presence.wrote(agent, here, spelled)
+            except SynapseError as error:  # the call has run, and the history knows its lines
+                log.warning("what %s has written in %s is not claimed: %s", agent, here.root, error)
 
     def give_back(self, agent: str, edits: Mapping[str, AnnouncedEdit]) -> None:
         """The edits were declined or have failed. A changed file stays claimed: perhaps only the last hook was lost."""
         unused: dict[Checkout, list[str]] = {}
         for path, ((here, spelled), stamp, was_claimed) in edits.items():
-            if _stamp(path) != stamp:
+            if files.stamp(path) != stamp:
                 self._presence.wrote(agent, here, spelled)
                 continue
             self._presence.withdraw(agent, here, spelled)
             if not was_claimed:
                 unused.setdefault(here, []).extend(spelled)
-        for here, files in unused.items():
-            self._ends.end(here, Ending(Occasion.EDIT_NOT_MADE, agent, time.time(), files))
+        for here, paths in unused.items():
+            self._ends.end(here, Ending(Occasion.EDIT_NOT_MADE, agent, time.time(), paths))
 
     def _claim(self, agent: str, here: Checkout, paths: Sequence[str], shared: Collection[SharedFile]) -> Problem:
         unclaimed = in_tree([file.path for file in shared if file.here is here and file.share is Shared.FILE], here)
@@ -125,11 +127,3 @@ class EditClaims:
     def _holds(self, agent: str, place: Located) -> bool:
         own = (claim for claim in self._ends.automatic(place.here) if claim.owner == agent)
         return any(repo_paths.covers(held, path) for claim in own for held in claim.scope() for path in place.paths)
-
-
-def _stamp(path: str) -> _Stamp:
-    try:
-        status = os.stat(path)
-    except OSError:
-        return ()
-    return status.st_ino, status.st_size, status.st_ctime_ns

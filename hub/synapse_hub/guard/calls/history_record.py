@@ -15,13 +15,12 @@ from synapse_hub.guard.calls.intent import Intent
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment
 from synapse_hub.guard.work.named_paths import relative, resolved
 from synapse_hub.guard.work.sync_points import by_repository
+from synapse_hub.watch import file_clock
 from synapse_hub.watch.histories import Histories
 from synapse_hub.watch.repository_history import RepositoryHistory
 
 # A tool whose start was not announced is taken to have run for this long.
 _UNANNOUNCED_S = 2.0
-# File systems stamp files with a clock that is a tick behind. A write right after a call must not look older.
-_FILE_CLOCK_S = 0.005
 
 
 def stored_calls(histories: Histories) -> Iterator[tuple[RepositoryHistory, Call]]:
@@ -87,11 +86,9 @@ class HistoryRecord:
             ran = replace(call, running_since=max(call.began, time.time() - event.ran_s))
             if jobs:
                 history.calls.add_job(ran, jobs, _job_began(ran, event))
-            written += _record_and_close(history, ran, repositories.get(history, ()))
+            written += _record_and_close(history, ran, repositories.get(history, ()), follow_ups=event.follow_ups)
             if call.reason == EDIT:
                 history.calls.edited(self._agent)
-                if event.follow_ups:
-                    history.calls.put(Call(f"{call.id}+", self._agent, time.time(), EDIT, call.named, follow_up=True))
         return [*dict.fromkeys(written)]
 
     def abandon(self, *, user_hooks_ran: bool) -> None:
@@ -100,7 +97,7 @@ class HistoryRecord:
         ``user_hooks_ran``: the user's own hooks after an edit are done, so what they did to its files is the agent's.
         """
         for history, call in self._calls():
-            if call.follow_up and user_hooks_ran:
+            if call.follow_up and user_hooks_ran and _may_have_written(history, call):
                 _record_and_close(history, replace(call, running_since=call.began), ())
             elif call.running_since is not None:
                 _record_and_close(history, call, ())
@@ -123,23 +120,37 @@ def _stored(paths: Sequence[str]) -> tuple[bytes, ...]:
     return tuple(map(os.fsencode, resolved(paths)))
 
 
-def _record_and_close(history: RepositoryHistory, call: Call, places: Sequence[Checkout]) -> list[str]:
-    """Returns the absolute paths in which the call has certainly written."""
+def _may_have_written(history: RepositoryHistory, call: Call) -> bool:
     named = [*map(os.fsdecode, call.named)]
+    places = (watched for watched in history.checkouts() if relative(watched.root, named))
+    return not all(watched.is_quiet_since(call.began) for watched in places)
+
+
+def _record_and_close(
+    history: RepositoryHistory, call: Call, places: Sequence[Checkout], *, follow_ups: bool = False
+) -> list[str]:
+    """Returns the absolute paths in which the call has certainly written.
+
+    ``follow_ups``: the user's own hooks run after an edit, and may write its files again.
+    """
+    named = [*map(os.fsdecode, call.named)]
+    follow_up = None
     history.calls.put(call)
     try:
         if call.reason == EDIT:
             for watched in history.checkouts():
                 if paths := relative(watched.root, named):
                     watched.sync_files(paths)
+            if follow_ups:
+                follow_up = Call(f"{call.id}+", call.agent, time.time(), EDIT, call.named, follow_up=True)
         else:
             roots = (history.checkout(here).root for here in places)
             history.sync({root: relative(root, named) for root in roots})
         written = history.calls.written_by(call)
     finally:
-        history.calls.close(call)
+        history.calls.close(call, follow_up)
     if call.reason != EDIT:
-        time.sleep(_FILE_CLOCK_S)
+        file_clock.wait_until_past(time.time())  # a write right after the call must not look older
     return written
 
 

@@ -125,8 +125,8 @@ class ToolCall:
             self._claim(run, intent, shared)
             running = approval.conclude()
             if intent.may_write:
-                more = [here for here in reach.places if here not in places]
-                self._sync(more, intent)
+                if more := [here for here in reach.places if here not in places]:
+                    self._sync(more, intent)
                 self._open(
                     run, [*places, *more], replace(intent, changes=[*intent.changes, *reach.unstashed]), synced_at
                 )

@@ -13,12 +13,14 @@ from typing import Any
 
 from synapse_git.agents import unchecked_calls
 from synapse_git.base import texts
-from synapse_git.base.constants import MAX_HOOK_PAYLOAD_BYTES
+from synapse_git.base.constants import AGENT_CHECK_DEADLINE_SECONDS, MAX_HOOK_PAYLOAD_BYTES
 from synapse_git.base.layout import guarded_root
 from synapse_hub.guard.dialects import DIALECTS, dialect_of
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect, Moment, decode, encode
 from synapse_hub.guard.rules import table
 from synapse_hub.guard.shell.parser import TooComplex, read
+
+TOO_SLOW = f"the check took more than {AGENT_CHECK_DEADLINE_SECONDS:g} s"
 
 # For a payload that cannot be decoded, only its words are left to go by.
 _DISCARDING_WORDS = re.compile(rb"(?:\b|\\[nt])(?:git|rm|mv|cp) ")

@@ -29,9 +29,9 @@ class FirstAnswers:
             future.set_exception(error)
         return future.result()
 
-    def take(self, raw: bytes) -> Future[str] | None:
-        found = self._answers.pop(hashlib.sha256(raw).digest(), None)
-        return found[1] if found else None
+    def take(self, raw: bytes) -> tuple[float, Future[str]] | None:
+        """The monotonic time at which this request first came, and its answer."""
+        return self._answers.pop(hashlib.sha256(raw).digest(), None)
 
     def expire(self) -> None:
         oldest = time.monotonic() - _RETRY_WINDOW_S

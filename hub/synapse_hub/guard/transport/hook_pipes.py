@@ -51,6 +51,9 @@ class HookPipes:
         self._directory = directory
         self._answer = answer
         self._busy: list[str] = []
+        # By slot, the thread that is to answer there. Whoever takes it out prepares the slot for the next hook.
+        self._answering: dict[str, int] = {}
+        self._lock = threading.Lock()
         self._listeners: list[threading.Thread] = []
         self._closed = False
 
@@ -84,12 +87,21 @@ class HookPipes:
             time.sleep(0.01)
 
     def free(self) -> None:
-        """Take places back from hooks that were killed before they rang."""
+        """Take slots back from hooks that were killed before they rang, and from checks that hang."""
         for number in PLACES:
             place = f"{self._directory}/{number}"
             with suppress(OSError):
-                if place not in self._busy and time.time() - os.stat(place + "/question").st_mtime > _OLDEST_S:
-                    os.unlink(place + "/question")
+                if time.time() - os.stat(place + "/question").st_mtime <= _OLDEST_S:
+                    continue
+                if place not in self._busy or self._take_back(place, self._answering.get(place)):
+                    _renew(place)
+
+    def _take_back(self, place: str, thread: int | None) -> bool:
+        with self._lock:
+            is_answering = thread is not None and self._answering.get(place) == thread
+            if is_answering:
+                del self._answering[place]
+            return is_answering
 
     def _listen(self, ring: int) -> None:
         while number := os.read(ring, _RING_BYTES):
@@ -111,15 +123,23 @@ class HookPipes:
         thread.start()
 
     def _exchange(self, place: str) -> None:
+        self._answering[place] = thread = threading.get_ident()
+        answer = None
         # While this hub was stopped, the hook may have given up. Then nothing is to be judged.
         if _deliver(place + "/answer"):
             with open(place + "/question", "rb") as file:
                 question = file.read(min(os.fstat(file.fileno()).st_size, hook_protocol.MAX_REQUEST_BYTES))
-            _deliver(place + "/answer", "" if self._closed else self._answer(question))
-        # Whoever comes next gets a pipe of its own, which nobody reads from any more.
-        os.unlink(place + "/answer")
-        os.mkfifo(place + "/answer", 0o600)
-        os.unlink(place + "/question")
+            answer = "" if self._closed else self._answer(question)
+        if self._take_back(place, thread):
+            _deliver(place + "/answer", answer)
+            _renew(place)
+
+
+def _renew(place: str) -> None:
+    """Whoever comes next gets a pipe of its own, which nobody reads from any more."""
+    os.unlink(place + "/answer")
+    os.mkfifo(place + "/answer", 0o600)
+    os.unlink(place + "/question")
 
 
 def _deliver(path: str, answer: str | None = None) -> bool:

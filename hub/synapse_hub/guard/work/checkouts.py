@@ -3,24 +3,18 @@
 from __future__ import annotations
 
 import os
-import re
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import NamedTuple
-
-import pygit2
 
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import AnotherHub, CheckoutError, SynapseError
 from synapse_git.repo import checkout, checkout_ids, git
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.transport.hook_call import HookCall
+from synapse_hub.guard.work import real_directories
+from synapse_hub.guard.work.git_settings import GitSettings
 from synapse_hub.writer import Hub
-
-# Git itself has opened the repository a moment ago, and checked its owner.
-pygit2.option(pygit2.enums.Option.SET_OWNER_VALIDATION, 0)
-
-_OUR_KEYS = re.compile(git.KEYS)
 
 
 class Located(NamedTuple):
@@ -36,6 +30,7 @@ class Checkouts:
     def __init__(self, hub: Hub) -> None:
         self._hub = hub
         self._git_env = git.scrubbed(os.environ)
+        self._settings = GitSettings()
 
     def of_git_hook(self, call: HookCall) -> Checkout:
         here = checkout.around_hook(call.directory, call.git_env())
@@ -48,7 +43,7 @@ class Checkouts:
     def opened(self, here: Checkout) -> Checkout:
         """``here``, if this hub is the one that grants claims there."""
         outer = here.outer
-        outer.settings = here.settings = _settings(outer.git_dir)
+        outer.settings = here.settings = self._settings.of(outer)
         bound = checkout_ids.read(outer.common_dir)
         if bound and bound.hub_id != self._hub.hub_id:
             raise AnotherHub(
@@ -94,7 +89,7 @@ class CheckoutLookup:
 
     def _find(self, path: str) -> tuple[Checkout, str] | None:
         folder, name = os.path.split(path)
-        folder = os.path.realpath(folder)
+        folder = real_directories.of(folder)
         root = checkout.root_around(folder)
         if root and (here := self._guarded_at(root)):
             with suppress(CheckoutError):
@@ -104,17 +99,7 @@ class CheckoutLookup:
     def _guarded_at(self, root: str) -> Checkout | None:
         if root not in self._by_root:
             here = self._checkouts.at(root)
+            here.cache_ids()
             # A tool that displaces Git's hooks does not mean to switch off those of the agents.
             self._by_root[root] = here if here.installed() or here.outer.installed() else None
         return self._by_root[root]
-
-
-def _settings(git_dir: str) -> dict[str, str]:
-    """What Git's configuration says, as far as it concerns us: the last value of each key, keys in lower case."""
-    try:
-        config = pygit2.Repository(git_dir).config
-        values = {entry.name: entry.value for entry in config if _OUR_KEYS.match(entry.name)}
-        return {name: "true" if value is None else value for name, value in values.items()}
-    except (pygit2.GitError, ValueError):  # a format that libgit2 does not know
-        env = git.scrubbed(os.environ) | {"GIT_DIR": git_dir}
-        return git.parsed(git.question(env).result(ok=(0, 1)))

@@ -7,12 +7,13 @@ from collections.abc import Iterable, Sequence
 
 from synapse_git.base import repo_paths
 from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.work import real_directories
 from synapse_hub.watch.repository_history import RepositoryHistory
 
 
 def resolved(paths: Sequence[str]) -> list[str]:
     """Each path with the links above it resolved; and where it is a link itself, also the file that it leads to."""
-    itself = (os.path.join(os.path.realpath(os.path.dirname(path)), os.path.basename(path)) for path in paths)
+    itself = (os.path.join(real_directories.of(os.path.dirname(path)), os.path.basename(path)) for path in paths)
     return [*dict.fromkeys([*itself, *(os.path.realpath(path) for path in paths if os.path.islink(path))])]
 
 
