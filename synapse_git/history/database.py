@@ -33,6 +33,16 @@ IS_AUTHORSHIP = "kind IN ('commit', 'stash', 'rebase')"
 AUTHOR = "CASE WHEN json_valid(CAST(value AS TEXT)) THEN json_extract(CAST(value AS TEXT), '$.agent') END"
 # An entry's reason has no column. These are the MessagePack bytes of the key "reason" and the value `attribution.EDIT`.
 IS_REMOVAL_WITHOUT_EDIT_TOOL = "status != '' AND instr(entry, x'a6726561736f6ea7616e2065646974') = 0"
+# Nor has its writer, which precedes all other writers in an entry. After the MessagePack key "agents" come a byte for
+# the length of the list, a byte for the length of the first name, and that name.
+_AGENTS_AT = "instr(entry, x'a66167656e7473')"
+_NAME_BYTES = f"instr(x'{bytes(range(0xA1, 0xC0)).hex()}', substr(entry, {_AGENTS_AT} + 8, 1))"
+_NAME = f"(CAST(substr(entry, {_AGENTS_AT} + 9, {_NAME_BYTES}) AS TEXT) || '/')"
+# The session of the first agent in an entry. NULL if it has none; '' for several, or a name of more than 31 bytes.
+FIRST_SESSION = (
+    f"CASE WHEN {_AGENTS_AT} = 0 THEN NULL WHEN substr(entry, {_AGENTS_AT} + 7, 1) != x'91' THEN '' "
+    f"ELSE substr({_NAME}, 1, instr({_NAME}, '/') - 1) END"
+)
 # An index is known by its name, so a changed definition needs a new one. Of two indexes that look equally good,
 # SQLite takes the one that was created later, so the partial ones come last.
 _INDEXES = {
@@ -41,6 +51,7 @@ _INDEXES = {
     "pending_files": "files (worktree, pending) WHERE pending != ''",
     "entries_by_worktree": "entries (worktree)",
     "entries_by_time": "entries (worktree, at)",
+    "entries_by_session": f"entries ({FIRST_SESSION}, at)",
     "entries_by_file": "entries (path, worktree)",
     "entries_by_content": "entries (blob, path, worktree)",
     "provisional_entries": "entries (provisional) WHERE provisional",

@@ -85,6 +85,7 @@ def actions(box, store, worktree):
         "a call": lambda: calls.put(call) or calls.close(call),
         "a turn": lambda: turns.record(store, "ana", now),
         "the last turn": lambda: store.entries_naming("ana", turns.of(store, "ana")[-1].start, now + 60),
+        "an old turn that never ended": lambda: store.entries_naming("earlier-0", 0.0, now),
         "a file's last change": lambda: next(store.entries_of(worktree, "src/a.py")),
         "a new worktree's edit": lambda: store.returnable(worktree + 9, "src/a.py", 10),
         "work that is aside": lambda: store.removals_since(worktree, 0.0),

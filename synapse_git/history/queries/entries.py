@@ -69,10 +69,10 @@ class EntryQueries(Connection):
     def entries_naming(self, agent: str, start: float, end: float) -> list[Stored]:
         """Oldest first, the changes in all worktrees between these times that may be by ``agent`` or its subagents.
 
-        The writer has no column, so these are all that contain the name. That saves decoding the others.
+        A few that only contain the name may be among them.
         """
-        where = "worktree IN (SELECT id FROM worktrees) AND at >= ? AND at < ? AND instr(entry, ?)"
-        return self._entries_where(where, start, end, agent.encode())[::-1]
+        where = f"{database.FIRST_SESSION} IN ('', ?) AND at >= ? AND at < ? AND instr(entry, ?)"
+        return self._entries_where(where, agent.partition("/")[0], start, end, agent.encode())[::-1]
 
     # ---- of a worktree ----
 
