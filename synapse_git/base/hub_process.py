@@ -41,17 +41,23 @@ def state_dir(env: Mapping[str, str]) -> str:
 
     ``env`` leads to another hub than this process's own where XDG_STATE_HOME says so.
     """
-    return _named(env, "XDG_STATE_HOME") or _usual().user_state_dir
+    return _named(env, "XDG_STATE_HOME") or _on_linux("XDG_STATE_HOME", ".local/state") or _usual().user_state_dir
 
 
 def data_dir(env: Mapping[str, str]) -> str:
     """What the installation writes for this user: the generic hooks of repositories that set ``core.hooksPath``."""
-    return _named(env, "XDG_DATA_HOME") or _usual().user_data_dir
+    return _named(env, "XDG_DATA_HOME") or _on_linux("XDG_DATA_HOME", ".local/share") or _usual().user_data_dir
 
 
 def _named(env: Mapping[str, str], variable: str) -> str:
     chosen = env.get(variable, "")
     return f"{chosen.rstrip('/')}/{APP}" if chosen.startswith("/") else ""
+
+
+def _on_linux(variable: str, default: str) -> str:
+    """What `_usual` says in the most common case, without its import; '' in any other."""
+    is_plain = sys.platform == "linux" and variable not in os.environ and os.environ.get("HOME", "").startswith("/")
+    return f"{os.environ['HOME'].rstrip('/')}/{default}/{APP}" if is_plain else ""
 
 
 def _usual() -> PlatformDirs:

@@ -11,9 +11,7 @@ from synapse_git.history import line_matching, line_order, line_owners, line_ref
 from synapse_git.history.line_matching import Hunk, is_significant, without_end
 from synapse_git.history.line_owners import Line
 from synapse_git.history.line_refactorings import indentation
-from synapse_git.history.writers import NOBODY, Writer, Writers
-
-Chosen = Callable[[Writer], bool]
+from synapse_git.history.writers import NOBODY, Chosen, Writers
 
 
 class Dependency(NamedTuple):

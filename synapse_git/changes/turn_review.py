@@ -230,7 +230,7 @@ def _by_path(versions: FileVersions, agent: str, entries: Sequence[Stored]) -> d
 def _convert(tree: WorkingTree, versions: FileVersions, changes: Sequence[Change]) -> None:
     """Checking out is slow, so it is done only where a filter or line ends can make Git's version differ."""
     mixed = [change for change in changes if change.before.in_git or change.after.in_git]
-    converted = filters.with_clean_filter(tree.root, {change.after.path for change in mixed})
+    converted = filters.with_clean_filter(tree.root, tree.may_be_converted({change.after.path for change in mixed}))
     for before, after, _ in mixed:
         if (copy := versions.load(after if before.in_git else before)) and b"\r\n" in (copy.content or b""):
             converted.add(after.path)

@@ -16,7 +16,6 @@ from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes import filters, json_commas, renames, separation
-from synapse_git.changes.separation import Chosen
 from synapse_git.history import line_matching, line_owners
 from synapse_git.history.file_owners import EXISTS, Owned
 from synapse_git.history.git_objects import GITLINK, TreeEntry
@@ -24,7 +23,7 @@ from synapse_git.history.line_owners import Line
 from synapse_git.history.records import FileState
 from synapse_git.history.store import FileSet, Store
 from synapse_git.history.working_tree import WorkingTree, git_mode
-from synapse_git.history.writers import NOBODY, YOU, Writer, Writers, sessions_of
+from synapse_git.history.writers import NOBODY, YOU, Chosen, Writer, Writers, sessions_of
 from synapse_git.repo import git
 
 if TYPE_CHECKING:

@@ -16,9 +16,9 @@ from synapse_git.changes import commit as committing
 from synapse_git.changes import whereabouts
 from synapse_git.changes.work import Work, by, names_of
 from synapse_git.cli.common import output, work_access
-from synapse_git.cli.common.command import command, text
+from synapse_git.cli.common.command import command
 from synapse_git.cli.common.context import Context
-from synapse_git.cli.common.own_writer import own_writer
+from synapse_git.cli.common.own_writer import own_writer, writers_option
 from synapse_git.history.writers import YOU
 from synapse_git.isolation import launch, places, private_copy, running
 from synapse_git.isolation.private_copy import Layer, PrivateCopy
@@ -29,15 +29,7 @@ _NOT_FOUND = 127
 
 @command(context_settings={"allow_interspersed_args": False})
 @click.argument("words", nargs=-1, required=True, metavar="-- COMMAND…")
-@click.option(
-    "--of",
-    "writers",
-    multiple=True,
-    metavar="WRITER",
-    type=text,
-    shell_complete=work_access.complete_writers,
-    help="An agent's name, or `you`. Repeat it for several. The default is whoever runs the command.",
-)
+@writers_option
 @click.option("--clean", is_flag=True, help="Run it on HEAD, without anybody's changes.")
 def alone(context: Context, words: tuple[str, ...], writers: tuple[str, ...], clean: bool) -> int:
     """Run a command on HEAD plus your changes, without the others'.
@@ -76,7 +68,7 @@ def alone(context: Context, words: tuple[str, ...], writers: tuple[str, ...], cl
         for note in notes:
             output.message(f"note: {note}")
         status = _run(prepared, quiet=context.json)
-        changed = copy.changed_files()
+        changed = _changed_files(copy)
         if copy.has_new_commits():
             output.message("note: HEAD has moved in the private copy only. To commit: synapse-git commit -m TEXT")
     if changed:
@@ -117,6 +109,15 @@ def _notes(context: Context, work: Work, layers: Sequence[Layer], names: Sequenc
                 )
             elif objection := committing.objection(layer.work.tree, part, chosen):
                 yield f"{path} may be divided wrongly: {objection}"
+
+
+def _changed_files(copy: PrivateCopy) -> list[str]:
+    """The exit status stays the command's, also if that has damaged the copy."""
+    try:
+        return copy.changed_files()
+    except (CheckoutError, OSError) as error:
+        output.message(f"note: the private copy cannot be checked for changes, and the next run repairs it: {error}")
+        return []
 
 
 def _run(prepared: launch.Launch, *, quiet: bool) -> int:

@@ -14,20 +14,18 @@ from synapse_git.base.interruptions import interruptible
 from synapse_git.changes import commit as committing
 from synapse_git.changes import index, separation
 from synapse_git.changes.commit import Invocation, Outcome, Overtaken, Part
-from synapse_git.changes.separation import Chosen
 from synapse_git.changes.work import FileWork, Work, by, names_of
 from synapse_git.cli.common import output, work_access
-from synapse_git.cli.common.command import command, complete_files, text
+from synapse_git.cli.common.command import command, complete_files
 from synapse_git.cli.common.context import Context
-from synapse_git.cli.common.own_writer import own_writer
+from synapse_git.cli.common.own_writer import own_writer, writers_option
 from synapse_git.history import line_owners
-from synapse_git.history.writers import NOBODY, YOU, Writers
+from synapse_git.history.writers import NOBODY, YOU, Chosen, Writers
 from synapse_git.repo import refs
 
 _LOCK_PATIENCE_S = 15.0
 _ATTEMPTS = 3
 _SHOWN = 10
-_UNTESTED = "That version was never tested. To test it:  synapse-git alone --clean -- COMMAND"
 _OTHER_FILES = "synapse-git commit -m TEXT -- PATH…"
 
 
@@ -35,15 +33,7 @@ _OTHER_FILES = "synapse-git commit -m TEXT -- PATH…"
 @click.argument("paths", nargs=-1, metavar="[-- PATH...]", shell_complete=complete_files)
 @click.option("-m", "--message", "messages", multiple=True, metavar="TEXT", help="Without it, Git opens your editor.")
 @click.option("-F", "--file", metavar="FILE", help="Take the message from FILE, or from standard input for -.")
-@click.option(
-    "--of",
-    "writers",
-    multiple=True,
-    metavar="WRITER",
-    type=text,
-    shell_complete=work_access.complete_writers,
-    help="An agent's name, or `you`. Repeat it for several. The default is whoever runs the command.",
-)
+@writers_option
 @click.option("-a", is_flag=True, expose_value=False, help="No effect: all of the writer's changes go in anyway.")
 @click.option("-q", "--quiet", is_flag=True, help="Leave out Git's summary of the commit.")
 @click.option("-s", "--signoff", is_flag=True, help="Add a Signed-off-by trailer.")
@@ -265,16 +255,23 @@ def _report(context: Context, work: Work, names: Sequence[str], planned: Sequenc
         whose = _called(context, NOBODY.union(*touched_up.values()))
         more.append(f"Lines in {output.listed([*touched_up])} went in as they now read, with a touch-up by {whose}.")
     if any(part.partial for part in planned):
-        from synapse_git.isolation import private_copy  # slow to load
-
-        has_run = private_copy.has_run_on(work.tree, names, planned, context.env)
-        more.append("The committed files are the ones that `alone` ran on." if has_run else _UNTESTED)
+        more.append(_whether_tested(context, work, names, planned))
     replaced = [
         f"The index had lines of {repo_paths.show(path)} that were not in the file. To see them: git show {blob}"
         for path, blob in outcome.unstaged
     ]
     if notes or more or replaced:
         output.result("\n".join([*notes[:_SHOWN], *more, *replaced]))
+
+
+def _whether_tested(context: Context, work: Work, names: Sequence[str], planned: Sequence[Part]) -> str:
+    from synapse_git.isolation.private_copy import LastRun, last_run  # slow to load
+
+    run = last_run(work.tree, names, planned, context.env)
+    if run is LastRun.ON_THESE_VERSIONS:
+        return "The committed files are the ones that `alone` ran on."
+    why = "" if run is LastRun.NEVER else ": edits or commits have changed these files since `alone` ran"
+    return f"That version was never tested{why}. To test it:  synapse-git alone --clean -- COMMAND"
 
 
 def _touched_up_by(part: Part, chosen: Chosen) -> Writers:

@@ -53,6 +53,7 @@ class Writer(msgspec.Struct, frozen=True, order=True, omit_defaults=True):
 
 
 Writers = frozenset[Writer]
+Chosen = Callable[[Writer], bool]
 
 YOU = "you"
 PERSON = Writer()

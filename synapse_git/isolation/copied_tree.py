@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import os
 import stat
-from collections.abc import Collection, Sequence
-from contextlib import suppress
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from typing import NamedTuple
 
 import msgspec
@@ -34,6 +34,8 @@ _SETTINGS = (
     "submodule.recurse=false",
     "checkout.workers=0",
 )
+# It saves what it has learned in our index, which makes the next one quick.
+_STATUS = ("status", "--porcelain=v1", "-z", "--no-renames", "--ignore-submodules=all")
 
 
 class _State(msgspec.Struct, frozen=True):
@@ -67,19 +69,34 @@ class CopiedTree:
         self._state_file = f"{state_path}.state"
         self._state = self._read_state()
         self._stamps: dict[str, tuple[int, ...]] = {}
+        self._seen: _Status | None = None
 
     @property
     def links(self) -> list[str]:
         """The symbolic links of the commit."""
         return [*map(os.fsdecode, self._state.links)]
 
+    @contextmanager
+    def looking(self, head: str) -> Iterator[None]:
+        """Have Git compare the files with ``head`` while the block runs. That mostly saves `refresh` the wait."""
+        if not self._is_at(head):
+            yield
+            return
+        mirror.remove(f"{self._index_file}.lock")
+        question = self._ask(*_STATUS)
+        try:
+            yield
+        finally:
+            self._seen = _parsed(self._answer(question))
+
     def refresh(self, head: str, changes: Sequence[Change], spared: Collection[str]) -> None:
         """Ignored files stay, so builds keep their caches. ``spared``: the paths that the caller fills."""
         changed = {change.path for change in changes}
         placed = [*map(os.fsencode, [*changed, *spared])]
-        for path in map(os.fsdecode, {*self._state.placed}.difference(placed)):
+        obsolete = [*map(os.fsdecode, {*self._state.placed}.difference(placed))]
+        for path in obsolete:
             mirror.remove_below(self.root, path)
-        is_at_head = self._state.head == head and os.path.exists(self._index_file)
+        is_at_head = self._is_at(head)
         self._save(_State(head=head if is_at_head else None, links=self._state.links, placed=placed))
         mirror.remove(f"{self._index_file}.lock")
         if not is_at_head:
@@ -88,12 +105,15 @@ class CopiedTree:
         earlier = {path: self._stamp(path) for path in changed}
         for change in changes:
             own_changes.write(change, self._original.root, self.root)
-        repaired = self._repair(changed, {*spared})
-        if any(os.path.basename(path) == ".gitignore" for path in repaired):
-            self._repair(changed, {*spared})
-        own_repository.write(self._original, self.root, head, self._index_file)
         self._stamps = {path: self._stamp(path) for path in changed}
-        for path in (*repaired, *(path for path in changed if earlier[path] != self._stamps[path])):
+        rewritten = [path for path in changed if earlier[path] != self._stamps[path]]
+        # A new file may have taken the place of a directory, or the reverse.
+        is_as_seen = not (obsolete or _has_ignore_file(rewritten)) and all(earlier[path] for path in rewritten)
+        repaired = self._repair((is_as_seen and self._seen) or self._status(), changed, {*spared})
+        if _has_ignore_file(repaired):
+            self._repair(self._status(), changed, {*spared})
+        own_repository.write(self._original, self.root, head, self._index_file)
+        for path in (*repaired, *rewritten):
             self._remove_bytecode(path)
 
     def has_new_commits(self) -> bool:
@@ -105,9 +125,11 @@ class CopiedTree:
         tracked = [path for path in self._status("--untracked-files=no").changed if path not in self._stamps]
         return sorted([*tracked, *(path for path, stamp in self._stamps.items() if self._stamp(path) != stamp)])
 
-    def _repair(self, changed: Collection[str], spared: Collection[str]) -> list[str]:
+    def _is_at(self, head: str) -> bool:
+        return self._state.head == head and os.path.exists(self._index_file)
+
+    def _repair(self, status: _Status, changed: Collection[str], spared: Collection[str]) -> list[str]:
         """Take back what differs from the commit, but for those paths. Returns what that was."""
-        status = self._status()
         strays = [path for path in status.untracked if path not in changed and not is_within(path, spared)]
         for path in strays:
             mirror.remove_below(self.root, path)
@@ -128,20 +150,22 @@ class CopiedTree:
                     mirror.remove_below(self.root, f"{cache}/{compiled}")
 
     def _status(self, *options: str) -> _Status:
-        """It saves what it has learned in our index, which makes the next one quick."""
-        listed = self._git("status", "--porcelain=v1", "-z", "--no-renames", "--ignore-submodules=all", *options)
-        rows = [(row[1], row[3:].rstrip("/")) for row in os.fsdecode(listed).split("\0")[:-1]]
-        changed = [path for letter, path in rows if letter not in " ?"]
-        return _Status(changed, [path for letter, path in rows if letter == "?"])
+        return _parsed(self._git(*_STATUS, *options))
 
     def _list_links(self) -> list[bytes]:
         rows = self._git("ls-files", "--stage", "-z").split(b"\0")
         return [row.partition(b"\t")[2] for row in rows if row.startswith(b"%o " % stat.S_IFLNK)]
 
     def _git(self, *arguments: str) -> bytes:
+        return self._answer(self._ask(*arguments))
+
+    def _ask(self, *arguments: str) -> git.Question:
         env = git.scrubbed(os.environ) | self._variables()
+        return git.Question(["-C", self.root, *self._options(), *arguments], env, owns_index=True)
+
+    def _answer(self, question: git.Question) -> bytes:
         with git.deadline(_TIMEOUT_S):
-            return git.Question(["-C", self.root, *self._options(), *arguments], env, owns_index=True).result()
+            return question.result()
 
     def _options(self) -> list[str]:
         return [word for setting in _SETTINGS for word in ("-c", setting)]
@@ -171,3 +195,13 @@ class CopiedTree:
     def _save(self, state: _State) -> None:
         self._state = state
         mirror.put_file(self._state_file, msgspec.json.encode(state), 0o600)
+
+
+def _parsed(listed: bytes) -> _Status:
+    rows = [(row[1], row[3:].rstrip("/")) for row in os.fsdecode(listed).split("\0")[:-1]]
+    changed = [path for letter, path in rows if letter not in " ?"]
+    return _Status(changed, [path for letter, path in rows if letter == "?"])
+
+
+def _has_ignore_file(paths: Iterable[str]) -> bool:
+    return any(os.path.basename(path) == ".gitignore" for path in paths)

@@ -7,6 +7,7 @@ import os
 import stat
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, suppress
+from enum import Enum, auto
 from typing import NamedTuple
 
 from synapse_git.base import repo_paths, texts
@@ -14,10 +15,10 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.base.read_access import ReadAccess
 from synapse_git.changes import commit, index
 from synapse_git.changes.commit import Part
-from synapse_git.changes.separation import Chosen
 from synapse_git.changes.work import Work, by
 from synapse_git.history.git_objects import GITLINK, GitObjects
 from synapse_git.history.working_tree import WorkingTree
+from synapse_git.history.writers import Chosen
 from synapse_git.isolation import ignored_files, mirror, own_changes, places, relocation
 from synapse_git.isolation.copied_tree import CopiedTree
 from synapse_git.isolation.environment import Carrier
@@ -69,15 +70,22 @@ def layers(
     return [*descend(work, "", "")]
 
 
-def has_run_on(tree: WorkingTree, writers: Sequence[str], parts: Sequence[Part], env: Mapping[str, str]) -> bool:
-    """Does a copy of these writers have the files among ``parts`` in just those versions?"""
+class LastRun(Enum):
+    NEVER = auto()
+    ON_OTHER_VERSIONS = auto()
+    ON_THESE_VERSIONS = auto()
+
+
+def last_run(tree: WorkingTree, writers: Sequence[str], parts: Sequence[Part], env: Mapping[str, str]) -> LastRun:
+    """Is there a copy of these writers, and does it have the files among ``parts`` in just those versions?"""
     changes = [change for change in own_changes.changes(parts, by(*writers)) if stat.S_ISREG(change.mode)]
+    result = LastRun.NEVER
     for folder in places.existing(env, tree.common_dir, tree.root, writers):
-        root = _root_in(folder, tree.root)
+        root, result = _root_in(folder, tree.root), LastRun.ON_OTHER_VERSIONS
         with suppress(OSError):
             if all(change.content in (None, mirror.read(f"{root}/{change.path}")) for change in changes):
-                return True
-    return False
+                return LastRun.ON_THESE_VERSIONS
+    return result
 
 
 def _root_in(folder: str, original: str) -> str:
@@ -119,12 +127,8 @@ class PrivateCopy:
             ) from error
 
     def changed_files(self) -> list[str]:
-        """The tracked files that were written since `refresh`. Of a copy that is gone, none."""
-        changed: list[str] = []
-        for prefix, tree in self._trees.items():
-            with suppress(CheckoutError, OSError):
-                changed += [prefix + path for path in tree.changed_since_refresh()]
-        return changed
+        """The tracked files that were written since `refresh`. Raises: CheckoutError, OSError."""
+        return [prefix + path for prefix, tree in self._trees.items() for path in tree.changed_since_refresh()]
 
     def has_new_commits(self) -> bool:
         """Has the command committed? The next run discards that."""
@@ -136,11 +140,12 @@ class PrivateCopy:
             original, root = layer.work.tree.root, f"{self.root}/{layer.prefix}".rstrip("/")
             if layer.prefix:
                 mirror.make_directory(mirror.make_parents(self.root, layer.prefix.rstrip("/")))
-            environment = ignored_files.environment(original)
             inner = [other.prefix for other in wanted if other is not layer and other.prefix.startswith(layer.prefix)]
             submodules = [prefix.removeprefix(layer.prefix).rstrip("/") for prefix in inner]
             name = hashlib.sha256(os.fsencode(layer.prefix)).hexdigest()[:16]
             self._trees[layer.prefix] = tree = CopiedTree(layer.work.tree, root, f"{self.state_folder}/{name}")
+            with tree.looking(layer.head):
+                environment = ignored_files.environment(original)
             tree.refresh(layer.head, layer.changes, [*environment.carried, *submodules])
             carrier = Carrier(original, root, environment, self.relocation, self._progress)
             self.warnings += [*carrier.carry(), *self._links_back(tree, layer)]

@@ -1,6 +1,6 @@
 """``synapse-git alone -- true`` in 60,000 files, without and with a real ``node_modules``, which npm fetches.
 
-The figures are processor time, that of the hub included: Git uses several threads, and the hub works for the command.
+Git uses several threads and the hub works for the command, so each has a row of processor time too, the hub's included.
 """
 
 from __future__ import annotations
@@ -9,11 +9,11 @@ import os
 import shutil
 import statistics
 import subprocess
-from collections.abc import Mapping
+import time
 from pathlib import Path
 
-from tests.bench.large import _append, _command, _generated, _start, _text_files
-from tests.bench.measure import Action, Row, hub_processor_s, process
+from tests.bench.large import _append, _command, _generated, _processor_s, _start, _text_files
+from tests.bench.measure import Action, Row, process
 from tests.box import PROGRAMS, Box
 
 ROUNDS = 11
@@ -48,23 +48,20 @@ def _measure(box: Box, root: Path, writer: str, where: str) -> list[Row]:
         "start": [PROGRAMS / "synapse-git", "--version"],
     }
     actions = {name: process(words, box.env, root) for name, words in commands.items()}
-    first_ms = _processor_ms(box, actions["alone"])
-    ms = _medians(box, actions)
-    what = f"`alone -- true` again (the first: {first_ms / 1e3:.1f} s), {where}"
-    baseline = f"two `git status` ({ms['status']:.0f} ms each) plus `--version`"
-    return [Row(f"{what}; baseline: {baseline}", ms["alone"], 2 * ms["status"] + ms["start"], 1.0)]
+    first_s = _timed(box, actions["alone"])["wall"] / 1e3
+    rounds = [{name: _timed(box, action) for name, action in actions.items()} for _ in range(ROUNDS)]
+    measured = []
+    for clock in ("wall", "processor"):
+        ms = {name: statistics.median(taken[name][clock] for taken in rounds) for name in actions}
+        what = f"{clock} time of `alone -- true` again (the first takes {first_s:.1f} s), {where}"
+        baseline = f"two `git status` ({ms['status']:.0f} ms each) plus `--version`"
+        measured.append(Row(f"{what}; baseline: {baseline}", ms["alone"], 2 * ms["status"] + ms["start"], 1.0))
+    return measured
 
 
-def _medians(box: Box, actions: Mapping[str, Action]) -> dict[str, float]:
-    rounds = [{name: _processor_ms(box, action) for name, action in actions.items()} for _ in range(ROUNDS)]
-    return {name: statistics.median(taken[name] for taken in rounds) for name in actions}
-
-
-def _processor_ms(box: Box, action: Action) -> float:
-    def so_far() -> float:
-        times = os.times()
-        return times.children_user + times.children_system + hub_processor_s(box)
-
-    before = so_far()
+def _timed(box: Box, action: Action) -> dict[str, float]:
+    """Milliseconds by each clock."""
+    processor_s, began = _processor_s(box), time.perf_counter()
     action()
-    return (so_far() - before) * 1e3
+    wall_s = time.perf_counter() - began
+    return {"wall": wall_s * 1e3, "processor": (_processor_s(box) - processor_s) * 1e3}

@@ -55,8 +55,25 @@ def test_the_next_run_repairs_the_copy_follows_head_and_keeps_caches(project):
 
     project.run("you", "rm new; git rm -q long.txt; git add other; git commit -qm next")
     assert project.seen(FILES).split() == ["./.gitignore", "./build/out", "./other", "./src/shop.py"]
-    assert project.alone('rm -rf "$PWD"')["status"] == 0
+    removed = project.box.synapse("alone", "sh", "-c", 'rm -rf "$PWD"')
+    assert removed.code == 0 and "cannot be checked for changes" in removed.err
     assert project.seen("cat other") == "1\n"
+
+
+def test_what_happens_to_the_copy_between_runs_is_repaired(project):
+    project.write("you", "new", "1\n")
+    copy = Path(project.alone("true")["copy"])
+    (copy / "long.txt").write_text("by a process that the command left\n")
+    (copy / "src/shop.py").unlink()
+    (copy / "stray").touch()
+    assert project.seen("git status --short") == "?? new\n"
+
+
+def test_a_file_that_a_changed_ignore_rule_no_longer_hides_is_removed(project):
+    project.run("you", "echo '*.out' >>.gitignore")
+    project.alone("touch a.out")
+    project.run("you", "git checkout -q .gitignore; echo '*.bak' >>.gitignore")
+    assert project.seen("git status --short") == " M .gitignore\n"
 
 
 def test_python_does_not_run_the_bytecode_of_an_earlier_version(project):
@@ -124,4 +141,4 @@ def test_commit_says_whether_a_command_has_run_on_its_version(project):
     project.alone("true", "--of", "ana")
     assert "the ones that `alone` ran on" in project.synapse("commit", "-m", "one", "--of", "ana")
     project.edit("ana", "long.txt", "line 4\n", "more by ana\n")
-    assert "never tested" in project.synapse("commit", "-m", "two", "--of", "ana")
+    assert "never tested: edits or commits have changed" in project.synapse("commit", "-m", "two", "--of", "ana")

@@ -1,11 +1,24 @@
-"""Whose changes a command takes when it is given no writer."""
+"""Whose changes a command takes: those of the writers named with ``--of``, or else the caller's."""
 
 from __future__ import annotations
 
+import click
+
 from synapse_git.changes.work import Work, by
 from synapse_git.cli.common import work_access
+from synapse_git.cli.common.command import text
 from synapse_git.cli.common.context import Context
 from synapse_git.history.writers import YOU
+
+writers_option = click.option(
+    "--of",
+    "writers",
+    multiple=True,
+    metavar="WRITER",
+    type=text,
+    shell_complete=work_access.complete_writers,
+    help="An agent's name, or `you`. Repeat it for several. The default is whoever runs the command.",
+)
 
 
 def own_writer(context: Context, work: Work) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from enum import Enum, auto
+from functools import partial
 
 import msgspec
 
@@ -10,7 +11,7 @@ from synapse_git.base import repo_paths
 from synapse_git.history.queries.connection import Connection
 from synapse_git.history.records import FileState
 
-_STATE = msgspec.msgpack.Decoder(FileState)
+_decode_state = partial(msgspec.msgpack.decode, type=FileState)  # a Decoder would be built by every command
 
 
 class FileSet(Enum):
@@ -81,7 +82,7 @@ class FileQueries(Connection):
 
     def _files_where(self, worktree: int, where: str, *values: object) -> dict[str, FileState]:
         rows = self._execute(f"SELECT path, state FROM files WHERE worktree = ? AND {where}", worktree, *values)  # noqa: S608
-        return {repo_paths.from_bytes(path): self.decode(_STATE.decode, state) for path, state in rows}
+        return {repo_paths.from_bytes(path): self.decode(_decode_state, state) for path, state in rows}
 
     def _paths_where(self, worktree: int, where: str, *values: object) -> list[str]:
         rows = self._execute(f"SELECT path FROM files WHERE worktree = ? AND {where}", worktree, *values)  # noqa: S608
