@@ -20,7 +20,7 @@ from synapse_git.cli.common.command import command
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.own_writer import own_writer, writers_option
 from synapse_git.history.writers import YOU
-from synapse_git.isolation import launch, places, private_copy, running
+from synapse_git.isolation import ignored_files, launch, places, private_copy, running
 from synapse_git.isolation.private_copy import Layer, PrivateCopy
 
 _NOT_EXECUTABLE = 126
@@ -50,6 +50,7 @@ def alone(context: Context, words: tuple[str, ...], writers: tuple[str, ...], cl
         raise UsageError("the command is empty")
     here = context.checkout
     root = os.path.realpath(here.root)
+    ignored = ignored_files.start_listing(root)
     with ExitStack() as stack:
         with interruptible(), work_access.open_work(context) as work, ExitStack() as submodules:
             for writer in writers:
@@ -62,7 +63,7 @@ def alone(context: Context, words: tuple[str, ...], writers: tuple[str, ...], cl
             except OSError as error:
                 raise CheckoutError(f"no private copy can be made: {error}. To use another disk, set TMPDIR") from error
             copy = PrivateCopy(folder, root, context.env, output.message)
-            copy.refresh(layers)
+            copy.refresh(layers, ignored)
             prepared = launch.prepare(copy, words, context.directory, context.env)
             notes = [*_notes(context, work, layers, names), *copy.warnings, *prepared.warnings]
         for note in notes:

@@ -41,9 +41,14 @@ class Environment(NamedTuple):
         return [*self.virtualenvs, *self.dependencies, *self.small_files, *self.included]
 
 
-def environment(root: str) -> Environment:
-    """Raises: CheckoutError."""
-    listed = _untracked(root, "--exclude-standard", "--directory")
+def start_listing(root: str) -> git.Question:
+    """Git reads every directory for `environment`, so a caller with other work to do starts that first."""
+    return _untracked(root, "--exclude-standard", "--directory")
+
+
+def environment(root: str, listing: git.Question | None = None) -> Environment:
+    """``listing``: from `start_listing`. Raises: CheckoutError."""
+    listed = _paths(listing or start_listing(root))
     # A virtualenv may ignore itself by a file of its own, and Git then lists what is in it.
     candidates = {*virtualenvs.USUAL_NAMES, *listed, *map(os.path.dirname, listed)} - {""}
     venvs = sorted(path for path in candidates if virtualenvs.is_virtualenv(f"{root}/{path}"))
@@ -56,7 +61,7 @@ def environment(root: str) -> Environment:
     everything = frozenset({*ignored, *venvs})
     whole = {*venvs, *dependencies}
     included = [path for path in _included(root) if is_within(path, everything) and not is_within(path, whole)]
-    small_files = sorted({*_small_files(root, others)}.difference(included))
+    small_files = sorted({*_small_files(root, others)}.difference(included)) if others else []
     return Environment(everything, venvs, dependencies, small_files, included)
 
 
@@ -73,7 +78,8 @@ def is_within(path: str, tops: Container[str]) -> bool:
 
 
 def _included(root: str) -> list[str]:
-    return _untracked(root, f"--exclude-from={INCLUDE_FILE}") if os.path.isfile(f"{root}/{INCLUDE_FILE}") else []
+    has_file = os.path.isfile(f"{root}/{INCLUDE_FILE}")
+    return _paths(_untracked(root, f"--exclude-from={INCLUDE_FILE}")) if has_file else []
 
 
 def _small_files(root: str, ignored: Iterable[str]) -> Iterator[str]:
@@ -106,7 +112,10 @@ def _is_small_file(full: str) -> bool:
     return status.st_size <= _MAX_SMALL_FILE_BYTES and not (status.st_mode & stat.S_IXUSR and b"\0" in start)
 
 
-def _untracked(root: str, *rules: str) -> list[str]:
+def _untracked(root: str, *rules: str) -> git.Question:
     """Those that match the ignore rules which the options ``rules`` name."""
-    listed = git.output(root, "ls-files", "-z", "--others", "--ignored", *rules)
-    return [path.rstrip("/") for path in listed.split("\0")[:-1]]
+    return git.Question(["-C", root, "ls-files", "-z", "--others", "--ignored", *rules], git.scrubbed(os.environ))
+
+
+def _paths(listing: git.Question) -> list[str]:
+    return [path.rstrip("/") for path in os.fsdecode(listing.result()).split("\0")[:-1]]

@@ -23,7 +23,7 @@ from synapse_git.isolation import ignored_files, mirror, own_changes, places, re
 from synapse_git.isolation.copied_tree import CopiedTree
 from synapse_git.isolation.environment import Carrier
 from synapse_git.isolation.own_changes import Change
-from synapse_git.repo import checkout, refs
+from synapse_git.repo import checkout, git, refs
 
 
 class Layer(NamedTuple):
@@ -108,9 +108,14 @@ class PrivateCopy:
         self.virtualenvs: dict[str, str] = {}
         self._progress = progress
         self._trees: dict[str, CopiedTree] = {}
+        self._listings: dict[str, git.Question] = {}
 
-    def refresh(self, wanted: Sequence[Layer]) -> None:
-        """A copy that a command has damaged is made anew. Raises: CheckoutError."""
+    def refresh(self, wanted: Sequence[Layer], ignored: git.Question) -> None:
+        """A copy that a command has damaged is made anew. Raises: CheckoutError.
+
+        ``ignored``: `ignored_files.start_listing` of the original.
+        """
+        self._listings = {self.original: ignored}
         if mirror.is_directory(self.root) and mirror.is_directory(self.state_folder):
             with suppress(CheckoutError, OSError):
                 return self._refresh(wanted)
@@ -145,7 +150,7 @@ class PrivateCopy:
             name = hashlib.sha256(os.fsencode(layer.prefix)).hexdigest()[:16]
             self._trees[layer.prefix] = tree = CopiedTree(layer.work.tree, root, f"{self.state_folder}/{name}")
             with tree.looking(layer.head):
-                environment = ignored_files.environment(original)
+                environment = ignored_files.environment(original, self._listings.pop(original, None))
             tree.refresh(layer.head, layer.changes, [*environment.carried, *submodules])
             carrier = Carrier(original, root, environment, self.relocation, self._progress)
             self.warnings += [*carrier.carry(), *self._links_back(tree, layer)]

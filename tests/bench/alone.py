@@ -16,7 +16,7 @@ from tests.bench.large import _append, _command, _generated, _processor_s, _star
 from tests.bench.measure import Action, Row, process
 from tests.box import PROGRAMS, Box
 
-ROUNDS = 11
+ROUNDS = 21
 FILES = 60_000
 CHANGED = 10
 PACKAGES = ("jest@29", "eslint@9", "typescript@5", "webpack@5")
