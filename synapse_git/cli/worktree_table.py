@@ -81,6 +81,8 @@ def _cells(row: Row, reader: Reader, *, with_files: bool) -> dict[str, str]:
         cells[Column.STATE] = _state(agent)
         cells[Column.UNCOMMITTED] = _uncommitted(agent["work"], with_files=with_files)
         cells[Column.TASK] = texts.said(agent["prompt"], most=None) or _claimed(agent)
+    elif subject := row.worktree.get("subject"):
+        cells[Column.TASK] = f"last commit: {subject}"
     if row.worktree.get("slow"):
         cells[Column.UNCOMMITTED] = "(slow)"
     return cells

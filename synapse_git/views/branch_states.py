@@ -27,7 +27,10 @@ _OPERATIONS = {
 
 
 class BranchState(NamedTuple):
-    """``branch``: '' for a detached HEAD. ``ahead``: its commits that main lacks. ``operation``: such as rebasing."""
+    """``branch``: '' for a detached HEAD. ``ahead``: its commits that main lacks. ``operation``: such as rebasing.
+
+    ``subject``: that of its last commit, if it is ahead.
+    """
 
     branch: str = ""
     head: str = ""
@@ -35,6 +38,7 @@ class BranchState(NamedTuple):
     ahead: int = 0
     operation: str = ""
     landing: Result | None = None
+    subject: str = ""
 
     @property
     def has_landed(self) -> bool:
@@ -46,7 +50,10 @@ class BranchState(NamedTuple):
         return bool(self.landing and self.landing.failure and self.landing.tip == self.head)
 
     def document(self) -> dict[str, Any]:
-        """`{head, main, ahead, operation, landing}`. ``landing``: null, or `{landed, current, into, at, detail}`."""
+        """`{head, main, ahead, operation, subject, landing}`.
+
+        ``landing``: null, or `{landed, current, into, at, detail}`.
+        """
         landing = self.landing and {
             "landed": not self.landing.failure,
             "current": self.landing.tip == self.head,
@@ -55,7 +62,12 @@ class BranchState(NamedTuple):
             "detail": texts.said(self.landing.failure, most=None),
         }
         known = {"head": self.head, "main": self.is_main, "ahead": self.ahead, "operation": self.operation}
-        return known | {"landing": landing}
+        return known | {"subject": texts.said(self.subject), "landing": landing}
+
+
+class _Commit(NamedTuple):
+    parents: list[str]
+    subject: str
 
 
 def read(common_dir: str) -> dict[str, BranchState]:
@@ -70,12 +82,14 @@ def read(common_dir: str) -> dict[str, BranchState]:
     names = {branch.root: name for name, branch in known.items()}
     heads = {root: refs.head(git_dir) for root, git_dir in git_dirs.items()}
     main = _main(first, known)
-    ahead = _commits_ahead(common_dir, {*heads.values()} - {"", main.commit}, main.commit) if main else {}
+    commits = _commits_ahead(common_dir, {*heads.values()} - {"", main.commit}, main.commit) if main else {}
     landings = _last_landings(first)
     states = {}
     for root, git_dir in git_dirs.items():
         name = refs.branch(git_dir) or names.get(root, "")
-        branch = BranchState(name, heads[root], bool(main and name == main.name), ahead.get(heads[root], 0))
+        head, is_main = heads[root], bool(main and name == main.name)
+        subject = commits[head].subject if head in commits else ""
+        branch = BranchState(name, head, is_main, _reachable(head, commits), subject=subject)
         operation = next((word for marker, word in _OPERATIONS.items() if refs.exists(git_dir, marker)), "")
         states[root] = _with_landing(branch._replace(operation=operation), landings.get(name))
     return states
@@ -112,20 +126,24 @@ def _last_landings(first: Checkout) -> dict[str, Result]:
     return landings | {result.branch: result for result in results.read(first.common_dir)}
 
 
-def _commits_ahead(common_dir: str, heads: Collection[str], main: str) -> dict[str, int]:
-    """By head. One Git process lists the commits of all of them."""
+def _commits_ahead(common_dir: str, heads: Collection[str], main: str) -> dict[str, _Commit]:
+    """By id. One Git process lists those of all heads."""
     if not heads:
         return {}
-    listed = git.output(common_dir, "rev-list", "--parents", "--ignore-missing", *heads, f"^{main}", "--")
-    parents = {commit: rest for commit, *rest in map(str.split, listed.splitlines())}
-    return {head: _reachable(head, parents) for head in heads}
+    options = "--no-commit-header", "--format=%H %P%x00%s", "--ignore-missing"
+    commits = {}
+    for line in filter(None, git.output(common_dir, "rev-list", *options, *heads, f"^{main}", "--").split("\n")):
+        ids, _, subject = line.partition("\0")
+        commit, *parents = ids.split()
+        commits[commit] = _Commit(parents, subject)
+    return commits
 
 
-def _reachable(head: str, parents: Mapping[str, list[str]]) -> int:
+def _reachable(head: str, commits: Mapping[str, _Commit]) -> int:
     seen, waiting = set[str](), [head]
     while waiting:
         commit = waiting.pop()
-        if commit in parents and commit not in seen:
+        if commit in commits and commit not in seen:
             seen.add(commit)
-            waiting += parents[commit]
+            waiting += commits[commit].parents
     return len(seen)

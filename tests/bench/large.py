@@ -77,20 +77,22 @@ def _calls(box: Box, root: Path, size: str) -> list[Row]:
     status = process(["git", "status"], box.env, root)
     actions = {"status": status, "unknown": lambda: _command(agent, "make"), "edit": edit}
     taken = medians(actions, ROUNDS, dict.fromkeys(actions, lambda: time.sleep(0.3)))
-    other = SimulatedAgent.started(box, root, route=_TimedHooks)
-    with other.calling("Bash", command=_LONG_SCRIPT):
-        beside = medians({"status": status, "edit": edit}, ROUNDS, dict.fromkeys(actions, lambda: time.sleep(0.3)))
     _command(agent, "make format", lambda: [_append(root, path) for path in edited[:FORMATTED]])
     box.done("git", "-c", f"core.hooksPath={os.devnull}", "commit", "-qm", "by the person", own, cwd=root)
     time.sleep(_SETTLE_S)
     later = medians({"status": status, "ls": lambda: _command(agent, "ls")}, ROUNDS)
+    memory = _hub(box).memory_info().rss / _MB
+    other = SimulatedAgent.started(box, root, route=_TimedHooks)
+    with other.calling("Bash", command=_LONG_SCRIPT):
+        beside = medians({"status": status, "edit": edit}, ROUNDS, dict.fromkeys(actions, lambda: time.sleep(0.3)))
     _require_claims(box, root)
     return [
         Row(f"hooks around an unknown command, {size}", taken["unknown"] * 1e3, taken["status"] * 1e3, 0.15),
         Row(f"hooks around an edit, {size}", taken["edit"] * 1e3, taken["status"] * 1e3, 0.15),
         Row(f"hooks around `ls` after a formatter, {size}", later["ls"] * 1e3, later["status"] * 1e3, 0.1),
+        Row(f"memory of the hub then, {size}; limit", memory, 150, 1.0, "MB"),
         Row(f"hooks around an edit beside a 5 MB command, {size}", beside["edit"] * 1e3, beside["status"] * 1e3, 0.15),
-        Row(f"memory of the hub then, {size}; limit", _hub(box).memory_info().rss / _MB, 150, 1.0, "MB"),
+        Row(f"memory of the hub after that command, {size}; limit", _hub(box).memory_info().rss / _MB, 150, 1.0, "MB"),
     ]
 
 

@@ -15,7 +15,7 @@ from tests.simulated_agent.routes import OwnProcess
 
 ENTRIES = 100_000
 GOAL = 2.0
-ROUNDS = 15
+ROUNDS = 41
 TURNS = 20
 FILES_IN_A_TURN = 3
 LINES = 300

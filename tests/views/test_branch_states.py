@@ -37,6 +37,13 @@ def test_commits_ahead_are_what_git_counts_in_a_tangled_history(box):
     assert len(states) == 6 and max(counted.values()) > 2
 
 
+def test_a_branch_that_its_agent_has_left_is_described_by_its_last_commit(box, repo):
+    box.done("git", "worktree", "add", "-q", "-b", "cart", "../cart")
+    box.done("git", "commit", "-q", "--allow-empty", "-m", "Add \x1b[2J\x0bcarts\n\nWhy", cwd=repo.parent / "cart")
+    (row,) = [line for line in box.done("synapse-git", "status").split("\n") if line.startswith("cart")]
+    assert "1 ahead  last commit: Add " in row and row.endswith("carts") and row.isprintable()
+
+
 def test_a_landing_is_told_for_as_long_as_it_says_something_about_the_branch(box):
     root = box.init()
     common_dir = f"{root}/.git"
