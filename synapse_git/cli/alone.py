@@ -50,8 +50,9 @@ def alone(context: Context, words: tuple[str, ...], writers: tuple[str, ...], cl
         raise UsageError("the command is empty")
     here = context.checkout
     root = os.path.realpath(here.root)
-    ignored = ignored_files.start_listing(root)
     with ExitStack() as stack:
+        ignored = ignored_files.start_listing(root)
+        stack.callback(ignored.cancel)
         with interruptible(), work_access.open_work(context) as work, ExitStack() as submodules:
             for writer in writers:
                 work_access.check_known(context, work, writer)

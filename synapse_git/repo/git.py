@@ -149,6 +149,11 @@ class Question:
             raise GitFailed(f"{self._name()} failed: {errors.removeprefix('fatal: ') or f'exit status {status}'}")
         return printed
 
+    def cancel(self) -> None:
+        """End it, unless it was finished."""
+        if self._child.returncode is None:
+            self._kill()
+
     def _kill(self) -> None:
         """Close the pipes instead of draining them: a child of Git may hold them open."""
         self._child.kill()

@@ -22,7 +22,7 @@ def test_status_has_a_row_for_each_worktree_the_most_urgent_first(day):
     text = as_person(day, "synapse-git status")
     assert [" ".join(line.split()) for line in text.splitlines()[1:6]] == [
         "shop-search search claude-2 idle 1 ahead, did not land Add a product search",
-        "own own 1 ahead",
+        "own own 1 ahead last commit: Mine",
         "shop-coupons coupons claude-1 working +12 -1 1 ahead Add coupons to the…",
         "shop (here) main",
         "shop-invoices invoices claude-3 idle landed Print invoices as t…",
