@@ -28,7 +28,7 @@ from synapse_git.changes.undo_steps import Left, Plan, Step
 from synapse_git.changes.undo_turns import ChosenTurns
 from synapse_git.changes.unstaging import Unstaging
 from synapse_git.changes.work import Blob, FileWork, Work, by, names_of
-from synapse_git.history import line_owners, replacing, safe_copies
+from synapse_git.history import line_owners, relabel, replacing, safe_copies
 from synapse_git.history.file_owners import Ownership
 from synapse_git.history.git_objects import GITLINK, TreeEntry
 from synapse_git.history.reading import Reading, has_content
@@ -413,5 +413,8 @@ def _set_owners(work: Work, step: Step) -> None:
     file = work.file(step.path)
     if file and step.owned:
         lines = step.owned.lines
-        if lines is None or b"".join(line_owners.current(lines)) == file.content:
+        if lines is None and file.is_filtered and len(step.owned.whole) == 1:  # this keeps the counts of its lines
+            (owner,) = step.owned.whole
+            relabel.files(work.store, work.worktree, [step.path], lambda _: owner)
+        elif lines is None or b"".join(line_owners.current(lines)) == file.content:
             work.store.put_file(work.worktree, step.path, replace(file.state, ownership=Ownership.of(step.owned)))

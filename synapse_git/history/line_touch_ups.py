@@ -110,9 +110,9 @@ def _swaps(old: bytes, new: bytes) -> list[Swap]:
 
 def _are_renames(old: bytes, changed: Sequence[Swap], repeated: Collection[Swap]) -> bool:
     """One swap needs no evidence, unless it replaces the only word of a line of prose. Each further one does."""
-    doubtful = [
-        swap for swap in changed if not (swap in repeated or is_keyword_swap(swap) or all(map(_COMPOUND.search, swap)))
-    ]
+    doubtful = [swap for swap in changed if not (swap in repeated or is_keyword_swap(swap))]
+    if not _NAME.fullmatch(old.strip()):  # a name alone, as in requirements.txt, is an entry of a list
+        doubtful = [swap for swap in doubtful if not all(map(_COMPOUND.search, swap))]
     if len(doubtful) == 1:
         return len(_NAME.findall(old)) > 1 or bool(_CODE.search(old))
     return not doubtful

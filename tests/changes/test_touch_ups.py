@@ -28,6 +28,8 @@ from tests.changes.recorded import Recorded
         ("verify = True", "verify = False", False),
         ("print(total)", "return total", False),
         ("- login", "- logout", False),
+        ("typing_extensions", "typing_inspect", False),
+        ("    max_size: 3", "    size_limit: 3", True),
     ],
 )
 def test_a_touch_up_changes_only_layout_or_names(old, new, expected):

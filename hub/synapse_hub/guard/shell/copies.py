@@ -71,6 +71,8 @@ def link(words: list[Word], directory: str, disk: Disk) -> Iterator[FileChange]:
             if given.has("s", "symbolic") and pair.target and pair.word:
                 leads_to = pair.source if given.has("r", "relative") else pair.word
                 disk.add_link(pair.target, joined(os.path.dirname(pair.target), leads_to))
+            elif pair.target and pair.source and pair.source != pair.target:  # a write goes through a hard link too
+                disk.add_link(pair.target, pair.source)
 
 
 def rsync(words: list[Word], directory: str, disk: Disk) -> Iterator[FileChange]:

@@ -161,7 +161,10 @@ def test_head_is_not_moved_under_others(box: Box, repo: Path, command: str) -> N
     refused = two.dry_run(command)
     found = refused.reason
     assert refused.decision == "deny"
-    assert "git worktree add" in found or "core.hooksPath" in found or "would change a commit of" in found
+    if command in ("git switch -c new", "git checkout -b new"):
+        assert "synapse-git split new" in found
+    else:
+        assert "git worktree add" in found or "core.hooksPath" in found or "would change a commit of" in found
     assert one.run("git commit -qm done src/a.py").ok
     assert two.dry_run("git switch side").reason == FREE
 

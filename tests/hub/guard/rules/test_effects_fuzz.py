@@ -193,6 +193,7 @@ def test_the_effects_of_one_command_cover_what_it_destroys(template, line):
 
 @settings(max_examples=scale.times(60, 1500), derandomize=True)
 @given(line=st.recursive(simple, combined, max_leaves=4))
+@example(line="ln -f new a; echo x > a")
 def test_the_effects_of_a_line_cover_what_it_destroys(template, line):
     check(template, line)
 

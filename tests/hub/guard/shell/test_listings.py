@@ -118,10 +118,14 @@ def expression(chance, depth=0):
 
 
 def test_regular_expressions_match_as_in_grep_and_sed(top):
-    chance = random.Random(1)
+    chance, too_slow = random.Random(1), 0
     for _ in range(scale.times(40, 2000)):
         lines = " ".join("".join(chance.choices("aabbc.1", k=chance.randint(1, 6))) for _ in range(12))
         pattern = chance.choice(["", "", "^"]) + expression(chance) + chance.choice(["", "", "$"])
         for command in (f"grep -E {shlex.quote(pattern)}", f"sed -E {shlex.quote(f's/{pattern}/-/g')}"):
             source = f"printf '%s\\n' {lines} | {command}"
-            assert foreseen(source, top) == printed(source, top), source
+            # The C library needs hours for a few of these patterns.
+            expected = printed(f'ulimit -t 10; {source}; [ $? -lt 128 ] || echo "too slow"', top)
+            too_slow += expected == "too slow"
+            assert expected in (foreseen(source, top), "too slow"), source
+    assert too_slow < 5
