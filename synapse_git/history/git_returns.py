@@ -111,7 +111,7 @@ class GitReturns:
         added, removed = _fresh(draft)
         for stash in self._stashes.recent():
             base, stashed = objects.entry(stash.commit.parent, draft.path), stash.commit.entry(objects, draft.path)
-            if base == stashed:
+            if stashed in (base, draft.reading.base):  # it never changed the file, or that is committed
                 continue
             is_whole = not draft.reading.old and _is_version(draft, stashed)
             change = _hunk(NOBODY, added, removed) if is_whole else self._change(base, stashed)
@@ -199,9 +199,12 @@ def _hunk(owners: Writers, added: Counter[bytes], removed: Counter[bytes], *, is
 
 
 def _contains(added: Counter[bytes], removed: Counter[bytes], change: Undone) -> bool:
-    """In a conflict the removed lines may stay."""
-    lines, side = (change.added, added) if any(map(is_significant, change.added)) else (change.removed, removed)
-    return all(side[text] for text in lines if is_significant(text))
+    """In a conflict the removed lines may stay. A line that has only got another layout has not come back."""
+    lines, opposite_lines, side, opposite = change.added, change.removed, added, removed
+    if not any(map(is_significant, lines)):
+        lines, opposite_lines, side, opposite = change.removed, change.added, removed, added
+    net = side - (opposite - Counter(opposite_lines))
+    return all(net[text] for text in lines if is_significant(text))
 
 
 def _is_about_whole_file(hunk: Undone) -> bool:

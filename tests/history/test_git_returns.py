@@ -117,6 +117,20 @@ def test_a_pop_onto_other_work_and_before_an_edit_gives_only_the_stashed_lines_a
     assert here.driver.store.entries()[0].entry.writer.how == "git"
 
 
+@pytest.mark.parametrize(
+    "stashed_and_committed",
+    [
+        "printf 'one more\\ntwo more\\n' >>a; git stash -q; git stash apply -q; echo later >>a",
+        "sed -i.bak 's/^/ /' a; rm a.bak; git stash -q; git stash apply -q",
+    ],
+)
+def test_reformatting_committed_lines_that_an_old_stash_entry_has_too_is_the_agents_work(here, stashed_and_committed):
+    here.by_person(f"{stashed_and_committed}; git commit -qam mine")
+    begin_call(here)
+    here.by("ana", "sed -i.bak 's/^/    /' a; rm a.bak")
+    assert here.owners("a") == ["ana"]
+
+
 def test_what_a_call_writes_stashes_and_pops_is_its_own(here):
     begin_call(here)
     here.by("ana", "echo ana >>a; git stash -q")
