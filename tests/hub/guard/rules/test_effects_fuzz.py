@@ -68,6 +68,12 @@ def work_in_files(top):
     return found.keys()
 
 
+def work_in_main(top):
+    """The same for the work that the line has committed there. A switch of the branch does not destroy it."""
+    rows = run(top, "git", "grep", "-z", "^work in", "main").stdout.splitlines()
+    return {(line, f"{top}/{name.removeprefix('main:')}") for name, line in (row.split("\0") for row in rows)}
+
+
 def doomed_by(top, step, effect):
     """The files and directories that an effect says it may destroy. Git is asked what its pathspecs mean."""
     directory = step.directory
@@ -108,7 +114,7 @@ def check(template, line):
         doomed = [path for step, effect in found for path in doomed_by(top, step, effect)]
         before = work_in_files(top)
         ended = run(top, "bash", "-c", line)
-        destroyed = {path for _, path in before - work_in_files(top)}
+        destroyed = {path for _, path in before - work_in_files(top) - work_in_main(top)}
         kept = run(top, "git", "log", "--all", "--format=%s").stdout.splitlines()
     kinds = {type(effect) for _, effect in found}
     if ended.stderr and "&& cd" in line:
@@ -194,6 +200,7 @@ def test_the_effects_of_one_command_cover_what_it_destroys(template, line):
 @settings(max_examples=scale.times(60, 1500), derandomize=True)
 @given(line=st.recursive(simple, combined, max_leaves=4))
 @example(line="ln -f new a; echo x > a")
+@example(line="git commit -qam x; git checkout topic")
 def test_the_effects_of_a_line_cover_what_it_destroys(template, line):
     check(template, line)
 
