@@ -76,9 +76,10 @@ class ClaimPassing:
         keys = {event.key for event in events if isinstance(event, ClaimReleased | LeaseExpired)}
         keys |= {event.claim.key for event in events if isinstance(event, ClaimGranted)}
         for key in keys:
-            old, new = before.claims.get(key), self._state.live(key, self._hub.now())
+            old = before.claims.get(key)
             if not old or not old.task_id.startswith(AUTOMATIC):
                 continue
+            new = self._state.live(key, self._hub.now())
             if paths := {*old.scope()}.difference(new.scope() if new else ()):
                 self._ended.append(_Ended(old, [*paths], time.time()))
                 in_thread(self.catch_up)
