@@ -33,8 +33,8 @@ IS_AUTHORSHIP = "kind IN ('commit', 'stash', 'rebase')"
 AUTHOR = "CASE WHEN json_valid(CAST(value AS TEXT)) THEN json_extract(CAST(value AS TEXT), '$.agent') END"
 # An entry's reason has no column. These are the MessagePack bytes of the key "reason" and the value `attribution.EDIT`.
 IS_REMOVAL_WITHOUT_EDIT_TOOL = "status != '' AND instr(entry, x'a6726561736f6ea7616e2065646974') = 0"
-# Nor has its writer, which precedes all other writers in an entry. After the MessagePack key "agents" come a byte for
-# the length of the list, a byte for the length of the first name, and that name.
+# An entry's writer has no column either. It is encoded before any other writer. After the MessagePack key "agents"
+# come a byte for the length of the list, a byte for the length of the first name, and that name.
 _AGENTS_AT = "instr(entry, x'a66167656e7473')"
 _NAME_BYTES = f"instr(x'{bytes(range(0xA1, 0xC0)).hex()}', substr(entry, {_AGENTS_AT} + 8, 1))"
 _NAME = f"(CAST(substr(entry, {_AGENTS_AT} + 9, {_NAME_BYTES}) AS TEXT) || '/')"

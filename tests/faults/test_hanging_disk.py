@@ -14,7 +14,10 @@ from synapse_git.base.errors import SynapseError
 from synapse_git.client import hook_protocol, hub_client
 from synapse_git.client.hub_client import Line
 from tests.box import Box
+from tests.faults.scale import long_only
 from tests.hooking import allowed, claim, refused
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import InstalledHooks
 from tests.stopwatch import Stopwatch
 from tests.waiting import until
 
@@ -79,6 +82,17 @@ def test_a_disk_that_hangs_stops_the_hub_for_nobody_else(repo: Path, box: Box) -
         os.close(answer)
     box.done("synapse-git", "hub", "stop")
     assert "hub ended" in (box.state / "hub.log").read_text()  # and was not killed
+
+
+@long_only
+def test_an_agent_whose_check_hangs_is_told_so_before_it_gives_up(repo: Path, box: Box) -> None:
+    box.done("synapse-git", "agents", "install", "claude", "--user")
+    agent = SimulatedAgent.started(box, route=InstalledHooks)
+    box.done("git", "switch", "-qc", "moved")
+    _hang(repo)
+    began = time.monotonic()
+    assert "the check took more than" in agent.begin_command("git reset --hard").refusal
+    assert time.monotonic() - began < 10
 
 
 def _post(address: str, question: bytes) -> bool:
