@@ -44,15 +44,18 @@ def _commit(box: Box, path: str = "src/a.py", **env: str) -> Result:
 
 
 def _left_by_hooks(box: Box) -> list[str]:
-    """What still runs with an open file where hooks meet the hub, the hub and the test aside."""
-    found, ours = [], (box.hub_pid(), os.getpid())
+    """What still runs with an open file where hooks meet the hub, the hub and the test aside.
+
+    Between fork and exec, a child of the hub has the hub's files too. The hub starts Git after each commit.
+    """
+    found, hub = [], box.hub_pid()
     for process in Path("/proc").glob("[0-9]*"):
-        try:
+        pid = int(process.name)
+        with suppress(OSError, psutil.NoSuchProcess):
             files = [os.readlink(file) for file in (process / "fd").iterdir()]
-            if any(file.startswith(f"{box.state}/pipes") for file in files) and int(process.name) not in ours:
+            is_at_pipes = any(file.startswith(f"{box.state}/pipes") for file in files)
+            if is_at_pipes and pid not in (hub, os.getpid()) and psutil.Process(pid).ppid() != hub:
                 found.append((process / "cmdline").read_text())
-        except OSError:
-            continue
     return found
 
 
