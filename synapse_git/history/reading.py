@@ -32,6 +32,8 @@ _SAMPLED_ABOVE_BYTES = 64 << 10
 # A binary counts as changing all the time after this many copies in quick succession. Fewer may be a person's saves.
 _SAMPLED_FROM_STREAK = 10
 _READ_ATTEMPTS = 3
+# Room for a file that grows while it is read. A buffer for the largest file would cost more than the read.
+_READ_AHEAD_BYTES = 1 << 16
 
 
 @dataclass(slots=True)
@@ -313,7 +315,7 @@ def _read_regular(one: Reading, full: str) -> None:
             one.stamp = _stamp(found)
             one.changed_at = found.st_ctime
             file.seek(0)
-            one.raw = file.read(HISTORY_MAX_FILE_BYTES)
+            one.raw = file.read(min(found.st_size + _READ_AHEAD_BYTES, HISTORY_MAX_FILE_BYTES))
             if os.fstat(file.fileno()).st_ctime_ns == found.st_ctime_ns:
                 return
 

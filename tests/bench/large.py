@@ -17,7 +17,7 @@ from pathlib import Path
 import psutil
 
 from synapse_hooks.agents import coding_agents
-from tests.bench.measure import Row, hub_processor_s, medians, process, report
+from tests.bench.measure import Row, Stopwatch, hub_processor_s, medians, process, report
 from tests.box import Box, Result
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import Route
@@ -29,10 +29,14 @@ WORKTREES = 30
 IDLE_S = 20.0
 # Longer than the hub takes to record a change between calls, and to follow a commit.
 _SETTLE_S = 0.8
+# After this long the processor's caches are cold, as they are when a model has been thinking.
+_PAUSE_S = 0.3
 _MB = 1e6
 _LONG_SCRIPT = (
     "python3 - <<'PY'\n" + "".join(f"write(row_{number:06}, 'some text')\n" for number in range(162_000)) + "PY"
 )
+# Counts only hooks and `git status`. Writing the payloads and the edit itself would add a tenth to the hooks.
+_stopwatch = Stopwatch()
 
 
 class _TimedHooks(Route):
@@ -40,7 +44,8 @@ class _TimedHooks(Route):
 
     def fire(self, event: str, raw: bytes, tool: str, env: dict[str, str]) -> list[Result]:
         given = self._box.write("payload.json", raw.decode(), cwd=self._box.home)
-        process(["sh", "-c", coding_agents.command("claude", event)], self._box.env, self._cwd, stdin=given)()
+        hook = process(["sh", "-c", coding_agents.command("claude", event)], self._box.env, self._cwd, stdin=given)
+        _stopwatch.timing(hook)()
         return []
 
 
@@ -74,25 +79,42 @@ def _calls(box: Box, root: Path, size: str) -> list[Row]:
         edited.append(next(paths))
         _edit(agent, edited[-1])
 
-    status = process(["git", "status"], box.env, root)
-    actions = {"status": status, "unknown": lambda: _command(agent, "make"), "edit": edit}
-    taken = medians(actions, ROUNDS, dict.fromkeys(actions, lambda: time.sleep(0.3)))
+    status = _stopwatch.timing(process(["git", "status"], box.env, root))
+    edits = {"status": status, "edit": edit}
+    actions = edits | {"unknown": lambda: _command(agent, "make")}
+    pauses = dict.fromkeys(actions, lambda: time.sleep(_PAUSE_S))
+    cold = medians(actions, ROUNDS, pauses, _stopwatch)
+    warm = medians(actions, ROUNDS, clock=_stopwatch)
     _command(agent, "make format", lambda: [_append(root, path) for path in edited[:FORMATTED]])
     box.done("git", "-c", f"core.hooksPath={os.devnull}", "commit", "-qm", "by the person", own, cwd=root)
     time.sleep(_SETTLE_S)
-    later = medians({"status": status, "ls": lambda: _command(agent, "ls")}, ROUNDS)
+    later = medians({"status": status, "ls": lambda: _command(agent, "ls")}, ROUNDS, clock=_stopwatch)
     memory = _hub(box).memory_info().rss / _MB
     other = SimulatedAgent.started(box, root, route=_TimedHooks)
     with other.calling("Bash", command=_LONG_SCRIPT):
-        beside = medians({"status": status, "edit": edit}, ROUNDS, dict.fromkeys(actions, lambda: time.sleep(0.3)))
+        cold_beside = medians(edits, ROUNDS, pauses, _stopwatch)
+        warm_beside = medians(edits, ROUNDS, clock=_stopwatch)
     _require_claims(box, root)
+
+    def row(what: str, seconds: dict[str, float], action: str, goal: float = 0.15) -> Row:
+        return Row(f"hooks around {what}, {size}", seconds[action] * 1e3, seconds["status"] * 1e3, goal)
+
     return [
-        Row(f"hooks around an unknown command, {size}", taken["unknown"] * 1e3, taken["status"] * 1e3, 0.15),
-        Row(f"hooks around an edit, {size}", taken["edit"] * 1e3, taken["status"] * 1e3, 0.15),
-        Row(f"hooks around `ls` after a formatter, {size}", later["ls"] * 1e3, later["status"] * 1e3, 0.1),
-        Row(f"memory of the hub then, {size}; limit", memory, 150, 1.0, "MB"),
-        Row(f"hooks around an edit beside a 5 MB command, {size}", beside["edit"] * 1e3, beside["status"] * 1e3, 0.15),
-        Row(f"memory of the hub after that command, {size}; limit", _hub(box).memory_info().rss / _MB, 150, 1.0, "MB"),
+        row("an unknown command", warm, "unknown"),
+        row("an edit", warm, "edit"),
+        row("`ls` after a formatter", later, "ls", 0.1),
+        row("an edit beside a 5 MB command", warm_beside, "edit"),
+        row("an unknown command after a pause", cold, "unknown"),
+        row("an edit after a pause", cold, "edit"),
+        row("an edit after a pause, beside a 5 MB command", cold_beside, "edit"),
+        Row(f"memory of the hub after the formatter, {size}; limit", memory, 150, 1.0, "MB"),
+        Row(
+            f"memory of the hub after the 5 MB command, {size}; limit",
+            _hub(box).memory_info().rss / _MB,
+            150,
+            1.0,
+            "MB",
+        ),
     ]
 
 

@@ -16,6 +16,7 @@ import psutil
 from tests.box import Box
 
 Action = Callable[[], object]
+Clock = Callable[[], float]
 
 
 class Row(NamedTuple):
@@ -37,13 +38,39 @@ class Row(NamedTuple):
         return self.ratio >= self.goal if self.at_least else self.ratio <= self.goal
 
 
-def medians(actions: Mapping[str, Action], rounds: int, before: Mapping[str, Action] | None = None) -> dict[str, float]:
+class Stopwatch:
+    """A clock that runs only during the actions that it has wrapped."""
+
+    def __init__(self) -> None:
+        self._seconds = 0.0
+
+    def __call__(self) -> float:
+        return self._seconds
+
+    def timing(self, action: Action) -> Action:
+        def run() -> None:
+            start = time.perf_counter()
+            action()
+            self._seconds += time.perf_counter() - start
+
+        return run
+
+
+def medians(
+    actions: Mapping[str, Action],
+    rounds: int,
+    before: Mapping[str, Action] | None = None,
+    clock: Clock = time.perf_counter,
+) -> dict[str, float]:
     """The median of what `turns` measured of each action, in seconds."""
-    return {name: statistics.median(seconds) for name, seconds in turns(actions, rounds, before).items()}
+    return {name: statistics.median(seconds) for name, seconds in turns(actions, rounds, before, clock).items()}
 
 
 def turns(
-    actions: Mapping[str, Action], rounds: int, before: Mapping[str, Action] | None = None
+    actions: Mapping[str, Action],
+    rounds: int,
+    before: Mapping[str, Action] | None = None,
+    clock: Clock = time.perf_counter,
 ) -> dict[str, list[float]]:
     """Seconds that each action took in each of ``rounds``; ``before`` prepares it and is not timed.
 
@@ -57,10 +84,10 @@ def turns(
             for name in names[turn % len(names) :] + names[: turn % len(names)]:
                 if before and name in before:
                     before[name]()
-                start = time.perf_counter()
+                start = clock()
                 actions[name]()
                 if turn:  # the first round warms up
-                    taken[name].append(time.perf_counter() - start)
+                    taken[name].append(clock() - start)
     finally:
         gc.enable()
     return taken

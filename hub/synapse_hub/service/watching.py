@@ -35,6 +35,7 @@ async def keep_watching(services: Services, histories: Histories, watcher: Watch
             continue
         looked_at = time.monotonic()
         while True:
+            await asyncio.sleep(_HOOK_S)
             roots = {
                 worktree: os.fsdecode(to_bytes(from_wire(entry.root)))
                 for worktree, entry in sorted(services.hub.state.worktrees.items())
@@ -49,7 +50,6 @@ async def keep_watching(services: Services, histories: Histories, watcher: Watch
                 one = histories.watching(root)
                 services.checkouts.say(worktree, _state(one, histories.failures.get(root, ""), services.hub.now()))
                 wanted[worktree] = services.hub.state.worktrees[worktree].root, one.version if one else 0
-            await asyncio.sleep(_HOOK_S)
             await asyncio.to_thread(watcher.keep, wanted, conflicts_likely=_conflicts_likely(services, wanted))
             await asyncio.sleep(_REST_S)
             if not wanted or watcher.settled(wanted):

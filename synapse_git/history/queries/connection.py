@@ -76,11 +76,14 @@ class Connection:
 
     def _execute(self, statement: str, *values: object) -> list[Any]:
         """Run one statement, and return its rows."""
-        with self._lock, self._errors():
-            if self._db.in_transaction or statement.startswith("SELECT"):
-                return self._db.execute(statement, values).fetchall()
-            with self._writing():
-                return self._db.execute(statement, values).fetchall()
+        with self._lock:
+            try:  # not `_errors`: a context manager costs as much as a small query
+                if self._db.in_transaction or statement.startswith("SELECT"):
+                    return self._db.execute(statement, values).fetchall()
+                with self._writing():
+                    return self._db.execute(statement, values).fetchall()
+            except (sqlite3.Error, OSError) as error:
+                raise self._explained(error) from error
 
     def decode(self, decoder: Callable[[_Raw], _Value], raw: _Raw) -> _Value:
         """A stored value. SQLite has no checksums, so damage may show only here."""
@@ -109,9 +112,12 @@ class Connection:
         try:
             yield
         except (sqlite3.Error, OSError) as error:
-            if damage.is_damage(error):
-                raise self._damaged(str(error)) from error
-            raise HistoryError(f"the edit history in {self.folder} cannot be used: {error}") from error
+            raise self._explained(error) from error
+
+    def _explained(self, error: sqlite3.Error | OSError) -> HistoryError:
+        if damage.is_damage(error):
+            return self._damaged(str(error))
+        return HistoryError(f"the edit history in {self.folder} cannot be used: {error}")
 
     def _damaged(self, symptom: str) -> HistoryError:
         """Set the history aside, unless another connection has done so. Returns the error to raise."""

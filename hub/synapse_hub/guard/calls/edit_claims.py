@@ -8,7 +8,7 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 
 from synapse_git.agents import agent_names
-from synapse_git.base import files, repo_paths
+from synapse_git.base import files
 from synapse_git.base.errors import SynapseError
 from synapse_git.history.sharing import Shared
 from synapse_git.repo.checkout import Checkout
@@ -125,5 +125,4 @@ class EditClaims:
         return agent in certain_agents(state.ownership.owners)
 
     def _holds(self, agent: str, place: Located) -> bool:
-        own = (claim for claim in self._ends.automatic(place.here) if claim.owner == agent)
-        return any(repo_paths.covers(held, path) for claim in own for held in claim.scope() for path in place.paths)
+        return any(self._ends.has_automatic(agent, place.here, path) for path in place.paths)

@@ -12,6 +12,7 @@ from synapse_git.repo import git, guard_settings
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
 from synapse_hub.checkouts.changed_paths import in_tree
+from synapse_hub.core import path_index
 from synapse_hub.core.claim import Claim, tree_key
 from synapse_hub.core.commands import EndFinished
 from synapse_hub.guard.claims.claim_passing import ClaimPassing
@@ -34,6 +35,13 @@ class ClaimEnds:
     def automatic(self, here: Checkout) -> list[Claim]:
         """The claims that edits have taken in ``here``."""
         return [claim for claim in self._services.hub.claims_in(here.tree()) if claim.task_id.startswith(AUTOMATIC)]
+
+    def has_automatic(self, agent: str, here: Checkout, path: str) -> bool:
+        """Does one of those that ``agent`` holds cover ``path``?"""
+        state, now = self._services.hub.state, self._services.hub.now()
+        covering, _ = path_index.find(state.tree(tree_key("", here.tree())), path)
+        claims = filter(None, (state.live(key, now) for key in covering))
+        return any(claim.owner == agent and claim.task_id.startswith(AUTOMATIC) for claim in claims)
 
     def survey_commit(
         self, here: Checkout, occasion: Occasion, author: Author | None, files: Collection[str]
