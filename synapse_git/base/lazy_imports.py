@@ -17,13 +17,14 @@ DEFERRED = (
     *("array", "inspect", "platform", "shutil", "tempfile", "textwrap", "typing_extensions"),
     *("msgspec.inspect", "msgspec.toml", "msgspec.yaml"),
     *("synapse_git.agents.running_calls", "synapse_git.agents.unchecked_calls"),
-    *("synapse_git.base.durations", "synapse_git.base.processes"),
+    *("synapse_git.base.durations", "synapse_git.base.processes", "synapse_git.base.read_access"),
     *("synapse_git.base.trusted_programs", "synapse_git.base.watchdog"),
     *("synapse_git.changes.index_lock", "synapse_git.changes.renames", "synapse_git.changes.turn_review"),
     *("synapse_git.changes.json_commas", "synapse_git.changes.separation", "synapse_git.changes.whereabouts"),
     *("synapse_git.cli.common.path_display", "synapse_git.history.damage", "synapse_git.history.line_order"),
     *("synapse_git.history.moved_repository", "synapse_git.history.turns"),
     *("synapse_git.repo.git_confinement", "synapse_git.repo.guard_settings", "synapse_git.repo.refs"),
+    "synapse_git.repo.uncommitted",
 )
 
 _removal = Lock()

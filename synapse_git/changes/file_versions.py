@@ -118,8 +118,20 @@ class FileVersions:
             self._loaded[version] = None if content is None else Blob(version.mode, content)
         return self._loaded[version]
 
+    def preload(self, versions: Iterable[Version]) -> None:
+        """Makes `load` quicker for many versions."""
+        wanted = {one for one in versions if one.in_git and self._may_be_kept(one) and one not in self._loaded}
+        contents = self._tree.objects.read_all({one.blob for one in wanted}, self._max_bytes)
+        for one in wanted:
+            content = contents[one.blob]
+            self._loaded[one] = None if content is None else Blob(one.mode, content)
+
+    def _may_be_kept(self, version: Version) -> bool:
+        is_too_large = version.size > self._max_bytes
+        return bool(version.blob) and not (version.outdated or is_too_large or version.mode == GITLINK)
+
     def _content(self, version: Version) -> bytes | None:
-        if not version.blob or version.outdated or version.size > self._max_bytes or version.mode == GITLINK:
+        if not self._may_be_kept(version):
             return None
         if version.in_git:
             return self._tree.objects.read(version.blob, self._max_bytes)

@@ -5,12 +5,13 @@ A hundred loose objects take as many files and directories, which costs more tha
 
 from __future__ import annotations
 
-import hashlib
 import os
 import struct
 import zlib
 from itertools import accumulate
 from typing import Literal
+
+from synapse_git.base import digests
 
 Kind = Literal["tree", "blob"]
 
@@ -26,13 +27,15 @@ class Pack:
     def __init__(self, algorithm: str) -> None:
         self._algorithm = algorithm
         self._entries: dict[bytes, bytes] = {}
+        self._ids: dict[tuple[Kind, bytes], str] = {}
 
     def add(self, kind: Kind, content: bytes) -> str:
         """Returns the object's id."""
-        object_id = self._digest(b"%s %d\0%s" % (kind.encode(), len(content), content))
-        if object_id not in self._entries:
+        if (kind, content) not in self._ids:  # in a series of changes, each version is on two sides
+            object_id = self._digest(b"%s %d\0%s" % (kind.encode(), len(content), content))
             self._entries[object_id] = _entry_header(kind, len(content)) + zlib.compress(content, 0, _WINDOW_BITS)
-        return object_id.hex()
+            self._ids[kind, content] = object_id.hex()
+        return self._ids[kind, content]
 
     def write(self, objects: str) -> None:
         """Into the new object directory ``objects``. Raises: OSError."""
@@ -49,7 +52,7 @@ class Pack:
                 file.writelines(parts)
 
     def _digest(self, content: bytes) -> bytes:
-        return hashlib.new(self._algorithm, content, usedforsecurity=False).digest()
+        return digests.of(self._algorithm, content)
 
 
 def _entry_header(kind: Kind, size: int) -> bytes:

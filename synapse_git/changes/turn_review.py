@@ -192,7 +192,9 @@ class TurnReview:
         tree = self._tree_at(root)
         versions = FileVersions(self._store, tree, HISTORY_MAX_FILE_BYTES)
         changes = {turn: _by_path(versions, writer or turn.agent, entries[turn]) for turn in entries}
-        _convert(tree, versions, [change for files in changes.values() for own in files.values() for change in own])
+        every = [change for files in changes.values() for own in files.values() for change in own]
+        versions.preload(change.before for change in every)
+        _convert(tree, versions, every)
         pairs = {turn: {path: _pair(versions, own) for path, own in changes[turn].items()} for turn in entries}
         sides = [{path: pair for path, pair in pairs[turn].items() if pair and pair[0] != pair[1]} for turn in entries]
         stats = patches.stats(self._tree, sides if counted else [{} for _ in sides])

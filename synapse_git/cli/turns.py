@@ -46,14 +46,13 @@ def turns(context: Context, agent: str | None, limit: int, everything: bool) -> 
             recorded = records.of(work.store, agent)
             if not recorded and not work_access.is_known(context, work, agent):
                 raise turn_review.no_turns(agent)
+            listed = recorded if everything else recorded[-limit:]
+            more = len(recorded) - len(listed)
         else:
-            every = (turn for some in records.by_agent(work.store).values() for turn in some)
-            recorded = sorted(every, key=lambda turn: turn.start)
-        listed = recorded if everything else recorded[-limit:]
+            listed, more = records.latest(work.store, None if everything else limit)
         summaries = review.summaries(listed, writer=agent or "")
         undone_turns = activity.undone_turns(work.store)
     undone = [(summary.turn.agent, summary.turn.number) in undone_turns for summary in summaries]
-    more = len(recorded) - len(listed)
     if context.json:
         documents = [
             summary.document(show_prompt=show_prompts) | {"undone": is_undone}

@@ -6,7 +6,6 @@ They are written with zlib and hashlib, not pygit2: these stream a large file an
 from __future__ import annotations
 
 import errno
-import hashlib
 import os
 import threading
 import zlib
@@ -14,7 +13,7 @@ from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
 from typing import BinaryIO
 
-from synapse_git.base import files, texts
+from synapse_git.base import digests, files, texts
 from synapse_git.base.constants import HISTORY_MAX_BYTES
 
 _CHUNK_BYTES = 1 << 20
@@ -28,14 +27,14 @@ _MEASUREMENTS = 16
 
 def blob_id(content: bytes, algorithm: str = "sha1") -> str:
     """Git's id of ``content``. The history always uses SHA-1, whatever the repository does."""
-    digest = hashlib.new(algorithm, _header(len(content)), usedforsecurity=False)
+    digest = digests.stream(algorithm, _header(len(content)))
     digest.update(content)
     return digest.hexdigest()
 
 
 def stream_id(file: BinaryIO, size: int) -> str:
     """`blob_id` of a file that is too large for memory. Raises: OSError."""
-    digest = hashlib.sha1(_header(size), usedforsecurity=False)
+    digest = digests.stream("sha1", _header(size))
     while chunk := file.read(_CHUNK_BYTES):
         digest.update(chunk)
     return digest.hexdigest()
@@ -77,7 +76,7 @@ class Blobs:
 
     def is_intact(self, blob: str) -> bool:
         """Can it be read, and is it the content that its id names? It needs little memory."""
-        digest, unpacker = _digest_for(blob), zlib.decompressobj()
+        digest, unpacker = digests.stream(_algorithm_of(blob)), zlib.decompressobj()
         try:
             with open(self._path(blob), "rb") as file:
                 while not unpacker.eof and (chunk := unpacker.unconsumed_tail or file.read(_CHUNK_BYTES)):
@@ -89,14 +88,12 @@ class Blobs:
 
     def get(self, blob: str) -> bytes | None:
         """None if it is missing or damaged."""
-        digest = _digest_for(blob)
         try:
-            with open(self._path(blob), "rb") as file:
+            with open(self._path(blob), "rb", buffering=0) as file:
                 stored = zlib.decompress(file.read())
         except (OSError, zlib.error):
             return None
-        digest.update(stored)
-        return stored.partition(b"\0")[2] if digest.hexdigest() == blob else None
+        return stored.partition(b"\0")[2] if digests.of(_algorithm_of(blob), stored).hex() == blob else None
 
     def sync(self, blob: str) -> None:
         """Write it to disk now, because it is about to be the only copy. Raises: OSError."""
@@ -136,7 +133,7 @@ class Blobs:
 
     def _write(self, chunks: Iterable[bytes], size: int) -> str:
         draft = f"{self._folder}/draft-{os.getpid()}-{threading.get_ident()}"
-        digest = hashlib.sha1(_header(size), usedforsecurity=False)
+        digest = digests.stream("sha1", _header(size))
         packer = zlib.compressobj(1 if size <= _MAX_COMPRESSED_BYTES else 0)
         try:
             with open(draft, "wb", opener=files.private) as file:
@@ -161,9 +158,9 @@ class Blobs:
         return f"{self._folder}/{blob[:2]}/{blob[2:]}"
 
 
-def _digest_for(blob: str) -> hashlib._Hash:
+def _algorithm_of(blob: str) -> str:
     """A folder that Git has written may have SHA-256 ids."""
-    return hashlib.new("sha256" if len(blob) == 64 else "sha1", usedforsecurity=False)
+    return "sha256" if len(blob) == 64 else "sha1"
 
 
 def _header(size: int) -> bytes:

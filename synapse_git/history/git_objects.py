@@ -11,8 +11,10 @@ import stat
 import subprocess
 import threading
 import time
-from collections.abc import Iterator
+from collections import deque
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
+from itertools import islice
 from typing import NamedTuple
 
 from synapse_git.base import repo_paths
@@ -23,6 +25,8 @@ GITLINK = 0o160000
 
 _MAX_CACHED_TREES = 1024
 _READ_BYTES = 1 << 16
+# So many ids fit into the smallest pipe, so writing them does not wait for Git, which may wait for us to read.
+_BATCH = 50
 
 
 class TreeEntry(NamedTuple):
@@ -64,13 +68,25 @@ class GitObjects:
 
     def read(self, name: str, most: int) -> bytes | None:
         """The content of an object; None if it is missing or has more than ``most`` bytes."""
+        return self.read_all([name], most)[name]
+
+    def read_all(self, names: Iterable[str], most: int) -> dict[str, bytes | None]:
+        """`read` for each. Asking for many at once saves a switch between the processes for each of them."""
+        waiting, contents = deque(names), dict[str, bytes | None]()
         with self._lock:
             self.used_at = time.monotonic()
             try:
-                return self._request(name, most)
+                while waiting:
+                    batch = [*islice(waiting, _BATCH)]
+                    self._request(batch)
+                    for _ in batch:
+                        contents[waiting.popleft()] = self._receive(most)
+                        if not self._child:  # it was ended to skip a large object
+                            break
             except BaseException:
                 self.close()  # the stream is out of step now
                 raise
+        return contents
 
     def close(self) -> None:
         """End the process. The next lookup starts another."""
@@ -93,14 +109,17 @@ class GitObjects:
             trim(self._trees, _MAX_CACHED_TREES)
             return entries
 
-    def _request(self, name: str, most: int) -> bytes | None:
+    def _request(self, names: Iterable[str]) -> None:
         if self._child and self._child.poll() is not None:
             self.close()
         self._child = self._child or git.start_batch(self._common_dir)
+        lines = "".join(f"{name}\n" for name in names).encode()
         try:
-            os.write(self._child.stdin.fileno(), name.encode() + b"\n")  # type: ignore[union-attr]
+            os.write(self._child.stdin.fileno(), lines)  # type: ignore[union-attr]
         except BrokenPipeError:
             raise self._ended() from None
+
+    def _receive(self, most: int) -> bytes | None:
         while (end := self._buffer.find(b"\n")) < 0:
             self._fill()
         header = self._buffer[:end].split()

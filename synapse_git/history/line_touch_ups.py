@@ -12,11 +12,12 @@ import msgspec
 from synapse_git.history.line_matching import DECLARATIONS, fingerprint, unwrapped
 from synapse_git.history.writers import Writers
 
+# These are compiled at their first use. Most commands load this module only to decode a `TouchUp`.
 _OF_A_WORD = rb"[\w$\x80-\xff]"
 # Numbers and constants are values: another one is a change of behaviour.
-_NAME = re.compile(rb"(?<!%b)(?!(?:[Tt]rue|[Ff]alse|null|None|nil)\b)[A-Za-z_$][\w$]*(?!%b)" % (_OF_A_WORD, _OF_A_WORD))
-_COMPOUND = re.compile(rb"_|[a-z][A-Z]")
-_CODE = re.compile(rb"[(,;=@<]")
+_NAME = rb"(?<!%b)(?!(?:[Tt]rue|[Ff]alse|null|None|nil)\b)[A-Za-z_$][\w$]*(?!%b)" % (_OF_A_WORD, _OF_A_WORD)
+_COMPOUND = rb"_|[a-z][A-Z]"
+_CODE = rb"[(,;=@<]"
 # Among how many lines of the same shape the new text of a line is looked for.
 _MAX_CANDIDATES = 50
 
@@ -50,12 +51,12 @@ class TouchUp(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 def names_in(text: bytes) -> set[bytes]:
-    return {*_NAME.findall(text)}
+    return {*re.findall(_NAME, text)}
 
 
 def shape(line: bytes) -> bytes:
     """What no touch-up of a single line changes."""
-    return fingerprint(_NAME.sub(b"\0", line))
+    return fingerprint(re.sub(_NAME, b"\0", line))
 
 
 def swaps(old: bytes, new: bytes) -> list[Swap] | None:
@@ -99,22 +100,22 @@ def with_names_of(new: Sequence[bytes], old: Sequence[bytes], repeated: Collecti
     is_alike = unwrapped(shape(before)) == unwrapped(shape(after))
     if len(old) == len(new) or not is_alike or not _are_renames(before, _swaps(before, after), repeated):
         return None
-    names = iter(_NAME.findall(after))
-    return [_NAME.sub(lambda name: next(names, name[0]), line) for line in old]
+    names = iter(re.findall(_NAME, after))
+    return [re.sub(_NAME, lambda name: next(names, name[0]), line) for line in old]
 
 
 def _swaps(old: bytes, new: bytes) -> list[Swap]:
-    names = zip(_NAME.findall(old), _NAME.findall(new), strict=False)
+    names = zip(re.findall(_NAME, old), re.findall(_NAME, new), strict=False)
     return [*dict.fromkeys(Swap(before, after) for before, after in names if before != after)]
 
 
 def _are_renames(old: bytes, changed: Sequence[Swap], repeated: Collection[Swap]) -> bool:
     """One swap needs no evidence, unless it replaces the only word of a line of prose. Each further one does."""
     doubtful = [swap for swap in changed if not (swap in repeated or is_keyword_swap(swap))]
-    if not _NAME.fullmatch(old.strip()):  # a name alone, as in requirements.txt, is an entry of a list
-        doubtful = [swap for swap in doubtful if not all(map(_COMPOUND.search, swap))]
+    if not re.fullmatch(_NAME, old.strip()):  # a name alone, as in requirements.txt, is an entry of a list
+        doubtful = [swap for swap in doubtful if not all(re.search(_COMPOUND, name) for name in swap)]
     if len(doubtful) == 1:
-        return len(_NAME.findall(old)) > 1 or bool(_CODE.search(old))
+        return len(re.findall(_NAME, old)) > 1 or bool(re.search(_CODE, old))
     return not doubtful
 
 

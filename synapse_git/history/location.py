@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import hashlib
 import os
 import re
 from collections.abc import Mapping
 from contextlib import suppress
 
-from synapse_git.base import hub_process
+from synapse_git.base import digests, hub_process
 
 DATABASE = "history.db"
 OBJECTS = "objects"
@@ -26,7 +25,7 @@ def folder(env: Mapping[str, str], common_dir: str) -> str:
     """It depends on the repository's path alone, so a new clone at the same place finds it."""
     real = os.path.realpath(common_dir)
     name = re.sub(r"[^\w-]", "_", os.path.basename(real.removesuffix("/.git")), flags=re.ASCII)[:40]
-    return f"{top(env)}/{name}-{hashlib.sha256(os.fsencode(real)).hexdigest()[:16]}"
+    return f"{top(env)}/{name}-{digests.of('sha256', os.fsencode(real)).hex()[:16]}"
 
 
 def stamp(path: str) -> list[tuple[int, int]]:

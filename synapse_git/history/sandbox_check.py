@@ -4,14 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from synapse_git.base import texts
+from synapse_git.base import read_access, texts
 from synapse_git.base.errors import CheckoutError
-from synapse_git.base.read_access import ReadAccess
 from synapse_git.history import location
 
 
 def check_not_hidden(env: Mapping[str, str], common_dir: str) -> None:
     """A Linux sandbox shows a denied history as an empty, writable directory. Raises: CheckoutError."""
     folder = location.folder(env, common_dir)
-    if not location.exists(folder) and ReadAccess(env, common_dir).in_sandbox:
+    if not location.exists(folder) and read_access.ReadAccess(env, common_dir).in_sandbox:
         raise CheckoutError(f"the edit history in {folder} is missing or hidden here. {texts.OUTSIDE_SANDBOX}")

@@ -9,7 +9,8 @@ from __future__ import annotations
 import math
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
-from itertools import pairwise
+from itertools import chain, pairwise
+from operator import attrgetter
 
 import msgspec
 from msgspec.structs import replace
@@ -68,21 +69,35 @@ def of(store: Store, agent: str) -> list[Turn]:
     """Oldest first. A subagent's are its session's. A turn may have changed nothing."""
     session = agent.partition(SUBAGENT)[0]
     recorded = _decoded(store, store.facts_with_prefix(_KIND, f"{session}{SUBAGENT}"))
-    return _joined(_earlier(store, session, store.fact(_EARLIER_KIND, session)), recorded)
+    return _with_ends(_joined(_earlier(store, session, store.fact(_EARLIER_KIND, session)), recorded))
 
 
 def by_agent(store: Store) -> dict[str, list[Turn]]:
     """`of` for every agent that has turns."""
-    recorded = defaultdict[str, list[Turn]](list)
-    for turn in _decoded(store, (raw for _, raw in sorted(store.facts(_KIND).items()))):
-        recorded[turn.agent].append(turn)
-    earlier = {agent: _earlier(store, agent, raw) for agent, raw in store.facts(_EARLIER_KIND).items()}
-    return {agent: _joined(earlier.get(agent, ()), recorded[agent]) for agent in {*recorded, *earlier}}
+    return {agent: _with_ends(some) for agent, some in _by_agent_without_ends(store).items()}
+
+
+def latest(store: Store, limit: int | None = None) -> tuple[list[Turn], int]:
+    """The last ``limit`` turns of all agents, oldest first, and how many there are before them."""
+    by_agent = _by_agent_without_ends(store)
+    every = sorted(chain.from_iterable(by_agent.values()), key=attrgetter("start"))
+    listed = every[-limit:] if limit else every
+    ended = {_key(turn): turn for agent in {turn.agent for turn in listed} for turn in _with_ends(by_agent[agent])}
+    return [ended[_key(turn)] for turn in listed], len(every) - len(listed)
 
 
 def starts(store: Store, agent: str) -> list[float]:
     """The Unix times at which the turns `of` the agent began."""
     return [turn.start for turn in of(store, agent)]
+
+
+def _by_agent_without_ends(store: Store) -> dict[str, list[Turn]]:
+    recorded = defaultdict[str, list[Turn]](list)
+    for turn in _decoded(store, store.facts_with_prefix(_KIND, "")):
+        recorded[turn.agent].append(turn)
+    for agent, raw in store.facts(_EARLIER_KIND).items():
+        recorded[agent] = _joined(_earlier(store, agent, raw), recorded[agent])
+    return recorded
 
 
 def _key(turn: Turn) -> str:
@@ -96,7 +111,7 @@ def _last(store: Store, agent: str) -> Turn | None:
 
 
 def _decoded(store: Store, values: Iterable[bytes]) -> list[Turn]:
-    turns = [store.decode(_TURN.decode, raw) for raw in values]
+    turns = store.decode(list, map(_TURN.decode, values))
     if any(turn.format > FORMAT for turn in turns):
         raise HistoryError(f"the edit history in {store.folder} has turns of a newer format. Upgrade synapse-git")
     return turns
@@ -108,6 +123,8 @@ def _earlier(store: Store, agent: str, raw: bytes | None) -> list[Turn]:
 
 
 def _joined(earlier: Sequence[Turn], recorded: Sequence[Turn]) -> list[Turn]:
-    """With their ends."""
-    turns = [*(turn for turn in earlier if not recorded or turn.number < recorded[0].number), *recorded]
+    return [*(turn for turn in earlier if not recorded or turn.number < recorded[0].number), *recorded]
+
+
+def _with_ends(turns: Sequence[Turn]) -> list[Turn]:
     return [*(replace(turn, end=following.start) for turn, following in pairwise(turns)), *turns[-1:]]

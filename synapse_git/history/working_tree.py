@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 MAX_LISTED_IGNORED = 10_000
 
 _STATUS = ("status", "--porcelain=v1", "-z", "--no-renames", "--untracked-files=all", "--ignore-submodules=dirty")
-_CONVERTING = re.compile(rb"\s(filter=|ident\b|working-tree-encoding=)")
+_CONVERTING = rb"\s(filter=|ident\b|working-tree-encoding=)"
 _COMMIT_ID = re.compile(r"[0-9a-f]{40,64}")
 _MAX_ATTRIBUTES_BYTES = 1 << 20
 _MAX_ARGUMENTS = 500
@@ -261,7 +261,7 @@ class WorkingTree:
         for place in places:
             if place not in known:
                 try:
-                    known[place] = bool(_CONVERTING.search(files.read(place, _MAX_ATTRIBUTES_BYTES)))
+                    known[place] = bool(re.search(_CONVERTING, files.read(place, _MAX_ATTRIBUTES_BYTES)))
                 except OSError:
                     known[place] = False
         return any(known[place] for place in places)

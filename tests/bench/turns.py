@@ -67,13 +67,11 @@ def _measure(box: Box) -> list[Row]:
             samples[what].append((_children_s() - before_s) * 1e3)
     with store_of(box.env, box.cwd) as store:
         assert len(store.entries()) >= ENTRIES, "the hub has thinned the history meanwhile"
-    start_ms = statistics.median(samples.pop("start"))
+    # Means, because the speed of a shared machine switches between levels, and a median jumps with it.
+    start_ms = statistics.mean(samples.pop("start"))
     return [
         Row(
-            f"{ENTRIES:,} entries: processor time of {what}; baseline: `--version`",
-            statistics.median(ms),
-            start_ms,
-            GOAL,
+            f"{ENTRIES:,} entries: processor time of {what}; baseline: `--version`", statistics.mean(ms), start_ms, GOAL
         )
         for what, ms in samples.items()
     ]

@@ -78,6 +78,15 @@ def test_turns_are_listed_and_shown_also_after_they_were_committed(box, repo):
     )
 
 
+def test_the_last_turns_of_all_agents_end_where_their_next_ones_begin(repo):
+    for agent, path in (("bob", "b"), ("ana", "c"), ("bob", "d")):
+        repo.begin_turn(agent, prompt=f"Write {path}")
+        repo.write(agent, path, "text\n")
+    listed = json.loads(repo.synapse("turns", "-n", "3", "--json"))
+    rows = [(turn["agent"], turn["turn"], [file["path"] for file in turn["files"]]) for turn in listed["turns"]]
+    assert (rows, listed["earlier"]) == ([("bob", 1, ["b"]), ("ana", 4, ["c"]), ("bob", 2, ["d"])], 3)
+
+
 def test_a_wrong_choice_of_turns_is_explained(box):
     Recorded(box, {"a": "1\n"}).begin_turn("ana")
     for line, hint in {

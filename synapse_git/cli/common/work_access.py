@@ -11,9 +11,8 @@ from typing import Any
 import click
 
 from synapse_git.agents import agent_names
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import read_access, repo_paths, texts
 from synapse_git.base.errors import CheckoutError, HubUnreachable, Refused, UsageError
-from synapse_git.base.read_access import ReadAccess
 from synapse_git.changes import whereabouts
 from synapse_git.changes.work import GIT, FileWork, Work, by, is_called, matches, names_of
 from synapse_git.cli.common import output
@@ -243,7 +242,7 @@ class WantedFiles:
     def __init__(self, context: Context, work: Work, pathspecs: Sequence[str]) -> None:
         self.unreadable: set[str] = set()
         self._pathspecs = pathspecs
-        self._access = ReadAccess(context.env, work.tree.common_dir)
+        self._access = read_access.ReadAccess(context.env, work.tree.common_dir)
 
     def __call__(self, root: str, path: str) -> bool:
         if not matches(path, self._pathspecs):
@@ -268,7 +267,7 @@ def mention_unreadable(paths: Collection[str]) -> None:
 
 def unreadable(context: Context, work: Work, files: Iterable[FileWork]) -> set[str]:
     """The paths of those ``files`` that this process may not read. Their content must not be given out."""
-    access = ReadAccess(context.env, work.tree.common_dir)
+    access = read_access.ReadAccess(context.env, work.tree.common_dir)
     return {file.path for file in files if not access.allows(work.tree.root, file.path)}
 
 

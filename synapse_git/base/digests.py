@@ -1,0 +1,38 @@
+"""Hash small data without loading OpenSSL, which would add 3 ms to a command that hashes a few source files."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable
+from functools import cache
+from importlib import import_module
+from typing import TYPE_CHECKING, cast
+
+if TYPE_CHECKING:
+    from hashlib import _Hash
+
+# CPython's own implementations. They are a few times slower than OpenSSL's, and some builds leave them out.
+_BUILT_IN = {"sha1": "_sha1", "sha256": "_sha2" if sys.version_info >= (3, 12) else "_sha256"}
+_MAX_SMALL_BYTES = 512 << 10
+
+
+def of(algorithm: str, data: bytes) -> bytes:
+    """The digest. ``algorithm``: ``sha1`` or ``sha256``."""
+    is_worth_avoiding = len(data) <= _MAX_SMALL_BYTES and "hashlib" not in sys.modules
+    built_in = _built_in(algorithm) if is_worth_avoiding else None
+    return (built_in(data) if built_in else stream(algorithm, data)).digest()
+
+
+def stream(algorithm: str, start: bytes = b"") -> _Hash:
+    """For data that comes in parts."""
+    import hashlib
+
+    return cast("_Hash", hashlib.new(algorithm, start, usedforsecurity=False))
+
+
+@cache
+def _built_in(algorithm: str) -> Callable[[bytes], _Hash] | None:
+    try:
+        return cast("Callable[[bytes], _Hash]", getattr(import_module(_BUILT_IN[algorithm]), algorithm))
+    except ImportError:
+        return None
