@@ -191,6 +191,13 @@ class FileWork:
     def others(self, chosen: Chosen) -> Writers:
         return frozenset(one for one in self.owners if not chosen(one))
 
+    def has_touch_ups_by(self, chosen: Chosen) -> bool:
+        """Have the chosen writers renamed or reformatted something in lines that others have added?"""
+        present = (run for run in self.state.ownership.runs or () if not run.removed_by)
+        foreign = (run for run in present if not any(map(chosen, run.added_by)))
+        touch_ups = (one for run in foreign if run.touch_up for one in run.touch_up.with_earlier())
+        return any(not touch_up.committed and any(map(chosen, touch_up.by)) for touch_up in touch_ups)
+
     def only(self, chosen: Chosen) -> Blob:
         """HEAD's version with the chosen writers' changes, or the whole file if it is one piece."""
         if not self.others(chosen) or (lines := self.divisible_lines) is None:

@@ -246,7 +246,7 @@ def _report(context: Context, work: Work, names: Sequence[str], planned: Sequenc
         path, others = repo_paths.show(part.file.path), part.file.others(chosen)
         whose = _called(context, others)
         if part.partial:
-            notes.append(f"{path} went in only in part, without the changes by {whose}.")
+            notes.append(f"{path} went in only in part: the changes by {whose} stay uncommitted.")
         elif others and part.file.owned.lines is None:
             notes.append(f"{path} cannot be divided, so it went in with the changes by {whose}.")
     more = [f"The same holds for {len(notes) - _SHOWN} more files."] if len(notes) > _SHOWN else []

@@ -79,6 +79,8 @@ def _show_uncommitted(context: Context, work: Work, writer: str | None, paths: S
         output.message(f"No uncommitted changes{f' by {work_access.called(context, writer)}' if writer else ''}.")
     if writer and any(owner.is_uncertain for file in everybodys for owner in file.owners):
         work_access.mention_uncertain(work, [writer], pathspecs)
+    if writer and (shown or sys.stdout.isatty()) and any(file.has_touch_ups_by(by(writer)) for file in everybodys):
+        output.message("Left out: renames and reformatting in lines that others have added. They go with those lines.")
     work_access.mention_submodules(work, [writer] if writer else [], typed)
     if writer or not shown:
         work_access.mention_worktrees(work, [writer] if writer else [], typed)

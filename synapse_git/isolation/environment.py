@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import os
 import stat
-from collections.abc import Callable, Iterator
-from contextlib import suppress
+from collections.abc import Callable, Iterable, Iterator
 
-from synapse_git.base import repo_paths
+from synapse_git.base import repo_paths, texts
 from synapse_git.isolation import editable_installs, mirror, virtualenvs
 from synapse_git.isolation.ignored_files import Environment
 from synapse_git.isolation.relocation import Relocation, of_sources
@@ -50,12 +49,13 @@ class Carrier:
             warnings += self.imports_left_behind(source)
         for path in environment.dependencies:
             self._copy(path)
-        for path in environment.included:
-            with suppress(FileNotFoundError, PermissionError):
-                self._copy(path)
-        for path in environment.small_files:
-            with suppress(FileNotFoundError):
-                self._copy_small_file(path)
+        unreadable = [
+            *self._copy_files(environment.included, self._copy),
+            *self._copy_files(environment.small_files, self._copy_small_file),
+        ]
+        if unreadable:
+            shown = texts.few([*map(repo_paths.show, unreadable)])
+            warnings.append(f"not copied, for lack of permission to read: {shown}")
         return warnings
 
     def imports_left_behind(self, virtualenv: str) -> Iterator[str]:
@@ -64,6 +64,19 @@ class Carrier:
             is_left = self.sources.path(path) == path != self._relocation.path(path)
             if is_left and not repo_paths.covers(os.path.realpath(virtualenv), os.path.realpath(path)):
                 yield f"Python still imports from {repo_paths.show(path)}, which Git ignores and the copy lacks"
+
+    def _copy_files(self, paths: Iterable[str], copy: Callable[[str], None]) -> list[str]:
+        """Returns those that may not be read. The copy of an earlier run would be outdated, so it is removed."""
+        unreadable = []
+        for path in paths:
+            try:
+                copy(path)
+            except FileNotFoundError:
+                continue
+            except PermissionError:
+                mirror.remove_below(self._root, path)
+                unreadable.append(path)
+        return unreadable
 
     def _copy(self, path: str) -> None:
         source, target = f"{self._original}/{path}", mirror.make_parents(self._root, path)

@@ -103,12 +103,12 @@ def _is_output(path: str) -> bool:
 
 
 def _is_small_file(full: str) -> bool:
-    """Not a compiled program, and not a file that a sandbox denies."""
+    """Not a compiled program. One that may not be read counts, so that the user hears that it is missing."""
     try:
         status = os.stat(full)
         start = files.read(full, _SNIFFED_BYTES)
-    except OSError:
-        return False
+    except OSError as error:
+        return isinstance(error, PermissionError)
     return status.st_size <= _MAX_SMALL_FILE_BYTES and not (status.st_mode & stat.S_IXUSR and b"\0" in start)
 
 

@@ -37,7 +37,7 @@ def test_what_others_have_staged_stays_staged_and_theirs(repo):
     told = repo.synapse("commit", "-m", "subject", "-m", "# body", "--of", "ana")
 
     assert told.splitlines() == [
-        "a went in only in part, without the changes by you.",
+        "a went in only in part: the changes by you stay uncommitted.",
         "That version was never tested. To test it:  synapse-git alone --clean -- COMMAND",
     ]
     assert repo.git("log", "-1", "--format=%B") == "subject\n\n# body\n\n"

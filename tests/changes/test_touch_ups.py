@@ -131,6 +131,15 @@ def test_commit_says_whose_touch_up_it_has_and_undo_takes_it_out(box):
     assert (repo.status(), repo.git("show", "HEAD:b.py")) == ([" M a.py"], "top\nx = new()\n")
 
 
+def test_diff_says_that_it_leaves_out_touch_ups(box):
+    repo = Recorded(box, {"a.py": "def old(): pass\n", "b.py": "top\n"})
+    repo.write("ana", "b.py", "top\nx = old()\n")
+    repo.run("ben", "perl -pi -e s/old/new/ a.py b.py")
+    bens, anas = (box.synapse("diff", agent) for agent in ("ben", "ana"))
+    assert "b.py" not in bens.out and "Left out: renames" in bens.err
+    assert "+x = new()" in anas.out and anas.err == ""
+
+
 def test_undo_leaves_the_touch_ups_of_a_committed_rename(box):
     repo = Recorded(box, {"a.py": "def old(): pass\n", "b.py": "top\n"})
     repo.write("ana", "b.py", "top\nx = old()\n")

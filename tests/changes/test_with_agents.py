@@ -61,7 +61,7 @@ def test_an_agent_commits_its_lines_past_a_hook_that_stashes_but_not_past_a_clai
     call = one.run("synapse-git commit -m one -- long.txt")
     ended, heard = call.result, call.told
 
-    assert ended.code == 0 and "without the changes by the user" in ended.out, ended.text
+    assert ended.code == 0 and "the changes by the user stay uncommitted" in ended.out, ended.text
     assert "took away" not in heard
     assert box.done("git", "show", "HEAD:long.txt") == numbered().replace("line 9", "by one")
     assert box.done("git", "status", "--porcelain", "long.txt") == " M long.txt\n"

@@ -5,6 +5,9 @@ import venv
 
 import pytest
 
+from tests.box import PROGRAMS
+from tests.permissions import CONFINED, needs_modes
+
 FINDER = """
 import sys, importlib.util
 MAPPING = {{'shop': {source!r}}}
@@ -101,3 +104,12 @@ def test_small_and_included_ignored_files_come_along_but_no_build_output(project
 
     (project.root / "src/a.local").unlink()
     assert project.seen(f"{listing}; cat .env").split() == [".env", "data/wanted", "../secret"]
+
+
+@needs_modes
+def test_an_ignored_file_that_may_not_be_read_is_named_and_its_old_copy_goes(project, box):
+    box.write(".env", "KEY=1\n")
+    assert project.seen("cat .env") == "KEY=1\n"
+    box.write(".env", "KEY=2\n").chmod(0)
+    ended = box.run(*CONFINED, PROGRAMS / "synapse-git", "alone", "--", "test", "!", "-e", ".env")
+    assert ended.code == 0 and "not copied, for lack of permission to read: .env" in ended.err, ended.text

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import shutil
 from pathlib import Path
 from typing import Any
 
@@ -18,6 +17,7 @@ from synapse_hooks.agents.configuration import Configuration
 from synapse_hooks.agents.json_hooks import JsonHooks, read
 from tests.box import PROGRAMS, Box
 from tests.faults.scale import times
+from tests.permissions import CONFINED, needs_modes
 
 FOREIGN = {
     "empty object": "{}",
@@ -278,11 +278,7 @@ def test_any_configuration_comes_out_as_it_went_in(value: Any, indent: Any, newl
     assert left == value
 
 
-# Root may write whatever its mode says, unless it is told to do without.
-CONFINED = ["setpriv", "--bounding-set", "-dac_override,-dac_read_search"] if os.geteuid() == 0 else []
-
-
-@pytest.mark.skipif(bool(CONFINED) and not shutil.which(CONFINED[0]), reason="root may write anything here")
+@needs_modes
 @pytest.mark.parametrize("closed", [".claude/settings.json", ".claude", "."])
 def test_what_is_read_only_stays_as_it_is(box: Box, closed: str) -> None:
     """A file, its directory, the project: whoever closed it is told so, and nothing was made anywhere."""
