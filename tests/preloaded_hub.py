@@ -147,18 +147,18 @@ def _warm_up() -> None:
 
 def _become(env: dict[str, str], directory: str, out: int, err: int) -> None:
     """What is settled when a process starts, for one that did not start with ``env``."""
-    import pygit2
-    from pygit2.enums import ConfigLevel, Option
+    from synapse_git.base.libgit2 import pygit2
 
+    option, level = pygit2.enums.Option, pygit2.enums.ConfigLevel
     os.chdir(directory)
     os.environ.clear()
     os.environ.update(env)
     time.tzset()
     random.seed()
     home = env.get("HOME", "/")
-    pygit2.option(Option.SET_HOMEDIR, home)
-    pygit2.option(Option.SET_SEARCH_PATH, ConfigLevel.GLOBAL, home)
-    pygit2.option(Option.SET_SEARCH_PATH, ConfigLevel.XDG, f"{env.get('XDG_CONFIG_HOME') or home + '/.config'}/git")
+    pygit2.option(option.SET_HOMEDIR, home)
+    pygit2.option(option.SET_SEARCH_PATH, level.GLOBAL, home)
+    pygit2.option(option.SET_SEARCH_PATH, level.XDG, f"{env.get('XDG_CONFIG_HOME') or home + '/.config'}/git")
     with open(os.devnull, "rb") as nothing:
         os.dup2(nothing.fileno(), 0)
     os.dup2(out, 1)

@@ -6,9 +6,12 @@
 from __future__ import annotations
 
 import gc
+import sys
 
 if __name__ == "__main__":
     gc.disable()  # until `_replay`: collecting during the imports would take a fifth of the start
+    # uvicorn's reloader is optional and of no use here. It would load watchfiles, which takes 1 MB.
+    sys.modules["uvicorn.supervisors.watchfilesreload"] = None  # type: ignore[assignment]
 
 import asyncio
 import json
@@ -17,7 +20,6 @@ import os
 import resource
 import signal
 import socket
-import sys
 from collections.abc import Sequence
 from contextlib import suppress
 from types import ModuleType

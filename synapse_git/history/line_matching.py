@@ -72,7 +72,7 @@ def hunks(old: Sequence[bytes], new: Sequence[bytes]) -> list[Hunk]:
     """What turns ``old`` into ``new``, by Git's patience diff."""
     if not old or not new:
         return [Hunk(0, len(old), list(new))] if old or new else []
-    import pygit2  # slow to load, and most commands only read the history
+    from synapse_git.base.libgit2 import pygit2  # slow to load, and most commands only read the history
 
     option = pygit2.enums.DiffOption
     flags = option.FORCE_TEXT | option.PATIENCE | option.INDENT_HEURISTIC

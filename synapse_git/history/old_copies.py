@@ -22,7 +22,7 @@ from synapse_git.history.versions import Version
 from synapse_git.repo import checkout_ids
 
 if TYPE_CHECKING:
-    import pygit2
+    from synapse_git.base.libgit2 import pygit2
 
 _MAX_COPIES = 500
 
@@ -38,7 +38,7 @@ def versions(common_dir: str) -> Iterator[tuple[Version, str]]:
     """
     if not os.path.exists(f"{folder(common_dir)}/HEAD"):
         return
-    import pygit2
+    from synapse_git.base.libgit2 import pygit2
 
     flags = pygit2.enums.RepositoryOpenFlag.BARE | pygit2.enums.RepositoryOpenFlag.NO_SEARCH
     try:
@@ -54,7 +54,7 @@ def versions(common_dir: str) -> Iterator[tuple[Version, str]]:
 
 
 def _read_chain(repository: pygit2.Repository, name: str, found: list[tuple[Version, str]]) -> None:
-    import pygit2
+    from synapse_git.base.libgit2 import pygit2
 
     commit = repository.references[name].peel(pygit2.Commit)
     until = float("inf")
@@ -83,7 +83,7 @@ def _read_chain(repository: pygit2.Repository, name: str, found: list[tuple[Vers
 
 
 def _files(tree: pygit2.Tree, prefix: str) -> Iterator[tuple[str, int, str]]:
-    import pygit2
+    from synapse_git.base.libgit2 import pygit2
 
     for entry in tree:
         path = prefix + repo_paths.from_bytes(entry.raw_name or b"")
@@ -94,7 +94,7 @@ def _files(tree: pygit2.Tree, prefix: str) -> Iterator[tuple[str, int, str]]:
 
 
 def _content(repository: pygit2.Repository, blob: str) -> bytes | None:
-    import pygit2
+    from synapse_git.base.libgit2 import pygit2
 
     try:
         return repository[blob].peel(pygit2.Blob).data

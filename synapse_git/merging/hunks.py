@@ -5,7 +5,7 @@ from __future__ import annotations
 from itertools import product
 from typing import NamedTuple
 
-import pygit2
+from synapse_git.base.libgit2 import pygit2
 
 
 class Hunk(NamedTuple):

@@ -6,9 +6,8 @@ import os
 from collections.abc import Sequence
 from typing import NamedTuple
 
-import pygit2
-
 from synapse_git.base.errors import CheckoutError
+from synapse_git.base.libgit2 import pygit2
 from synapse_git.merging import trial_merge
 from synapse_git.merging.trial_merge import Merged, Merger, NewCommit
 from synapse_git.repo import git

@@ -9,9 +9,8 @@ from contextlib import suppress
 from dataclasses import replace
 from itertools import count
 
-import pygit2
-
 from synapse_git.base import layout
+from synapse_git.base.libgit2 import pygit2
 from synapse_git.repo import checkout, git
 from synapse_hub.guard.rules.table import step_of
 from synapse_hub.guard.shell.command import Command, joined

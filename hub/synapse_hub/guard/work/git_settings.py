@@ -6,11 +6,9 @@ import os
 import re
 import threading
 
-import pygit2
-from pygit2.enums import ConfigLevel
-
 from synapse_git.base import files
 from synapse_git.base.bounded import trim
+from synapse_git.base.libgit2 import pygit2
 from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
 
@@ -18,7 +16,11 @@ from synapse_git.repo.checkout import Checkout
 pygit2.option(pygit2.enums.Option.SET_OWNER_VALIDATION, 0)
 
 _WANTED_KEYS = re.compile(f"{git.KEYS}|include")
-_SHARED_FILES = {ConfigLevel.SYSTEM: "gitconfig", ConfigLevel.XDG: "config", ConfigLevel.GLOBAL: ".gitconfig"}
+_SHARED_FILES = {
+    pygit2.enums.ConfigLevel.SYSTEM: "gitconfig",
+    pygit2.enums.ConfigLevel.XDG: "config",
+    pygit2.enums.ConfigLevel.GLOBAL: ".gitconfig",
+}
 _MAX_CACHED = 1000
 
 
