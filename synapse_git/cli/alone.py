@@ -3,28 +3,14 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Sequence
-from contextlib import ExitStack
-from functools import partial
 
 import click
 
-from synapse_git.base import repo_paths, texts
-from synapse_git.base.errors import CheckoutError, UsageError
-from synapse_git.base.interruptions import interruptible
-from synapse_git.changes import commit as committing
-from synapse_git.changes import whereabouts
-from synapse_git.changes.work import Work, by, names_of
-from synapse_git.cli.common import output, work_access
+from synapse_git.base.errors import UsageError
 from synapse_git.cli.common.command import command
 from synapse_git.cli.common.context import Context
-from synapse_git.cli.common.own_writer import own_writer, writers_option
-from synapse_git.history.writers import YOU
-from synapse_git.isolation import ignored_files, launch, places, private_copy, running
-from synapse_git.isolation.private_copy import Layer, PrivateCopy
-
-_NOT_EXECUTABLE = 126
-_NOT_FOUND = 127
+from synapse_git.cli.common.own_writer import writers_option
+from synapse_git.isolation import ignored_files
 
 
 @command(context_settings={"allow_interspersed_args": False})
@@ -48,85 +34,10 @@ def alone(context: Context, words: tuple[str, ...], writers: tuple[str, ...], cl
         raise UsageError("--clean takes nobody's changes. Leave out --clean or --of")
     if not words[0]:
         raise UsageError("the command is empty")
-    here = context.checkout
-    root = os.path.realpath(here.root)
-    with ExitStack() as stack:
-        ignored = ignored_files.start_listing(root)
-        stack.callback(ignored.cancel)
-        with interruptible(), work_access.open_work(context) as work, ExitStack() as submodules:
-            for writer in writers:
-                work_access.check_known(context, work, writer)
-            names = [] if clean else [*dict.fromkeys(writers)] or [own_writer(context, work)]
-            record = partial(work_access.refresh, context, work.store)
-            layers = private_copy.layers(work, by(*names), context.env, submodules, record)
-            try:
-                folder = stack.enter_context(places.reserved(context.env, here.common_dir, root, names))
-            except OSError as error:
-                raise CheckoutError(f"no private copy can be made: {error}. To use another disk, set TMPDIR") from error
-            copy = PrivateCopy(folder, root, context.env, output.message)
-            copy.refresh(layers, ignored)
-            prepared = launch.prepare(copy, words, context.directory, context.env)
-            notes = [*_notes(context, work, layers, names), *copy.warnings, *prepared.warnings]
-        for note in notes:
-            output.message(f"note: {note}")
-        status = _run(prepared, quiet=context.json)
-        changed = _changed_files(copy)
-        if copy.has_new_commits():
-            output.message("note: HEAD has moved in the private copy only. To commit: synapse-git commit -m TEXT")
-    if changed:
-        output.message(
-            f"note: the command changed {output.listed(changed)} in the private copy only. These changes stay in "
-            f"{repo_paths.show(copy.root)} until the next run, and your checkout does not have them"
-        )
-    if context.json:
-        document = {"status": status, "writers": names, "copy": repo_paths.to_wire(copy.root), "notes": notes}
-        output.structure(document | {"changed": repo_paths.paths_to_wire(changed)})
-    places.remove_old(context.env)
-    return status
-
-
-def _notes(context: Context, work: Work, layers: Sequence[Layer], names: Sequence[str]) -> Iterator[str]:
-    """Where the copy is not exactly what the caller may expect. Raises: CheckoutError."""
-    chosen = by(*names)
-    if names and not any(layer.parts for layer in layers):
-        yield f"there are no uncommitted changes by {' and '.join(map(texts.said, names))}, so this runs on HEAD"
-        elsewhere = whereabouts.with_lines(work.store, work.tree.common_dir, chosen) if YOU not in names else []
-        if elsewhere := [root for root in elsewhere if root != work.tree.root]:
-            yield f"there are some in another worktree. To use those, add: -C {work_access.typed_path(elsewhere[0])}"
-    for name, paths in work.uncertain(names).items():
-        yield f"the copy lacks changes in {output.listed(paths)} that {texts.said(name)} made"
-    for layer in layers:
-        for part in (part for part in layer.parts if part.file.others(chosen)):
-            path = repo_paths.show(layer.prefix + part.file.path)
-            is_whole = part.file.divisible_lines is None
-            others = part.file.others(chosen) if is_whole else part.file.prerequisites(chosen)
-            whose = " and ".join(work_access.called(context, name) for name in names_of(others))
-            if is_whole:
-                yield f"{path} cannot be divided, so the copy also has the changes by {whose}"
-            elif others:
-                both = " ".join(f"--of {texts.shell(name)}" for name in (*names, *names_of(others)))
-                yield (
-                    f"in {path}, these changes build on those of {whose}, which the copy does not have. "
-                    f"Wait until those are committed, or test both: synapse-git alone {both} -- COMMAND"
-                )
-            elif objection := committing.objection(layer.work.tree, part, chosen):
-                yield f"{path} may be divided wrongly: {objection}"
-
-
-def _changed_files(copy: PrivateCopy) -> list[str]:
-    """The exit status stays the command's, also if that has damaged the copy."""
+    ignored = ignored_files.start_listing(os.path.realpath(context.checkout.root))
     try:
-        return copy.changed_files()
-    except (CheckoutError, OSError) as error:
-        output.message(f"note: the private copy cannot be checked for changes, and the next run repairs it: {error}")
-        return []
+        from synapse_git.cli import alone_run  # slow to load, so Git is started first
 
-
-def _run(prepared: launch.Launch, *, quiet: bool) -> int:
-    try:
-        return running.run(prepared, quiet=quiet)
-    except OSError as error:
-        program = prepared.words[0]
-        hint = ". For a shell line: synapse-git alone -- sh -c LINE" if " " in program or "=" in program else ""
-        output.message(f"synapse-git: cannot run {texts.said(program)} in the private copy: {error.strerror}{hint}")
-        return _NOT_FOUND if isinstance(error, FileNotFoundError) else _NOT_EXECUTABLE
+        return alone_run.run(context, words, writers, ignored, clean=clean)
+    finally:
+        ignored.cancel()

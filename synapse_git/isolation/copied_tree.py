@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import os
 import stat
-from collections.abc import Collection, Iterable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import Collection, Iterable, Sequence
+from contextlib import suppress
 from typing import NamedTuple
 
 import msgspec
@@ -69,28 +69,28 @@ class CopiedTree:
         self._state_file = f"{state_path}.state"
         self._state = self._read_state()
         self._stamps: dict[str, tuple[int, ...]] = {}
-        self._seen: _Status | None = None
+        self._comparison: git.Question | None = None
 
     @property
     def links(self) -> list[str]:
         """The symbolic links of the commit."""
         return [*map(os.fsdecode, self._state.links)]
 
-    @contextmanager
-    def looking(self, head: str) -> Iterator[None]:
-        """Have Git compare the files with ``head`` while the block runs. That mostly saves `refresh` the wait."""
-        if not self._is_at(head):
-            yield
-            return
-        mirror.remove(f"{self._index_file}.lock")
-        question = self._ask(*_STATUS)
-        try:
-            yield
-        finally:
-            self._seen = _parsed(self._answer(question))
+    def start_refresh(self, head: str) -> None:
+        """Git compares the files with ``head`` from now on, while the caller does other work."""
+        if self._is_at(head):
+            mirror.remove(f"{self._index_file}.lock")
+            self._comparison = self._ask(*_STATUS)
+        own_repository.write(self._original, self.root, head)
 
-    def refresh(self, head: str, changes: Sequence[Change], spared: Collection[str]) -> None:
+    def cancel(self) -> None:
+        """End what `start_refresh` has started, unless it was finished."""
+        if self._comparison:
+            self._comparison.cancel()
+
+    def finish_refresh(self, head: str, changes: Sequence[Change], spared: Collection[str]) -> None:
         """Ignored files stay, so builds keep their caches. ``spared``: the paths that the caller fills."""
+        seen = _parsed(self._answer(self._comparison)) if self._comparison else None
         changed = {change.path for change in changes}
         placed = [*map(os.fsencode, [*changed, *spared])]
         obsolete = [*map(os.fsdecode, {*self._state.placed}.difference(placed))]
@@ -109,10 +109,10 @@ class CopiedTree:
         rewritten = [path for path in changed if earlier[path] != self._stamps[path]]
         # A new file may have taken the place of a directory, or the reverse.
         is_as_seen = not (obsolete or _has_ignore_file(rewritten)) and all(earlier[path] for path in rewritten)
-        repaired = self._repair((is_as_seen and self._seen) or self._status(), changed, {*spared})
+        repaired = self._repair((is_as_seen and seen) or self._status(), changed, {*spared})
         if _has_ignore_file(repaired):
             self._repair(self._status(), changed, {*spared})
-        own_repository.write(self._original, self.root, head, self._index_file)
+        own_repository.put_index(self.root, self._index_file)
         for path in (*repaired, *rewritten):
             self._remove_bytecode(path)
 

@@ -87,6 +87,14 @@ def make_directory(path: str) -> None:
         os.mkdir(path)
 
 
+def make_empty(path: str) -> None:
+    """Have an empty directory there."""
+    make_directory(path)
+    os.chmod(path, stat.S_IRWXU)
+    for name in os.listdir(path):
+        remove(f"{path}/{name}")
+
+
 def make_parents(root: str, path: str) -> str:
     """Have real directories above the relative ``path``. Returns its full path."""
     for name in path.split("/")[:-1]:
@@ -108,9 +116,7 @@ def remove(path: str) -> None:
         with suppress(FileNotFoundError):
             os.unlink(path)
         return
-    os.chmod(path, stat.S_IRWXU)
-    for name in os.listdir(path):
-        remove(f"{path}/{name}")
+    make_empty(path)
     os.rmdir(path)
 
 

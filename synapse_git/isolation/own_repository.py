@@ -18,8 +18,8 @@ _SETTINGS = r"^(user\.|filter\.|core\.(autocrlf|eol|filemode|symlinks|ignorecase
 _SHARED_FILES = ("shallow", "info/exclude", "info/attributes")
 
 
-def write(original: WorkingTree, root: str, head: str, index_file: str) -> None:
-    """``head``: the commit, '' for none. ``index_file``: an index of it. Raises: CheckoutError, OSError."""
+def write(original: WorkingTree, root: str, head: str) -> None:
+    """All but the index. ``head``: the commit, '' for none. Raises: CheckoutError, OSError."""
     git_dir, common_dir = f"{root}/.git", original.common_dir
     branch = refs.branch(original.git_dir) if head == refs.head(original.git_dir) else ""
     listed = git.output(
@@ -32,14 +32,19 @@ def write(original: WorkingTree, root: str, head: str, index_file: str) -> None:
         "objects/info/alternates": f"{common_dir}/objects\n",
         **({f"refs/heads/{branch}": f"{head}\n"} if branch and head else {}),
     }
-    mirror.remove(git_dir)
-    os.makedirs(f"{git_dir}/refs")
+    # Replacing the directory would change the root's modification time, and Git would then rewrite our index.
+    mirror.make_empty(git_dir)
+    os.mkdir(f"{git_dir}/refs")
     for path, text in contents.items():
         mirror.put_file(mirror.make_parents(git_dir, path), os.fsencode(text), 0o644)
     for path in _SHARED_FILES:
         with suppress(FileNotFoundError):
             mirror.copy_file(f"{common_dir}/{path}", mirror.make_parents(git_dir, path))
-    mirror.copy_file(index_file, f"{git_dir}/index")
+
+
+def put_index(root: str, index_file: str) -> None:
+    """Raises: OSError."""
+    mirror.copy_file(index_file, f"{root}/.git/index")
 
 
 def _configuration(original: WorkingTree) -> str:

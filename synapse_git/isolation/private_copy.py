@@ -6,7 +6,7 @@ import hashlib
 import os
 import stat
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, closing, suppress
+from contextlib import ExitStack, closing, contextmanager, suppress
 from enum import Enum, auto
 from typing import NamedTuple
 
@@ -110,48 +110,66 @@ class PrivateCopy:
         self._trees: dict[str, CopiedTree] = {}
         self._listings: dict[str, git.Question] = {}
 
-    def refresh(self, wanted: Sequence[Layer], ignored: git.Question) -> None:
-        """A copy that a command has damaged is made anew. Raises: CheckoutError.
+    @contextmanager
+    def refreshing(self, wanted: Sequence[Layer], ignored: git.Question) -> Iterator[None]:
+        """Git scans the files while the block runs, and afterwards the copy is ready. Raises: CheckoutError.
 
-        ``ignored``: `ignored_files.start_listing` of the original.
+        A copy that a command has damaged is made anew. ``ignored``: `ignored_files.start_listing` of the original.
         """
         self._listings = {self.original: ignored}
-        if mirror.is_directory(self.root) and mirror.is_directory(self.state_folder):
-            with suppress(CheckoutError, OSError):
-                return self._refresh(wanted)
-        self._progress("Making a private copy. Later runs refresh only what differs…")
-        try:
-            for path in (self.state_folder, self.root):
-                mirror.remove(path)
-                os.mkdir(path)
-            return self._refresh(wanted)
-        except OSError as error:
-            raise CheckoutError(
-                f"the private copy in {repo_paths.show(self.root)} cannot be made: {error}. "
-                "To use another disk, set TMPDIR"
-            ) from error
+        with ExitStack() as scans:
+            started = None
+            if mirror.is_directory(self.root) and mirror.is_directory(self.state_folder):
+                with suppress(CheckoutError, OSError):
+                    started = self._start(wanted[0], scans)
+            yield
+            if started:
+                with suppress(CheckoutError, OSError):
+                    self._refresh(wanted, started, scans)
+                    return
+        self._make_anew(wanted)
 
     def changed_files(self) -> list[str]:
-        """The tracked files that were written since `refresh`. Raises: CheckoutError, OSError."""
+        """The tracked files that were written since the refresh. Raises: CheckoutError, OSError."""
         return [prefix + path for prefix, tree in self._trees.items() for path in tree.changed_since_refresh()]
 
     def has_new_commits(self) -> bool:
         """Has the command committed? The next run discards that."""
         return any(tree.has_new_commits() for tree in self._trees.values())
 
-    def _refresh(self, wanted: Sequence[Layer]) -> None:
+    def _make_anew(self, wanted: Sequence[Layer]) -> None:
+        self._progress("Making a private copy. Later runs refresh only what differs…")
+        try:
+            for path in (self.state_folder, self.root):
+                mirror.remove(path)
+                os.mkdir(path)
+            with ExitStack() as scans:
+                self._refresh(wanted, self._start(wanted[0], scans), scans)
+        except OSError as error:
+            raise CheckoutError(
+                f"the private copy in {repo_paths.show(self.root)} cannot be made: {error}. "
+                "To use another disk, set TMPDIR"
+            ) from error
+
+    def _start(self, layer: Layer, scans: ExitStack) -> CopiedTree:
+        if layer.prefix:
+            mirror.make_directory(mirror.make_parents(self.root, layer.prefix.rstrip("/")))
+        name = hashlib.sha256(os.fsencode(layer.prefix)).hexdigest()[:16]
+        tree = CopiedTree(layer.work.tree, f"{self.root}/{layer.prefix}".rstrip("/"), f"{self.state_folder}/{name}")
+        scans.callback(tree.cancel)
+        tree.start_refresh(layer.head)
+        return tree
+
+    def _refresh(self, wanted: Sequence[Layer], top: CopiedTree, scans: ExitStack) -> None:
+        """A submodule is started only when the repository around it is ready."""
         self.warnings.clear()
         for layer in wanted:
-            original, root = layer.work.tree.root, f"{self.root}/{layer.prefix}".rstrip("/")
-            if layer.prefix:
-                mirror.make_directory(mirror.make_parents(self.root, layer.prefix.rstrip("/")))
+            self._trees[layer.prefix] = tree = self._start(layer, scans) if layer.prefix else top
+            original, root = layer.work.tree.root, tree.root
             inner = [other.prefix for other in wanted if other is not layer and other.prefix.startswith(layer.prefix)]
             submodules = [prefix.removeprefix(layer.prefix).rstrip("/") for prefix in inner]
-            name = hashlib.sha256(os.fsencode(layer.prefix)).hexdigest()[:16]
-            self._trees[layer.prefix] = tree = CopiedTree(layer.work.tree, root, f"{self.state_folder}/{name}")
-            with tree.looking(layer.head):
-                environment = ignored_files.environment(original, self._listings.pop(original, None))
-            tree.refresh(layer.head, layer.changes, [*environment.carried, *submodules])
+            environment = ignored_files.environment(original, self._listings.pop(original, None))
+            tree.finish_refresh(layer.head, layer.changes, [*environment.carried, *submodules])
             carrier = Carrier(original, root, environment, self.relocation, self._progress)
             self.warnings += [*carrier.carry(), *self._links_back(tree, layer)]
             self.sources = self.sources.with_moves(carrier.sources.moves)
