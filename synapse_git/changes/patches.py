@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import os
-import re
 import stat
+from bisect import bisect_left
 from collections import defaultdict, deque
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -86,8 +86,9 @@ def stats(tree: WorkingTree, several: Sequence[Sides]) -> list[list[FileStat]]:
     """For each of ``several``, from one run of Git. Raises: CheckoutError."""
     if not any(several):
         return [[] for _ in several]
+    trimmed = [{path: _trimmed(*pair) for path, pair in sides.items()} for sides in several if sides]
     with _scratch(tree) as scratch:
-        listings = iter(parsed_stats(scratch.diff([scratch.entries(sides) for sides in several if sides], TO_COUNT)))
+        listings = iter(parsed_stats(scratch.diff([*map(scratch.entries, trimmed)], TO_COUNT)))
     return [next(listings) if sides else [] for sides in several]
 
 
@@ -97,7 +98,7 @@ def parsed_stats(output: bytes) -> list[list[FileStat]]:
     statuses: deque[str] = deque()
     fields = iter(output.split(b"\0")[:-1])
     for field in fields:
-        if re.match(rb"[-0-9]+\t", field):
+        if field.partition(b"\t")[0].isdigit() or field.startswith(b"-\t"):
             added, removed, path = field.split(b"\t", 2)
             path = path or [next(fields), next(fields)][1]
             counts = (int(count) if count.isdigit() else 0 for count in (added, removed))
@@ -110,6 +111,22 @@ def parsed_stats(output: bytes) -> list[list[FileStat]]:
         for _ in range(2 if letter == b"R" else 1):
             next(fields)
     return listings
+
+
+def _trimmed(old: Blob, new: Blob) -> tuple[Blob, Blob]:
+    """Two texts without the lines that both begin and end with, which Git need not be given to count the others."""
+    if not old.content or not new.content or b"\0" in old.content or b"\0" in new.content:
+        return old, new
+    start = old.content.rfind(b"\n", 0, _common_length(old.content, new.content)) + 1
+    before, after = old.content[start:], new.content[start:]
+    common_end = before[len(before) - _common_length(before[::-1], after[::-1]) :]
+    end = len(common_end.partition(b"\n")[2])
+    return Blob(old.mode, before[: len(before) - end]), Blob(new.mode, after[: len(after) - end])
+
+
+def _common_length(first: bytes, second: bytes) -> int:
+    """Of their beginning."""
+    return bisect_left(range(1, len(second) + 1), True, key=lambda length: not first.startswith(second[:length]))
 
 
 @contextmanager

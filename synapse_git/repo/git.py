@@ -104,6 +104,12 @@ def _prepared(
     return [program(env), *_SETTINGS, *([] if owns_index else [_NO_LOCKS]), *arguments], env
 
 
+class _Child(subprocess.Popen[bytes]):
+    def wait(self, timeout: float | None = None) -> int:  # noqa: ARG002 - overrides
+        """It is called once Git has closed its output, and so is exiting. With a timeout, Popen would sleep for 1 ms."""
+        return super().wait()
+
+
 class Question:
     """A running ``git`` command. Start several, then `finish` each: they run side by side."""
 
@@ -122,7 +128,7 @@ class Question:
         """
         self._arguments = arguments
         words, env = _prepared(arguments, env, owns_index=owns_index)
-        self._child: subprocess.Popen[bytes] = subprocess.Popen(
+        self._child: _Child = _Child(
             words,
             env=env,
             stdin=reads._child.stdout if reads else stdin or subprocess.DEVNULL,
