@@ -106,7 +106,7 @@ def _prepared(
 
 class _Child(subprocess.Popen[bytes]):
     def wait(self, timeout: float | None = None) -> int:  # noqa: ARG002 - overrides
-        """It is called once Git has closed its output, and so is exiting. With a timeout, Popen would sleep for 1 ms."""
+        """Git has closed its output by now, and is exiting. With a timeout, Popen would poll and lose 1 ms."""
         return super().wait()
 
 
