@@ -35,13 +35,14 @@ copy_input() {
 ask_hub() {
 	# shellcheck disable=SC3067 # dash, bash, ksh, zsh and busybox know -O
 	[ -z "${SYNAPSE_HUB-}" ] && [ -O "$hub/ring" ] && read -r pid <"$hub/pid" && kill -0 "$pid" || return
+	slot=10
 	set -C
-	for place in "$hub"/[0-9]*; do
-		true >"$place/question" && break
-		place=''
+	while [ -d "$hub/$slot" ] && ! true >"$hub/$slot/question"; do
+		slot=$((slot + 1))
 	done
 	set +C
-	[ -n "$place" ] || return
+	[ -d "$hub/$slot" ] || return
+	place=$hub/$slot
 	if ! question "$@" >>"$place/question"; then # ext4 writes a truncated file to the disk at once
 		place=''
 		return
@@ -50,20 +51,40 @@ ask_hub() {
 		exec 3<"$place/question" # to ask again after the hub has unlinked it
 		copy_input >>"$place/question"
 	fi
-	# A pipe ends when nobody is left who could write to it: this ends the wait for a hub that hangs.
-	LC_ALL=C PATH=/usr/bin:/bin:$PATH sleep 1 >"$place/answer" &
-	trap 'kill -9 $!; exit 130' INT TERM HUP
+	# Opening the pipe for both directions first keeps the other two from blocking.
+	# shellcheck disable=SC2094 # it is a pipe
 	{
-		echo "${place##*/}" 1<>"$hub/ring"
+		echo "$slot" 1<>"$hub/ring"
+		# A pipe ends when nobody is left who could write to it: this ends the wait for a hub that hangs.
+		LC_ALL=C PATH=/usr/bin:/bin:$PATH sleep 1 >&4 &
+		trap 'kill -9 $!; exit 130' INT TERM HUP
+		exec 4>&-
 		while IFS= read -r line && [ "$line" != . ]; do
 			answer=$answer${answer:+$newline}$line
 		done
-	} <"$place/answer"
+	} 4<>"$place/answer" <"$place/answer" 4>"$place/answer"
 	kill -9 $!
 	wait $! # bash reports the kill here, where standard error is discarded, and not at some later command
 	trap - INT TERM HUP
 	[ "$line" = . ] || answer=''
 }
+
+# A coding agent reads the answer, and goes on where there is none. The shell need not parse the rest then.
+if [ "$name" = agent-hook ]; then
+	exec 2>/dev/null
+	ask_hub "$@"
+	if [ -n "$answer" ]; then
+		:
+	elif [ ! -x "$python" ]; then
+		copy_input >/dev/null
+	elif [ -n "$place" ]; then
+		answer=$("$python" -I "$ask" "$git" late <&3)
+	else
+		answer=$({ question "$@" && copy_input; } | "$python" -I "$ask" "$git")
+	fi
+	case $answer in '{'*) printf '%s\n' "$answer" ;; esac
+	exit 0
+fi
 
 # Without the program nothing can be judged. Whoever took it away on purpose means to refuse nothing.
 without_program() {
@@ -141,23 +162,6 @@ elif [ -n "$kept" ]; then
 fi
 if [ ! -f "$next" ] || [ ! -x "$next" ] || ours "$next" || { [ -n "$aside" ] && of_pre_commit "$next"; }; then
 	next=''
-fi
-
-# A coding agent reads the answer, and goes on where there is none.
-if [ "$name" = agent-hook ]; then
-	exec 2>/dev/null
-	ask_hub "$@"
-	if [ -n "$answer" ]; then
-		:
-	elif [ ! -x "$python" ]; then
-		copy_input >/dev/null
-	elif [ -n "$place" ]; then
-		answer=$("$python" -I "$ask" "$git" late <&3)
-	else
-		answer=$({ question "$@" && copy_input; } | "$python" -I "$ask" "$git")
-	fi
-	case $answer in '{'*) printf '%s\n' "$answer" ;; esac
-	exit 0
 fi
 
 case $name:${1-} in

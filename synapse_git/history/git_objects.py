@@ -24,6 +24,8 @@ from synapse_git.repo import git
 GITLINK = 0o160000
 
 _MAX_CACHED_TREES = 1024
+_MAX_CACHED_BLOBS = 4
+_MAX_CACHED_BLOB_BYTES = 128 << 10
 _READ_BYTES = 1 << 16
 # So many ids fit into the smallest pipe, so writing them does not wait for Git, which may wait for us to read.
 _BATCH = 50
@@ -43,6 +45,7 @@ class GitObjects:
         self._child: subprocess.Popen[bytes] | None = None
         self._buffer = bytearray()
         self._trees: dict[str, dict[str, TreeEntry]] = {}
+        self._blobs: dict[str, bytes] = {}
         self.used_at = 0.0
 
     def entry(self, commit: str, path: str) -> TreeEntry | None:
@@ -68,7 +71,15 @@ class GitObjects:
 
     def read(self, name: str, most: int) -> bytes | None:
         """The content of an object; None if it is missing or has more than ``most`` bytes."""
-        return self.read_all([name], most)[name]
+        cached = self._blobs.get(name)
+        return cached if cached is not None and len(cached) <= most else self.read_all([name], most)[name]
+
+    def cache(self, blob: str, content: bytes) -> None:
+        """The caller has verified that this is the content of ``blob``, which is likely to be `read` soon."""
+        if len(content) <= _MAX_CACHED_BLOB_BYTES:
+            with self._lock:
+                self._blobs[blob] = content
+                trim(self._blobs, _MAX_CACHED_BLOBS)
 
     def read_all(self, names: Iterable[str], most: int) -> dict[str, bytes | None]:
         """`read` for each. Asking for many at once saves a switch between the processes for each of them."""

@@ -253,6 +253,8 @@ class Reader:
         for one in found:
             one.stored = one.raw
             one.clean = self._equals_head(one)
+            if one.clean and one.path in self._named and one.base and one.raw and stat.S_ISREG(one.mode):
+                self._tree.objects.cache(one.base.id, one.raw)  # the call's change will be compared with it
         plain = [one for one in found if not one.clean and not one.ignored and stat.S_ISREG(one.mode)]
         converted = self._tree.as_stored({one.path: one.raw for one in plain if one.raw})
         for one in plain:
