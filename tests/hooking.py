@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import shutil
 import stat
 import subprocess
 from pathlib import Path
@@ -19,6 +20,8 @@ GIT = tuple(map(int, subprocess.check_output(["git", "version"], text=True).spli
 """The version of Git that the tests run with."""
 PAST = ("-c", "core.hooksPath=/dev/null", "-c", "hook.synapse-git-prepare-commit-msg.command=true")
 """What leads any Git past the guard."""
+SHELLS = [shell for shell in ("dash", "bash", "bash --posix", "busybox sh") if shutil.which(shell.split()[0])]
+"""Those of the usual ones that are installed."""
 
 
 def installer(argv: list[str]) -> int:
@@ -99,3 +102,11 @@ def log(box: Box) -> list[str]:
 def since(*version: int) -> pytest.MarkDecorator:
     """Skips a test where Git is older."""
     return pytest.mark.skipif(version > GIT, reason=f"Git is older than {'.'.join(map(str, version))}")
+
+
+def run_hook_by(box, shell):
+    """The hook that checks commits in the current repository is run by one of `SHELLS` from now on."""
+    program, *options = shell.split()
+    launcher = script(box.home / "shell", f'exec {shutil.which(program)} {" ".join(options)} "$@"')
+    hook = box.cwd / ".git/hooks/prepare-commit-msg"
+    hook.write_text(hook.read_text().replace("#!/bin/sh", f"#!{launcher}", 1))

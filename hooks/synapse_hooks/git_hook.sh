@@ -51,18 +51,19 @@ ask_hub() {
 		exec 3<"$place/question" # to ask again after the hub has unlinked it
 		copy_input >>"$place/question"
 	fi
-	# Opening the pipe for both directions first keeps the other two from blocking.
+	# Descriptor 4 only keeps the other two from blocking as they are opened. Reusing it would make bash keep a copy.
 	# shellcheck disable=SC2094 # it is a pipe
 	{
+		exec 4>&-
 		echo "$slot" 1<>"$hub/ring"
 		# A pipe ends when nobody is left who could write to it: this ends the wait for a hub that hangs.
-		LC_ALL=C PATH=/usr/bin:/bin:$PATH sleep 1 >&4 &
+		LC_ALL=C PATH=/usr/bin:/bin:$PATH sleep 1 >&5 &
 		trap 'kill -9 $!; exit 130' INT TERM HUP
-		exec 4>&-
+		exec 5>&-
 		while IFS= read -r line && [ "$line" != . ]; do
 			answer=$answer${answer:+$newline}$line
 		done
-	} 4<>"$place/answer" <"$place/answer" 4>"$place/answer"
+	} 4<>"$place/answer" <"$place/answer" 5>"$place/answer"
 	kill -9 $!
 	wait $! # bash reports the kill here, where standard error is discarded, and not at some later command
 	trap - INT TERM HUP

@@ -27,15 +27,13 @@ class Pack:
     def __init__(self, algorithm: str) -> None:
         self._algorithm = algorithm
         self._entries: dict[bytes, bytes] = {}
-        self._ids: dict[tuple[Kind, bytes], str] = {}
 
     def add(self, kind: Kind, content: bytes) -> str:
         """Returns the object's id."""
-        if (kind, content) not in self._ids:  # in a series of changes, each version is on two sides
-            object_id = self._digest(b"%s %d\0%s" % (kind.encode(), len(content), content))
+        object_id = self._digest(b"%s %d\0%s" % (kind.encode(), len(content), content))
+        if object_id not in self._entries:
             self._entries[object_id] = _entry_header(kind, len(content)) + zlib.compress(content, 0, _WINDOW_BITS)
-            self._ids[kind, content] = object_id.hex()
-        return self._ids[kind, content]
+        return object_id.hex()
 
     def write(self, objects: str) -> None:
         """Into the new object directory ``objects``. Raises: OSError."""

@@ -5,8 +5,10 @@ from pathlib import Path
 
 import pytest
 
+from tests.box import PROGRAMS
 from tests.changes.recorded import numbered
 from tests.isolation.test_environment import virtualenv
+from tests.permissions import CONFINED, needs_modes
 from tests.simulated_agent.agent import SimulatedAgent
 
 
@@ -76,3 +78,11 @@ def test_what_is_refused_leaves_no_branch_and_no_worktree(project, box):
     for words in (["taken"], ["main"], ["a..b"], ["--", "-x"], ["cart", "--of", "nobody"]):
         assert box.synapse("split", *words).code == 2
     assert (project.picture(), project.git("for-each-ref"), project.git("worktree", "list")) == before
+
+
+@needs_modes
+def test_an_ignored_file_that_may_not_be_read_is_named(box, repo, one):
+    box.write(".env", "KEY=1\n").chmod(0)
+    ended = box.run(*CONFINED, PROGRAMS / "synapse-git", "split", "cart", "--of", "claude-1")
+    assert ended.code == 0 and "not copied, for lack of permission to read: .env" in ended.err, ended.text
+    assert "by one" in repo.with_name("repo-cart").joinpath("long.txt").read_text()

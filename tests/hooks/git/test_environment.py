@@ -9,9 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.box import Box
-from tests.hooking import allowed, claim, log, refused, script
-
-SHELLS = [shell for shell in ("dash", "bash", "bash --posix", "busybox sh") if shutil.which(shell.split()[0])]
+from tests.hooking import SHELLS, allowed, claim, log, refused, run_hook_by, script
 
 
 @pytest.fixture
@@ -33,9 +31,7 @@ def _both(box: Box, env: dict[str, str], *, prefix: tuple[str, ...] = ()) -> Non
 @pytest.mark.parametrize("shell", SHELLS)
 def test_whatever_shell_runs_it(box: Box, held: Path, shell: str) -> None:
     """Each has its own way to print the environment, to read from a pipe, and to end a process."""
-    hook = held / ".git/hooks/prepare-commit-msg"
-    ran_by = script(box.home / "shell", f'exec {shutil.which(shell.split()[0])} {" ".join(shell.split()[1:])} "$@"')
-    hook.write_text(hook.read_text().replace("#!/bin/sh", f"#!{ran_by}", 1))
+    run_hook_by(box, shell)
     odd = {"ODD": 'it\'s "$HOME"\n\t\\ `x` é \x01', "_EMPTY": "", "SHELLOPTS": "braceexpand"}
     _both(box, odd | {"SYNAPSE_AGENT": "ana"})
 

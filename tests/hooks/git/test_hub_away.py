@@ -23,7 +23,7 @@ from synapse_git.client import hook_protocol, hub_client
 from synapse_hooks import start_hub
 from synapse_hooks.git import hook_config, hook_files
 from tests.box import Box, Result
-from tests.hooking import act, allowed, claim, refused, script
+from tests.hooking import SHELLS, act, allowed, claim, refused, run_hook_by, script
 from tests.waiting import until
 
 WARN = ("git", "config", "synapse.guard.hubDown", "warn")
@@ -103,6 +103,15 @@ def test_a_hub_that_hangs_is_waited_for_once(held: Box) -> None:
         assert len(_questions(held)) == 1  # three hooks or more ask
         assert "Nobody judged this change" in ended.err
     refused(_commit(held, "src/b.py"), "src/b.py")
+
+
+@pytest.mark.parametrize("shell", SHELLS)
+def test_in_every_shell_the_wait_for_a_hub_that_hangs_ends(held, shell):
+    run_hook_by(held, shell)
+    with _stopped(held.hub_pid()):
+        ended = _commit(held)
+        assert ended.code == 1 and "synapse-git hub stop" in ended.err
+        assert len(_questions(held)) == 1
 
 
 def test_a_hub_that_hangs_gets_half_a_second_more_and_from_later_hooks_a_tenth(held, monkeypatch):
