@@ -84,5 +84,5 @@ def test_what_is_refused_leaves_no_branch_and_no_worktree(project, box):
 def test_an_ignored_file_that_may_not_be_read_is_named(box, repo, one):
     box.write(".env", "KEY=1\n").chmod(0)
     ended = box.run(*CONFINED, PROGRAMS / "synapse-git", "split", "cart", "--of", "claude-1")
-    assert ended.code == 0 and "not copied, for lack of permission to read: .env" in ended.err, ended.text
+    assert ended.code == 0 and "not copied, for lack of permission to read: .env" in ended.out, ended.text
     assert "by one" in repo.with_name("repo-cart").joinpath("long.txt").read_text()
