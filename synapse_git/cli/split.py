@@ -19,7 +19,7 @@ from synapse_git.cli.common.command import command, text
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.own_writer import own_writer
 from synapse_git.history import replacing
-from synapse_git.isolation import ignored_files, leads_back, moving
+from synapse_git.isolation import ignored_files, leads_back, moving, pnpm
 from synapse_git.isolation.moving import Obstacle
 from synapse_git.isolation.new_worktree import NewWorktree
 from synapse_git.repo import checkout
@@ -51,7 +51,7 @@ def split(context: Context, branch: str, writer: str | None) -> int:
     """
     here, agent = context.checkout, work_access.acting_agent(context)
     if agent and writer and not is_called(writer, agent):
-        detail = "an agent may move only its own changes"
+        detail = f"this command runs as {texts.said(agent)}, and an agent may move only its own changes"
         raise output.refused("NOT_OWNER", detail, f"To move yours: synapse-git split {texts.shell_operand(branch)}")
     if here.outer is not here:
         raise CheckoutError("split does not work in a submodule. Commit there instead: synapse-git commit -m TEXT")
@@ -71,7 +71,8 @@ def split(context: Context, branch: str, writer: str | None) -> int:
             raise CheckoutError(f"the worktree cannot be made: {error}. Nothing was moved") from error
         worktree_setup.ensure_listed(context, checkout.find(root, context.env))
         answer = _ask_hub(context, work, {"worktree": _wire(root), "writer": writer, "agent": agent})
-        notes += [*_notes(work, root, writer, answer), *leads_back.warnings(work.tree.root, root, context.env)]
+        notes += _finish_environment(work.tree.root, root, context.env)
+        notes += [*_notes(work, writer, answer), *leads_back.warnings(work.tree.root, root, context.env)]
     document = {"branch": branch, "worktree": _wire(root), "writer": writer, "notes": notes}
     context.answer(document | {key: answer[key] for key in ("moved", "left")}, _text(root, branch, answer, notes))
     return EXIT_REFUSED if answer["left"] else 0
@@ -100,14 +101,23 @@ def _ask_hub(context: Context, work: Work, body: Mapping[str, object]) -> dict[s
         raise HubUnreachable(f"{error}\nNo change is lost. To finish, run the same command again") from error
 
 
-def _notes(work: Work, root: str, writer: str, answer: Mapping[str, Any]) -> Iterator[str]:
+def _finish_environment(original: str, root: str, env: Mapping[str, str]) -> Iterator[str]:
+    """What depends on the moved changes. Yields notes. Raises: CheckoutError."""
+    environment = ignored_files.environment(original, env)
+    try:
+        pnpm.link_local_packages(original, root, environment)
+    except OSError as error:
+        yield f"pnpm's local packages may have others' changes: {error}. Run there: pnpm install"
+    if unignored := ignored_files.not_ignored_in(root, environment.carried):
+        yield f"do not commit {output.listed(unignored)}: the rule that ignores it here is not on the branch"
+
+
+def _notes(work: Work, writer: str, answer: Mapping[str, Any]) -> Iterator[str]:
     """Raises: CheckoutError."""
     if answer["left"]:
         yield f"{_listed(answer['left'])} could not be taken out here, so those changes are in both places"
     if answer["unstaged"]:
         yield f"the index had other lines of {_listed(answer['unstaged'])}. See: synapse-git recover --list PATH"
-    if unignored := ignored_files.not_ignored_in(root, ignored_files.environment(work.tree.root).carried):
-        yield f"do not commit {output.listed(unignored)}: the rule that ignores it here is not on the branch"
     for name, paths in work.uncertain([writer]).items():
         yield f"the changes in {output.listed(paths)} that {texts.said(name)} made stay here"
     if work.tree.submodules():

@@ -37,14 +37,14 @@ class Carrier:
         # Sources that exist only in the original, such as an ignored clone of a library, stay in use there.
         left = environment.ignored.difference(environment.dependencies)
         staying = {f"{original}/{path}": f"{original}/{path}" for path in left}
-        self.sources = of_sources(relocation, original).with_moves(staying)
+        carried = {f"{original}/{path}": f"{root}/{path}" for path in environment.dependencies}
+        self.sources = of_sources(relocation, original).with_moves(staying | carried)
 
     def carry(self) -> list[str]:
         """Returns warnings."""
         environment = self._environment
         warnings: list[str] = []
-        for path in environment.virtualenvs:
-            source = f"{self._original}/{path}"
+        for path, source in environment.virtualenvs.items():
             virtualenvs.make_thin(source, mirror.make_parents(self._root, path), self.sources)
             warnings += self.imports_left_behind(source)
         for path in environment.dependencies:

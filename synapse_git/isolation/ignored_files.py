@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import os
 import stat
-from collections.abc import Collection, Container, Iterable, Iterator
+from collections.abc import Collection, Container, Iterable, Iterator, Mapping
 from contextlib import suppress
 from typing import NamedTuple
 
 from synapse_git.base import files, repo_paths
 from synapse_git.history import selection
 from synapse_git.history.selection import Patterns, Selection
-from synapse_git.isolation import virtualenvs
+from synapse_git.isolation import poetry, virtualenvs
 from synapse_git.repo import git
 
 INCLUDE_FILE = ".worktreeinclude"
@@ -27,11 +27,12 @@ _SNIFFED_BYTES = 512
 class Environment(NamedTuple):
     """Paths relative to the root, as the system spells them. ``ignored``: all that Git ignores, by its top.
 
+    ``virtualenvs``: by the path of each thin one, the full path of its original, which may lie outside the checkout.
     ``included``: the files that `INCLUDE_FILE` lists.
     """
 
     ignored: frozenset[str]
-    virtualenvs: list[str]
+    virtualenvs: dict[str, str]
     dependencies: list[str]
     small_files: list[str]
     included: list[str]
@@ -46,8 +47,9 @@ def start_listing(root: str) -> git.Question:
     return _untracked(root, "--exclude-standard", "--directory")
 
 
-def environment(root: str, listing: git.Question | None = None) -> Environment:
+def environment(root: str, env: Mapping[str, str], listing: git.Question | None = None) -> Environment:
     """``listing``: from `start_listing`. Raises: CheckoutError."""
+    of_poetry = poetry.outside_virtualenvs(root, env)
     listed = _paths(listing or start_listing(root))
     # A virtualenv may ignore itself by a file of its own, and Git then lists what is in it.
     candidates = {*virtualenvs.USUAL_NAMES, *listed, *map(os.path.dirname, listed)} - {""}
@@ -56,13 +58,14 @@ def environment(root: str, listing: git.Question | None = None) -> Environment:
     parents = {above for path in listed for above in repo_paths.upwards(os.path.dirname(path))}
     ignored = [path for path in listed if path not in parents and not is_within(path, venvs)]
     is_dependency = Patterns.of(_DEPENDENCIES.split()).cover
-    dependencies = [*filter(is_dependency, ignored)]
+    dependencies = [*filter(is_dependency, ignored), *_link_trees(root, ignored)]
     others = [path for path in ignored if not is_dependency(path) and not os.path.lexists(f"{root}/{path}/.git")]
     everything = frozenset({*ignored, *venvs})
     whole = {*venvs, *dependencies}
     included = [path for path in _included(root) if is_within(path, everything) and not is_within(path, whole)]
     small_files = sorted({*_small_files(root, others)}.difference(included)) if others else []
-    return Environment(everything, venvs, dependencies, small_files, included)
+    originals = of_poetry | {path: f"{root}/{path}" for path in venvs}
+    return Environment(everything, originals, dependencies, small_files, included)
 
 
 def not_ignored_in(root: str, paths: Collection[str]) -> list[str]:
@@ -75,6 +78,13 @@ def not_ignored_in(root: str, paths: Collection[str]) -> list[str]:
 def is_within(path: str, tops: Container[str]) -> bool:
     """Is ``path`` one of ``tops``, or below one?"""
     return any(above in tops for above in repo_paths.upwards(path))
+
+
+def _link_trees(root: str, ignored: Iterable[str]) -> Iterator[str]:
+    """For a strict editable install, setuptools makes a tree of links to the sources in its build directory."""
+    for build in (path for path in ignored if os.path.basename(path) == "build"):
+        with suppress(OSError):
+            yield from [f"{build}/{name}" for name in os.listdir(f"{root}/{build}") if name.startswith("__editable__.")]
 
 
 def _included(root: str) -> list[str]:

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from synapse_git.base import hub_process, repo_paths, texts
+from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.isolation import editable_installs, mirror, virtualenvs
 from synapse_git.isolation.private_copy import PrivateCopy
@@ -18,7 +17,6 @@ from synapse_git.isolation.relocation import Relocation
 _DROPPED = re.compile(r"OLDPWD|GIT_(DIR|WORK_TREE|COMMON_DIR|INDEX_FILE|OBJECT_DIRECTORY|PREFIX)")
 # These are the user's, also where the home directory is a checkout.
 _UNCHANGED = re.compile(r"HOME|TMPDIR|(XDG|SYNAPSE)_.*")
-_POETRY_CACHES = (".cache/pypoetry", "Library/Caches/pypoetry")
 
 
 class Launch(NamedTuple):
@@ -35,7 +33,6 @@ def prepare(copy: PrivateCopy, words: Sequence[str], directory: str, env: Mappin
     sources = copy.sources
     env = {name: value for name, value in env.items() if not _DROPPED.fullmatch(name)}
     try:
-        env |= _poetry_virtualenv(copy, env, sources)
         prefixes = editable_installs.prefixes_in_use(env, words)
         thin = _thin_virtualenvs(copy, prefixes, sources)
         there = os.path.normpath(f"{copy.root}/{os.path.relpath(os.path.realpath(directory), copy.original)}")
@@ -50,6 +47,8 @@ def prepare(copy: PrivateCopy, words: Sequence[str], directory: str, env: Mappin
         programs = Relocation({f"{original}/bin": f"{path}/bin" for original, path in thin.items()})
         words = [*map(programs.text, words)]
     moved = {name: value if _UNCHANGED.fullmatch(name) else relocation.text(value) for name, value in env.items()}
+    if any(not repo_paths.covers(copy.original, original) for original in copy.virtualenvs):
+        moved["POETRY_VIRTUALENVS_IN_PROJECT"] = "true"  # a setting may tell Poetry to pass over the thin one
     if "PATH" in env:
         moved["PATH"] = ":".join(_if_there(relocation, entry) for entry in env["PATH"].split(":"))
     if search_path := [*(env["PYTHONPATH"].split(":") if env.get("PYTHONPATH") else ()), *imported]:
@@ -89,21 +88,3 @@ def _installed_without_virtualenv(prefixes: Sequence[str], sources: Relocation) 
                 "from the original checkout. Use a virtualenv"
             )
     return directories, warnings
-
-
-def _poetry_virtualenv(copy: PrivateCopy, env: Mapping[str, str], sources: Relocation) -> dict[str, str]:
-    """Poetry finds its virtualenv by the project's path, and would make an empty one for the copy."""
-    if copy.virtualenvs or env.get("VIRTUAL_ENV") or not os.path.exists(f"{copy.original}/poetry.lock"):
-        return {}
-    for virtualenv in _of_poetry(env):
-        if any(sources.path(path) != path for path in editable_installs.paths_in(virtualenv)):
-            return {"VIRTUAL_ENV": virtualenv}
-    return {}
-
-
-def _of_poetry(env: Mapping[str, str]) -> Iterator[str]:
-    caches = [f"{hub_process.home(env)}/{cache}" for cache in _POETRY_CACHES]
-    caches = [env.get("POETRY_CACHE_DIR", ""), f"{env.get('XDG_CACHE_HOME', '')}/pypoetry", *caches]
-    for folder in (env.get("POETRY_VIRTUALENVS_PATH", ""), *(f"{cache}/virtualenvs" for cache in caches if cache)):
-        with suppress(OSError):
-            yield from [f"{folder}/{name}" for name in sorted(os.listdir(folder), reverse=True)]

@@ -22,7 +22,7 @@ Rewrite = Callable[[bytes], bytes]
 
 
 def copy_tree(source: str, target: str, retarget: Retarget, rewrite: Rewrite) -> None:
-    """Mirror a directory of dependencies. ``rewrite`` is for the launchers in ``.bin``, which name absolute paths."""
+    """Mirror a directory of dependencies. ``rewrite`` is for the files that name absolute paths."""
     make_directory(target)
     with os.scandir(target) as listing:
         present = {entry.name: entry for entry in listing}
@@ -37,7 +37,7 @@ def copy_tree(source: str, target: str, retarget: Retarget, rewrite: Rewrite) ->
                 copy_tree(entry.path, path, retarget, rewrite)
             elif not entry.is_file():
                 remove(path)
-            elif source.endswith("/.bin"):
+            elif source.endswith("/.bin") or entry.name.startswith(".pnpm-workspace-state"):
                 put_file(path, rewrite(read(entry.path)), stat.S_IMODE(entry.stat().st_mode))
             elif not existing or _stamp(existing.stat(follow_symlinks=False)) != _stamp(entry.stat()):
                 _copy(entry.path, path, entry.stat())
@@ -74,6 +74,15 @@ def put_link(path: str, target: str) -> None:
             return
     remove(path)
     os.symlink(target, path)
+
+
+def put_hard_link(path: str, source: str) -> None:
+    """Both are in our directory. Where the file system has no hard links, it is a copy."""
+    remove(path)
+    try:
+        os.link(source, path)
+    except OSError:
+        copy_file(source, path)
 
 
 def read(path: str) -> bytes:

@@ -99,7 +99,7 @@ def _is_empty_directory(path: str) -> bool:
 
 def _carry(original: str, root: str, env: Mapping[str, str], progress: Callable[[str], None]) -> list[str]:
     """A virtualenv outside that imports from the original gets a thin one too, as ``.venv``."""
-    environment = ignored_files.environment(original)
+    environment = ignored_files.environment(original, env)
     carrier = Carrier(original, root, environment, relocation.between(original, root, env), progress)
     warnings = carrier.carry()
     outside = [*filter(virtualenvs.is_virtualenv, leads_back.pythons_into(original, root, env))]

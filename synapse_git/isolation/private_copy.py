@@ -19,7 +19,7 @@ from synapse_git.changes.work import Work, by
 from synapse_git.history.git_objects import GITLINK, GitObjects
 from synapse_git.history.working_tree import WorkingTree
 from synapse_git.history.writers import Chosen
-from synapse_git.isolation import ignored_files, mirror, own_changes, places, relocation
+from synapse_git.isolation import ignored_files, mirror, own_changes, places, pnpm, relocation
 from synapse_git.isolation.copied_tree import CopiedTree
 from synapse_git.isolation.environment import Carrier
 from synapse_git.isolation.own_changes import Change
@@ -106,6 +106,7 @@ class PrivateCopy:
         self.relocation = self.sources = relocation.between(original, self.root, env)
         self.warnings: list[str] = []
         self.virtualenvs: dict[str, str] = {}
+        self._env = env
         self._progress = progress
         self._trees: dict[str, CopiedTree] = {}
         self._listings: dict[str, git.Question] = {}
@@ -168,12 +169,13 @@ class PrivateCopy:
             original, root = layer.work.tree.root, tree.root
             inner = [other.prefix for other in wanted if other is not layer and other.prefix.startswith(layer.prefix)]
             submodules = [prefix.removeprefix(layer.prefix).rstrip("/") for prefix in inner]
-            environment = ignored_files.environment(original, self._listings.pop(original, None))
+            environment = ignored_files.environment(original, self._env, self._listings.pop(original, None))
             tree.finish_refresh(layer.head, layer.changes, [*environment.carried, *submodules])
             carrier = Carrier(original, root, environment, self.relocation, self._progress)
             self.warnings += [*carrier.carry(), *self._links_back(tree, layer)]
+            pnpm.link_local_packages(original, root, environment)
             self.sources = self.sources.with_moves(carrier.sources.moves)
-            self.virtualenvs |= {f"{original}/{path}": f"{root}/{path}" for path in environment.virtualenvs}
+            self.virtualenvs |= {source: f"{root}/{path}" for path, source in environment.virtualenvs.items()}
 
     def _links_back(self, tree: CopiedTree, layer: Layer) -> Iterator[str]:
         paths = dict.fromkeys([*tree.links, *(change.path for change in layer.changes)])

@@ -5,6 +5,7 @@ Installers see only what is installed in the thin one, so they never change or r
 
 from __future__ import annotations
 
+import json
 import os
 import stat
 from contextlib import suppress
@@ -28,7 +29,7 @@ def is_virtualenv(directory: str) -> bool:
 
 
 def make_thin(original: str, thin: str, sources: Relocation) -> None:
-    """What was installed into ``thin`` stays until the original changes. Raises: OSError.
+    """What was installed into ``thin`` stays until the original changes, unless it hides something. Raises: OSError.
 
     ``sources``: where editable installs are to lead.
     """
@@ -38,8 +39,9 @@ def make_thin(original: str, thin: str, sources: Relocation) -> None:
     watched = [f"{original}/{_CONFIGURATION}", f"{original}/bin", *editable_installs.site_packages(original)]
     stamp = ascii((thin, [*map(files.written_at, watched)], startup)).encode()
     with suppress(OSError):
-        is_whole = all(os.path.exists(f"{thin}/{path}") for path in (_CONFIGURATION, *startup))
-        if is_whole and mirror.is_directory(thin) and files.read(f"{thin}/{_STAMP}", _MAX_STAMP_BYTES) == stamp:
+        is_current = mirror.is_directory(thin) and files.read(f"{thin}/{_STAMP}", _MAX_STAMP_BYTES) == stamp
+        expected = (_CONFIGURATION, *startup, *(f"bin/{name}" for name in _programs(original)))
+        if is_current and all(os.path.lexists(f"{thin}/{path}") for path in expected) and not _hides(thin, original):
             return
     mirror.remove(thin)
     os.makedirs(f"{thin}/bin")
@@ -50,6 +52,34 @@ def make_thin(original: str, thin: str, sources: Relocation) -> None:
     contents = {_CONFIGURATION: mirror.read(f"{original}/{_CONFIGURATION}"), ".gitignore": b"*\n"}
     for path, content in (contents | startup | {_STAMP: stamp}).items():
         mirror.put_file(mirror.make_parents(thin, path), content, 0o644)
+
+
+def _hides(thin: str, original: str) -> bool:
+    """Has a command installed another version of a package of the original's, or a snapshot of local sources?"""
+    installed = _distributions(thin)
+    present = _distributions(original) if installed else {}
+    return any(
+        os.path.basename(present.get(name, folder)).lower() != os.path.basename(folder).lower() or _is_snapshot(folder)
+        for name, folder in installed.items()
+    )
+
+
+def _distributions(virtualenv: str) -> dict[str, str]:
+    """The folders ``NAME-VERSION.dist-info``, by name."""
+    folders = ((site, name) for site in editable_installs.site_packages(virtualenv) for name in os.listdir(site))
+    return {name.partition("-")[0].lower(): f"{site}/{name}" for site, name in folders if name.endswith(".dist-info")}
+
+
+def _is_snapshot(distribution: str) -> bool:
+    """Was it installed from a directory, and not as editable? See PEP 610."""
+    with suppress(OSError, ValueError, LookupError, TypeError, AttributeError):
+        return not json.loads(mirror.read(f"{distribution}/direct_url.json"))["dir_info"].get("editable")
+    return False
+
+
+def _programs(virtualenv: str) -> list[str]:
+    with os.scandir(f"{virtualenv}/bin") as entries:
+        return [entry.name for entry in entries if entry.is_symlink() or entry.is_file()]
 
 
 def _startup_files(original: str, sources: Relocation) -> dict[str, bytes]:
@@ -68,13 +98,13 @@ def _startup_files(original: str, sources: Relocation) -> dict[str, bytes]:
 
 def _copy_programs(original: str, thin: str, relocation: Relocation) -> None:
     """Scripts name the interpreter of their virtualenv. Links to an interpreter outside stay as they are."""
-    for name in os.listdir(f"{original}/bin"):
+    for name in _programs(original):
         source, target = f"{original}/bin/{name}", f"{thin}/bin/{name}"
         status = os.lstat(source)
         if stat.S_ISLNK(status.st_mode):
             link = os.readlink(source)
             os.symlink(relocation.path(os.path.join(f"{original}/bin", link)) if "/" in link else link, target)
-        elif stat.S_ISREG(status.st_mode) and status.st_size > _MAX_SCRIPT_BYTES:
+        elif status.st_size > _MAX_SCRIPT_BYTES:
             mirror.copy_file(source, target)
-        elif stat.S_ISREG(status.st_mode):
+        else:
             mirror.put_file(target, relocation.content(mirror.read(source)), stat.S_IMODE(status.st_mode))

@@ -8,6 +8,7 @@ import pytest
 from tests.box import PROGRAMS
 from tests.changes.recorded import numbered
 from tests.isolation.test_environment import virtualenv
+from tests.isolation.test_package_managers import install_with_pnpm, poetry_virtualenv
 from tests.permissions import CONFINED, needs_modes
 from tests.simulated_agent.agent import SimulatedAgent
 
@@ -86,3 +87,17 @@ def test_an_ignored_file_that_may_not_be_read_is_named(box, repo, one):
     ended = box.run(*CONFINED, PROGRAMS / "synapse-git", "split", "cart", "--of", "claude-1")
     assert ended.code == 0 and "not copied, for lack of permission to read: .env" in ended.out, ended.text
     assert "by one" in repo.with_name("repo-cart").joinpath("long.txt").read_text()
+
+
+def test_the_worktree_gets_poetrys_virtualenv_and_pnpms_packages_with_the_moved_changes(box, repo, one):
+    one.write("package.json", '{"name": "@shop/lib"}')
+    one.write("pyproject.toml")
+    one.run("git add package.json pyproject.toml && git commit -qm projects")
+    package = install_with_pnpm(box, repo, ".", ["long.txt"])
+    poetry_virtualenv(box, box.home / ".cache/pypoetry/virtualenvs", repo)
+
+    there = Path(box.synapse("split", "cart", "--of", "claude-1", "--json").json()["worktree"])
+
+    assert (there / package / "long.txt").read_text() == numbered().replace("line 9", "by one")
+    assert box.done(there / ".venv/bin/python", "-c", "import dep") == "dep of 3.11\n"
+    assert box.done("git", "status", "--short", cwd=there) == " M long.txt\n"

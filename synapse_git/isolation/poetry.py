@@ -1,0 +1,94 @@
+"""Find the virtualenvs that Poetry keeps outside a checkout. It names each after a hash of its project's path."""
+
+from __future__ import annotations
+
+import base64
+import os
+import sys
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Any
+
+from synapse_git.base import digests, files, hub_process
+from synapse_git.isolation import mirror, virtualenvs
+from synapse_git.repo import git
+
+_HASH_LENGTH = 8
+
+
+def outside_virtualenvs(root: str, env: Mapping[str, str]) -> dict[str, str]:
+    """Each by the relative path at which Poetry would use it in another checkout. Raises: CheckoutError."""
+    is_in_use = any(map(os.path.isdir, (_cache_folder(env), _settings_folder(env))))
+    if not is_in_use and not env.get("POETRY_VIRTUALENVS_PATH"):
+        return {}
+    listed = git.output(root, "ls-files", "-z", "--", ":(glob)**/pyproject.toml").split("\0")
+    by_place = {}
+    for project in dict.fromkeys(map(os.path.dirname, listed)):
+        place = os.path.join(project, ".venv")
+        if not os.path.lexists(f"{root}/{place}") and (virtualenv := _of_project(f"{root}/{project}", env)):
+            by_place[place] = virtualenv
+    return by_place
+
+
+def _of_project(project: str, env: Mapping[str, str]) -> str:
+    """The one that `poetry env use` has chosen, or else the one that was made last. '' if there is none."""
+    folder = _virtualenvs_folder(project, env)
+    digest = digests.of("sha256", os.fsencode(os.path.realpath(project)))
+    suffix = "-" + base64.urlsafe_b64encode(digest).decode()[:_HASH_LENGTH]
+    try:
+        names = [name for name in os.listdir(folder) if name.rpartition("-py")[0].endswith(suffix)]
+    except OSError:
+        return ""
+    choices = _toml(f"{folder}/envs.toml")
+
+    def rank(name: str) -> tuple[bool, float]:
+        stem, _, version = name.rpartition("-py")
+        return _value(choices, stem, "minor") == version, files.written_at(f"{folder}/{name}/pyvenv.cfg")
+
+    usable = (name for name in names if virtualenvs.is_virtualenv(f"{folder}/{name}"))
+    best = max(usable, key=rank, default="")
+    return best and f"{folder}/{best}"
+
+
+def _virtualenvs_folder(project: str, env: Mapping[str, str]) -> str:
+    settings = [_toml(f"{project}/poetry.toml"), _toml(f"{_settings_folder(env)}/config.toml")]
+
+    def setting(variable: str, *keys: str) -> str:
+        return next(filter(None, (env.get(variable), *(_value(layer, *keys) for layer in settings))), "")
+
+    cache = setting("POETRY_CACHE_DIR", "cache-dir") or _cache_folder(env)
+    folder = setting("POETRY_VIRTUALENVS_PATH", "virtualenvs", "path") or "{cache-dir}/virtualenvs"
+    return os.path.normpath(os.path.join(project, os.path.expanduser(folder.replace("{cache-dir}", cache))))
+
+
+def _cache_folder(env: Mapping[str, str]) -> str:
+    return env.get("POETRY_CACHE_DIR") or _users_folder(env, "XDG_CACHE_HOME", ".cache", "Library/Caches")
+
+
+def _settings_folder(env: Mapping[str, str]) -> str:
+    usual = _users_folder(env, "XDG_CONFIG_HOME", ".config", "Library/Application Support")
+    return env.get("POETRY_CONFIG_DIR") or usual
+
+
+def _users_folder(env: Mapping[str, str], variable: str, on_linux: str, on_macos: str) -> str:
+    """On macOS, only newer versions of Poetry follow the XDG variables."""
+    usual = f"{hub_process.home(env)}/{on_macos if sys.platform == 'darwin' else on_linux}/pypoetry"
+    chosen = f"{env[variable]}/pypoetry" if env.get(variable) else ""
+    return chosen if os.path.isdir(chosen) else usual
+
+
+def _toml(path: str) -> dict[str, Any]:
+    """Empty if it is missing or invalid. Poetry itself reports the latter."""
+    with suppress(OSError, ValueError):
+        text = mirror.read(path).decode("utf-8-sig")
+        import tomllib  # slow to load, and most have no such file
+
+        return tomllib.loads(text)
+    return {}
+
+
+def _value(table: Any, *keys: str) -> str:
+    """The text under these nested keys, '' if there is none."""
+    for key in keys:
+        table = table.get(key) if isinstance(table, dict) else None
+    return table if isinstance(table, str) else ""
