@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from itertools import dropwhile, groupby, takewhile
 
 from synapse_git.changes import cross_check, file_versions, index, separation, turn_review
@@ -22,8 +22,11 @@ from synapse_git.history import line_matching, line_owners, turns
 from synapse_git.history.line_owners import Line
 from synapse_git.history.store import Store, Stored
 from synapse_git.history.turns import Turn
-from synapse_git.history.writers import PERSON, Writer, Writers
+from synapse_git.history.writers import NOBODY, PERSON, Writer, Writers
 from synapse_git.repo import refs
+
+# An undo in a replay. It has no agents, so it counts as the person's.
+_UNDO = Writer(how="background")
 
 
 class ChosenTurns:
@@ -43,9 +46,9 @@ class ChosenTurns:
         return bool(stored and turn_review.is_by(self.agent, stored.entry) and self.start <= stored.entry.at < self.end)
 
     def writer_of(self, stored: Stored | None) -> Writer:
-        """An undo counts as the person's, and so does a change that is not on record."""
+        """A change that is not on record counts as the person's."""
         if stored is None or stored.entry.undone:
-            return PERSON
+            return _UNDO if stored else PERSON
         entry = stored.entry
         during = (writer for writer, turn in self._by_writer.items() if turn.start <= entry.at < turn.end)
         return next(during, entry.writer) if turn_review.is_by(self.agent, entry) else entry.writer
@@ -106,6 +109,7 @@ class _File:
         self._versions = versions
         self._chosen = chosen
         self._is_filtered = is_filtered
+        self._is_undone = False
         self._state = state = work.store.file(work.worktree, path)
         entries = [*takewhile(lambda stored: stored.id >= first_id, work.store.entries_of(work.worktree, path))][::-1]
         self._changes = [versions.change(stored) for stored in entries]
@@ -135,12 +139,10 @@ class _File:
             self._plan(planned, changes, force=force)
         if self._head_has_moved and self._is_in(self._head, since=self._head_then):
             planned.left.append(Left(self.path, "committed"))
-        if (
-            not planned.steps
-            and not planned.left
-            and self._state
-            and self._is_in(self._now, since=self._changes[0].before)
-        ):
+        if movers := self._movers():
+            planned.left.append(self._chosen.built_on(self.path, movers))
+        is_explained = planned.steps or planned.left or self._is_undone
+        if not is_explained and self._state and self._is_in(self._now, since=self._changes[0].before):
             planned.left.append(Left(self.path, "written_again"))
         plan.steps.extend(planned.steps)
         plan.left.extend(planned.left)
@@ -178,6 +180,7 @@ class _File:
         if lines is None or not now.mode or (not first.mode and self._needs_its_creation(others, force=force)):
             plan.left.append(chosen.built_on(path, others))
             return
+        lines = [*self._without_undone(lines)]
         remainder = separation.without(lines, chosen.strip, force=force)
         plan.left.extend(chosen.built_on(path, place.builders, place.line) for place in remainder.left)
         content = b"".join(line_owners.current(remainder.lines))
@@ -191,6 +194,28 @@ class _File:
             return
         target = Blob(mode, content) if content or first.mode else MISSING
         plan.steps.append(Step(path, self._state, target, raw=True, lines=lines, heir=heir))
+
+    def _without_undone(self, lines: Sequence[Line]) -> Iterator[Line]:
+        """An undo of an earlier turn may have taken out what the turns wrote. What that replaced stays out too."""
+
+        def is_chosen(owners: Writers) -> bool:
+            return bool(owners) and not self._chosen.strip(owners)
+
+        for _, group in groupby(lines, lambda line: bool(line.added_by or line.removed_by)):
+            block = list(group)
+            is_undone = {line.removed_by for line in block if is_chosen(line.added_by)} == {frozenset({_UNDO})}
+            self._is_undone |= is_undone
+            for line in block:
+                stays_out = is_undone and is_chosen(line.removed_by)
+                yield line._replace(removed_by=frozenset({_UNDO})) if stays_out else line
+
+    def _movers(self) -> Writers:
+        """Who has renamed the file since the turns created it. The history has that as a deletion that lost nothing."""
+        first, last = self._changes[0], self._changes[-1].stored
+        if first.before.mode or self._now.mode or self._head_has_moved or not last or self._chosen.includes(last):
+            return NOBODY
+        is_renamed = not (last.entry.is_open or last.entry.undone) and last.entry.before is not None
+        return frozenset({self._chosen.writer_of(last)}) if is_renamed else NOBODY
 
     def _needs_its_creation(self, others: Writers, *, force: bool) -> bool:
         """For a file that the turns created: was it renamed, or has a later turn gone on with it?"""

@@ -16,7 +16,7 @@ from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes import filters, json_commas, renames, separation
-from synapse_git.history import line_matching, line_owners
+from synapse_git.history import line_matching, line_owners, renamed_files
 from synapse_git.history.file_owners import EXISTS, Owned
 from synapse_git.history.git_objects import GITLINK, TreeEntry
 from synapse_git.history.line_owners import Line
@@ -33,8 +33,6 @@ GIT = "git"
 """The name for the untouched result of a merge, pick or rebase in progress."""
 REGULAR = 0o100644
 EXECUTABLE = 0o100755
-# As in Git, a new file is a renamed one if it has this share of that file.
-_RENAME_SHARE = 0.5
 
 
 def by(*names: str) -> Chosen:
@@ -171,9 +169,9 @@ class FileWork:
         """Known only for a renamed text file that several have written. No other needs it to be divided."""
         if self.base or len(names_of(self.owners)) < 2 or (lines := self._recorded.lines) is None:
             return None
-        shares = ((renames.kept_share(lines, one.head, one.file.owners), one) for one in self._deleted())
+        shares = ((renamed_files.kept_share(lines, one.head, one.file.owners), one) for one in self._deleted())
         share, best = max(shares, key=lambda pair: pair[0], default=(0.0, None))
-        return best if share >= _RENAME_SHARE and not self.is_filtered else None
+        return best if share >= renamed_files.RENAME_SHARE and not self.is_filtered else None
 
     @cached_property
     def _recorded(self) -> Owned:

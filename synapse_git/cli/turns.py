@@ -81,9 +81,7 @@ def _print_table(
         "TIME": [texts.moment(summary.turn.start) for summary in summaries],
         "PROMPT": [_shortened(summary.turn.prompt) for summary in summaries],
         "LINES": [f"+{summary.added} -{summary.removed}" if summary.files else "" for summary in summaries],
-        "FILES": [
-            "(undone) " * is_undone + _files(summary) for summary, is_undone in zip(summaries, undone, strict=True)
-        ],
+        "FILES": [_files(summary, is_undone) for summary, is_undone in zip(summaries, undone, strict=True)],
     }
     if not with_agent:
         del columns["AGENT"]
@@ -96,7 +94,7 @@ def _shortened(prompt: str) -> str:
     return prompt if len(prompt) <= _PROMPT_WIDTH else prompt[: _PROMPT_WIDTH - 1].rstrip() + "…"
 
 
-def _files(summary: TurnSummary) -> str:
+def _files(summary: TurnSummary, is_undone: bool) -> str:
     """As many as fit."""
     names = [repo_paths.show(file.path) for file in summary.files]
     for part in summary.parts:
@@ -105,4 +103,5 @@ def _files(summary: TurnSummary) -> str:
         names += (f"{repo_paths.show(path)} (uncertain)" for path in part.uncertain if path not in part.sides)
     if not names:
         return "no changes"
-    return next(few for most in (3, 2, 1) if len(few := texts.few(names, most)) <= _FILES_WIDTH or most == 1)
+    shown = next(few for most in (3, 2, 1) if len(few := texts.few(names, most)) <= _FILES_WIDTH or most == 1)
+    return f"(undone) {shown}" if is_undone else shown

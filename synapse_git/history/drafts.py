@@ -15,6 +15,7 @@ from synapse_git.history.line_matching import fingerprint
 from synapse_git.history.line_owners import Undone
 from synapse_git.history.reading import Reader, Reading
 from synapse_git.history.records import FileState
+from synapse_git.history.renamed_files import Renames
 from synapse_git.history.working_tree import git_mode
 from synapse_git.history.writers import NOBODY, PERSON, Cause
 
@@ -43,7 +44,7 @@ class Draft:
         return self.reading.path
 
 
-def draft(one: Reading, cause: Cause, blobs: Blobs, reader: Reader | None) -> Draft:
+def draft(one: Reading, cause: Cause, blobs: Blobs, reader: Reader | None, renames: Renames) -> Draft:
     """``reader``: None if the repository is gone."""
     new = content_of(None if one.excluded else one.stored, one.mode)._replace(size=one.size)
     if one.old is None:
@@ -52,7 +53,7 @@ def draft(one: Reading, cause: Cause, blobs: Blobs, reader: Reader | None) -> Dr
     old = recorded_content(one.old, blobs)
     owned = one.old.ownership.with_text(old.texts)
     changed = not _has_same_content(one) or one.mode != old.mode
-    step = _step(one, owned, old, new, cause) if changed else Step(owned, [])
+    step = _step_across_rename(one, owned, old, new, cause, renames) if changed else Step(owned, [])
     replaced = _replaced_settings(one, owned, new, cause, reader) if changed else []
     if replaced:
         step = step._replace(undone=replaced)
@@ -80,6 +81,19 @@ def recorded_content(state: FileState, blobs: Blobs) -> Content:
     readable = state.copy.blob and not state.pending and state.copy.size <= HISTORY_MAX_FILE_BYTES
     raw = blobs.get(state.stored or state.copy.blob) if readable else None
     return content_of(raw, state.copy.mode)._replace(size=state.copy.size)
+
+
+def _step_across_rename(one: Reading, owned: Owned, old: Content, new: Content, cause: Cause, renames: Renames) -> Step:
+    """Whoever changes a line that another has only moved with its file changes a committed line."""
+    has_others = any(not owner.overlaps(cause.writer) for owner in owned.owners)
+    if not (has_others and one.old and owned.lines) or new.texts is None:
+        return _step(one, owned, old, new, cause)
+    lines, movers = renames.unowned(one.path, one.old, owned.lines)
+    step = _step(one, owned._replace(lines=lines), old, new, cause)
+    if not movers or step.owned.lines is None:
+        return step
+    with_movers = [line._replace(added_by=line.added_by or movers) for line in step.owned.lines]
+    return step._replace(owned=step.owned._replace(lines=with_movers))
 
 
 def _step(one: Reading, owned: Owned, old: Content, new: Content, cause: Cause) -> Step:

@@ -20,10 +20,12 @@ from synapse_git.history.entries import Change, Entries
 from synapse_git.history.file_owners import Owned
 from synapse_git.history.git_objects import GITLINK
 from synapse_git.history.git_returns import GitReturns
+from synapse_git.history.line_owners import Line
 from synapse_git.history.merge_result import MergeResult
 from synapse_git.history.other_files import OtherFiles
 from synapse_git.history.reading import Reader, Reading
 from synapse_git.history.records import FileState
+from synapse_git.history.renamed_files import Renames
 from synapse_git.history.stashes import Stashes
 from synapse_git.history.store import FileSet, Store, Worktree
 from synapse_git.history.survival import Survival
@@ -53,6 +55,7 @@ class Recorder:
         self.head = worktree.head
         self._copier = Copier(store, tree)
         self._stashes = Stashes(tree)
+        self._renames = Renames(store, worktree.id, tree.objects)
         # Files that a call was still writing. The next pass reads them again.
         self._half_written: set[str] = set()
 
@@ -80,6 +83,11 @@ class Recorder:
     def owned(self, state: FileState) -> Owned:
         """The owners of a recorded file, with the text of each line."""
         return state.ownership.with_text(recorded_content(state, self.store.blobs).texts)
+
+    def lines_to_protect(self, path: str, state: FileState) -> list[Line] | None:
+        """The lines of `owned`. Those that a rename has only moved have no owner. Raises: CheckoutError."""
+        lines = self.owned(state).lines
+        return None if lines is None else self._renames.unowned(path, state, lines).lines
 
     def due(self) -> list[str]:
         """The files that are still to be copied."""
@@ -116,10 +124,10 @@ class Recorder:
             for version, cause in steps[:-1]:
                 version.old = reading.old
                 changes += self._save(
-                    [draft(version, cause, self.store.blobs, reader)], survival, git_returns, self.head
+                    [draft(version, cause, self.store.blobs, reader, self._renames)], survival, git_returns, self.head
                 )
                 reading.old = self.store.file(self.id, reading.path)
-            drafts.append(draft(*steps[-1], self.store.blobs, reader))
+            drafts.append(draft(*steps[-1], self.store.blobs, reader, self._renames))
         return [*changes, *self._save(drafts, survival, git_returns, head)]
 
     def _skip_half_written(self, one: Reading, cause_of: CauseOf) -> None:
@@ -157,7 +165,7 @@ class Recorder:
         for path, old in self.store.files(self.id).items():
             if not os.path.lexists(self.tree.full(path)):
                 reading = Reading(path, old, None, time.time(), ignored=old.ignored, clean=True)
-                drafts.append(draft(reading, cause_of(reading), self.store.blobs, None))
+                drafts.append(draft(reading, cause_of(reading), self.store.blobs, None, self._renames))
         git_returns = GitReturns(self.store, self.tree, self._stashes, self.head, self.head)
         return self._save(drafts, None, git_returns, self.head) if drafts else []
 

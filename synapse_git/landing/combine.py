@@ -90,7 +90,7 @@ def combine(here: Checkout, steps: Steps, branch: Branch, main: Branch, method: 
     # Merging commit by commit must give what merging the branch as a whole does.
     if paths := changelog_entries.differing(here, commit, expected):
         put_back(steps, branch, commit)
-        raise _conflict(main, method, paths)
+        raise _conflict(here, branch, main, method, paths)
     return Combined(commit, sorted(expected))
 
 
@@ -113,16 +113,24 @@ def _run_git(here: Checkout, steps: Steps, branch: Branch, main: Branch, method:
         fix = f"Bring those edits back: git -C {texts.shell(branch.root)} apply --3way {texts.shell(saved)}"
         raise NotLanded(Reason.GIT, detail, fix)
     if paths := sorted(set(os.fsdecode(done.printed).split("\0")[:-1])):
-        raise _conflict(main, method, paths)
+        raise _conflict(here, branch, main, method, paths)
     raise NotLanded(Reason.GIT, f"Git could not combine it with {main.shown}", output=done.errors)
 
 
-def _conflict(main: Branch, method: Method, paths: Sequence[str]) -> NotLanded:
+def in_its_worktree(here: Checkout, branch: Branch, command: str) -> str:
+    """``command`` as whoever is in ``here`` has to type it. A temporary worktree will be gone by then."""
+    is_temporary = os.path.basename(branch.root).startswith(_TEMPORARY)
+    is_here = os.path.realpath(branch.root) == os.path.realpath(here.root)
+    return command if is_temporary or is_here else f"cd {texts.shell(branch.root)} && {command}"
+
+
+def _conflict(here: Checkout, branch: Branch, main: Branch, method: Method, paths: Sequence[str]) -> NotLanded:
     verb = "rebase" if method is Method.REBASE else "merge"
+    command = in_its_worktree(here, branch, f"git {verb} {texts.shell_operand(main.name)}")
     return NotLanded(
         Reason.CONFLICT,
         f"it conflicts with {main.shown} in {texts.few([*map(repo_paths.show, paths)], 10)}",
-        f"Resolve that on the branch, then land again: git {verb} {texts.shell_operand(main.name)}",
+        f"Resolve that on the branch, then land again: {command}",
         paths=paths,
     )
 

@@ -42,9 +42,8 @@ class Tester:
             if not outcome.root:
                 outcome.notes.append("it has no worktree, so it was tested in a new one, without ignored dependencies")
             detail = f"the tests fail together with {main.shown} (exit status {result.status})"
-            fix = (
-                f"Mend the branch on top of {main.shown}, then land again: git rebase {texts.shell_operand(main.name)}"
-            )
+            command = combine.in_its_worktree(self._here, branch, f"git rebase {texts.shell_operand(main.name)}")
+            fix = f"Mend the branch on top of {main.shown}, then land again: {command}"
             raise NotLanded(Reason.TESTS, detail, fix, output=result.output)
 
     def is_red_alone(self, branch: Branch, main: Branch, combined: str) -> bool:

@@ -3,6 +3,7 @@
 import pytest
 
 from tests.changes.recorded import Recorded, numbered
+from tests.history.in_process import store_of
 
 HEAD = numbered()
 YOURS = HEAD.replace("line 2\n", "by hand\n")
@@ -48,3 +49,27 @@ def test_undoing_the_edit_brings_back_the_line_that_it_replaced(repo):
     assert repo.picture() == {"new": (ANAS.encode(), False)}
     repo.undo("ana")
     assert repo.status() == []
+
+
+@pytest.mark.parametrize("line", ["sed -i /^line.5/d new", "sed -i 's/line 5/other_name 5/' new", "sed -i 4,6d new"])
+def test_a_command_that_changes_committed_lines_there_owns_that_and_loses_nothing(repo, line):
+    before = repo.read("new")
+    repo.run("bob", line)
+    assert "-line 5" in changed_lines(repo.synapse("diff", "bob"))
+    assert "-line 5" not in changed_lines(repo.synapse("diff", "ana"))
+    with store_of(repo.box.env, repo.root) as store:
+        assert not any(stored.entry.victims for stored in store.entries())
+    assert repo.undo("bob").left == []
+    assert repo.read("new") == before
+
+
+@pytest.mark.parametrize("action", ["undo", "commit"])
+def test_such_a_removal_outlasts_the_undo_or_commit_of_the_rename(repo, action):
+    repo.run("bob", "sed -i /^line.5/d new")
+    if action == "undo":
+        assert repo.undo("ana").left == []
+        assert repo.read("old") == YOURS.replace("line 5\n", "")
+    else:
+        repo.synapse("commit", "-m", "rename", "--of", "ana")
+        assert repo.git("show", "HEAD:new") == ANAS
+    assert changed_lines(repo.synapse("diff", "bob"))[2:] == ["-line 5"]

@@ -152,6 +152,29 @@ def test_a_later_turns_rename_is_shown_and_undone_as_that_turns(repo):
     assert repo.read("new") == "total = price * count\n"
 
 
+@pytest.mark.parametrize(("rewritten", "earlier"), [("if a or b:", {"turn": 3}), ("raise Error(99)", {"since": 3})])
+def test_a_line_that_went_with_an_earlier_turn_does_not_come_back_with_a_later_one(repo, rewritten, earlier):
+    repo.edit("ana", "a", "line 3\n", "line 3\nif a and b:\n")
+    repo.begin_turn("ana")
+    repo.edit("ana", "a", "if a and b:", rewritten)
+    repo.undo("ana", **earlier)
+    files = repo.picture()
+    assert "if a" not in repo.read("a")
+    outcome = repo.undo("ana", turn=4)
+    assert (outcome.done, outcome.left) == ([], []) and repo.picture() == files
+
+
+@pytest.mark.parametrize(("line", "expected"), [("mv fresh renamed", [("fresh", "built_on", [5])]), ("rm fresh", [])])
+def test_a_new_file_that_a_later_turn_has_renamed_is_named_as_left(repo, line, expected):
+    repo.begin_turn("ana")
+    repo.write("ana", "fresh", "fresh\ntext\n")
+    repo.begin_turn("ana")
+    repo.run("ana", line)
+    assert [(place.path, place.why, place.turns) for place in repo.undo("ana", turn=4).left] == expected
+    assert repo.undo("ana", since=4).left == []
+    assert not {"fresh", "renamed"} & repo.picture().keys()
+
+
 def test_lines_that_a_turn_only_uncommitted_or_may_have_written_are_not_its_own(repo):
     repo.run("you", "git add . && git commit -qm all")
     repo.begin_turn("ana")

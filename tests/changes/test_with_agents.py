@@ -129,3 +129,26 @@ def test_an_agent_commits_its_rename_of_a_file_with_a_line_of_yours(box, repo, o
     assert ended.code == 0, ended.text
     assert box.done("git", "show", "HEAD:moved.txt") == numbered().replace("line 9", "by one")
     assert "-line 2\n+by hand\n" in box.done("synapse-git", "diff", "you")
+
+
+@pytest.mark.parametrize("line", ["undo claude-1", "commit -m work", "split cart"])
+def test_a_new_hard_link_to_a_changed_file_stops_nothing(box, repo, one, line):
+    box.done("synapse-git", "diff")
+    (box.home / "link").hardlink_to(repo / "long.txt")
+    one.run(f"synapse-git {line}")
+    assert "+by one" not in box.done("git", "diff", "HEAD")
+
+
+def test_the_committed_lines_of_a_renamed_file_are_free_and_the_movers_own_are_not(box, repo, one):
+    one.run("git mv long.txt moved.txt")
+    two = SimulatedAgent(box, repo, "s2")
+    removal = "text = open('moved.txt').read(); open('moved.txt', 'w').write(text.replace('line 7' + chr(10), ''))"
+
+    two.edit("moved.txt", "line 4\n", "something else entirely\n")
+    told = two.run("sed -i /^line.6/d moved.txt").told + two.run(f"python3 -c {shlex.quote(removal)}").told
+
+    assert "line 7" not in (repo / "moved.txt").read_text()
+    assert "took away" not in told + box.done("synapse-git", "log") and "rewrote" not in told
+    assert "SCOPE_CONFLICT" in two.dry_run("sed -i /^by.one/d moved.txt").refusal
+    box.done("synapse-git", "undo", two.name)
+    assert (repo / "moved.txt").read_text() == numbered().replace("line 2\n", "by hand\n").replace("line 9", "by one")

@@ -96,7 +96,7 @@ def test_the_worktree_gets_poetrys_virtualenv_and_pnpms_packages_with_the_moved_
     package = install_with_pnpm(box, repo, ".", ["long.txt"])
     poetry_virtualenv(box, box.home / ".cache/pypoetry/virtualenvs", repo)
 
-    there = Path(box.synapse("split", "cart", "--of", "claude-1", "--json").json()["worktree"])
+    there = Path(json.loads(one.run("synapse-git split cart --json").result.out)["worktree"])
 
     assert (there / package / "long.txt").read_text() == numbered().replace("line 9", "by one")
     assert box.done(there / ".venv/bin/python", "-c", "import dep") == "dep of 3.11\n"

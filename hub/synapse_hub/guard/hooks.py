@@ -145,9 +145,10 @@ class Hooks:
     def sync_history(self, root: str) -> bool:
         """Is the checkout at ``root`` recorded? Then its history is up to date now. Raises: SynapseError."""
         for history in self.histories.running():
-            is_recorded = any(one.root == root and one.synced_at for one in history.checkouts())
-            if is_recorded and not history.store.is_detached():
+            recorded = next((one for one in history.checkouts() if one.root == root and one.synced_at), None)
+            if recorded and not history.store.is_detached():
                 history.sync({root: ()}, thorough=True)
+                recorded.check_stamps()
                 self._reports.report(history, at_once=True)
                 for one in history.checkouts():
                     one.beat()

@@ -23,6 +23,7 @@ def split_in(histories: Histories, here: Checkout, there: Checkout, request: mov
     with first.lock, second.lock:
         target.sync(thorough=True)
         origin.sync(thorough=True)
+        origin.check_stamps()
         try:
             return moving.move(
                 origin.recorder, target.recorder, request, lambda reading: history.cause_of(origin, reading)

@@ -20,6 +20,7 @@ def undo_in(histories: Histories, here: Checkout, request: Request) -> Outcome:
     watched = history.checkout(here)
     with watched.lock:
         watched.sync(thorough=True)
+        watched.check_stamps()
         try:
             outcome = undo.undo(watched.recorder, request, lambda reading: history.cause_of(watched, reading))
         except OSError as error:

@@ -12,9 +12,11 @@ from typing import Protocol
 from synapse_git.base import files, shared_mounts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes import index
+from synapse_git.changes.work import Work
 from synapse_git.history import replacing
 from synapse_git.history.reading import Reading
 from synapse_git.history.recorder import Cause, Change, Recorder
+from synapse_git.history.store import FileSet
 from synapse_git.repo import git, refs
 from synapse_hub.watch import file_events
 
@@ -149,6 +151,18 @@ class WatchedCheckout:
             late = thorough and not (self._events and self._events.ordered)
             unseen = bool(self._shared_mount) and (thorough or self._scan_took_s < _QUICK_SCAN_S)
             self._sync(named, also, scans=late or unseen)
+
+    def check_stamps(self) -> None:
+        """Record the changed files whose stamps are outdated, which would stop a commit, an undo or a split.
+
+        A new hard link causes no event, and neither does a write through one. pnpm makes such links.
+        Raises: CheckoutError.
+        """
+        with self.locked():
+            work = Work.of(self.recorder)
+            states = work.store.files(work.worktree, FileSet.NOT_IGNORED)
+            if outdated := [path for path, state in states.items() if not work.is_as_recorded(path, state)]:
+                self.sync(also=outdated)
 
     def sync_files(self, named: Collection[str] = (), *, also: Collection[str] = ()) -> None:
         """The same where only these files matter, such as for an edit. It scans only if they are many."""

@@ -45,7 +45,7 @@ class LineNotices:
         touched_up = defaultdict[str, dict[str, list[Swap]]](dict)
         for path, entries in sorted(self._writes_beside_others(agent, recorder, began).items()):
             state = recorder.store.file(recorder.id, path)
-            lines = (recorder.owned(state).lines if state else None) or ()
+            lines = (recorder.lines_to_protect(path, state) if state else None) or ()
             for line, touch_up in line_owners.touch_ups(lines):
                 if not touch_up.committed and any(writer.may_be(agent) for writer in touch_up.by):
                     for owner in other_live_agents(self._sessions, agent, line.added_by):

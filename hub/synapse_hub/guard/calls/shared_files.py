@@ -143,7 +143,7 @@ class SharedFiles:
                 sure = (owner for owner in state.ownership.owners if not owner.is_guess)
                 others = other_live_agents(self._sessions, agent, sure)
             others = [other for other in others if not self._passing.has_given_up(other, recorder, file.path)]
-        return recorder.owned(state).lines if state and others else None, others
+        return recorder.lines_to_protect(file.path, state) if state and others else None, others
 
     def _deny(
         self, agent: str, file: SharedFile, touched: Iterable[Touched], others: Sequence[str], *, quote: bool
