@@ -19,6 +19,7 @@ from synapse_git.changes.undo_steps import (
 )
 from synapse_git.changes.work import Blob, Work, is_called, matches, names_of
 from synapse_git.history import line_matching, line_owners, turns
+from synapse_git.history.line_matching import fingerprint
 from synapse_git.history.line_owners import Line
 from synapse_git.history.store import Store, Stored
 from synapse_git.history.turns import Turn
@@ -114,10 +115,11 @@ class _File:
         entries = [*takewhile(lambda stored: stored.id >= first_id, work.store.entries_of(work.worktree, path))][::-1]
         self._changes = [versions.change(stored) for stored in entries]
         self._head = Version.of_git(path, index.file_at(work.tree, refs.head(work.tree.git_dir), path))
-        self._head_then = versions.at_head(entries[0])
+        previous = work.store.entry_before(entries[0]) if entries[0].entry.rebased else None
+        self._head_then = versions.at_head(previous or entries[0])
         self._now = Version.of_copy(path, state.copy) if state else self._head
         # Then some of the turns may be committed.
-        self._head_has_moved = any(versions.at_head(stored) != self._head for stored in entries)
+        self._head_has_moved = {self._head_then, *map(versions.at_head, entries)} != {self._head}
 
     @property
     def versions(self) -> list[Version]:
@@ -152,9 +154,18 @@ class _File:
         changes = self._changes
         if self._head_has_moved:  # what came before the file was last clean is committed or gone
             from_clean = (at for at, change in enumerate(changes) if change.stored and change.stored.entry.is_from_head)
-            changes = changes[max(from_clean, default=0) :] if self._state else []
+            start = max(from_clean, default=0)
+            changes = changes[start + self._is_pop(start) :] if self._state else []
         changes = [*dropwhile(lambda change: not self._chosen.includes(change.stored), changes)]
         return self._versions.without_gaps([*changes, Change(self._now, self._now)])[:-1]
+
+    def _is_pop(self, at: int) -> bool:
+        """Does that change only bring back what was stashed before? It may be the work of earlier turns."""
+        stashed = self._changes[at - 1].stored if at else None
+        if stashed is None or not stashed.entry.stashed:
+            return False
+        before, after = (Counter(map(fingerprint, self._lines(side).elements())) for side in self._changes[at][:2])
+        return any(hunk.is_in(after - before, before - after) for hunk in stashed.entry.stashed)
 
     def _plan(self, plan: Plan, changes: Sequence[Change], *, force: bool) -> None:
         path, chosen, load = self.path, self._chosen, self._versions.load
@@ -211,10 +222,17 @@ class _File:
 
     def _movers(self) -> Writers:
         """Who has renamed the file since the turns created it. The history has that as a deletion that lost nothing."""
-        first, last = self._changes[0], self._changes[-1].stored
-        if first.before.mode or self._now.mode or self._head_has_moved or not last or self._chosen.includes(last):
+        entries = (change.stored for change in reversed(self._changes) if change.stored)
+        last = next((stored for stored in entries if not (stored.entry.undone or stored.entry.restored)), None)
+        if (
+            self._changes[0].before.mode
+            or self._now.mode
+            or self._head_has_moved
+            or not last
+            or self._chosen.includes(last)
+        ):
             return NOBODY
-        is_renamed = not (last.entry.is_open or last.entry.undone) and last.entry.before is not None
+        is_renamed = not (last.entry.is_open or last.entry.after.mode) and last.entry.before is not None
         return frozenset({self._chosen.writer_of(last)}) if is_renamed else NOBODY
 
     def _needs_its_creation(self, others: Writers, *, force: bool) -> bool:
@@ -233,6 +251,8 @@ class _File:
         for change in own:
             net.update(self._lines(change.after))
             net.subtract(self._lines(change.before))
+        if not any(net.values()) and any(change.stored and change.stored.entry.stashed for change in own):
+            return False
         old, new = self._lines(since), self._lines(version)
         return is_same(version, own[-1].after) or bool((new - old) & +net or (old - new) & -net)
 

@@ -11,13 +11,13 @@ import click
 
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
-from synapse_git.base.errors import EXIT_CHECKOUT, EXIT_REFUSED, SynapseError
+from synapse_git.base.errors import EXIT_CHECKOUT, EXIT_REFUSED, SynapseError, UsageError
 from synapse_git.cli.common.command import command, text
 from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
 from synapse_git.merging import conflicts as merging
 from synapse_git.merging.conflicts import Conflict, File, Side
-from synapse_git.repo import checkout
+from synapse_git.repo import checkout, git
 
 _KINDS = {
     merging.CHANGED: "both change it",
@@ -54,7 +54,13 @@ def conflicts(context: Context, refs: str | None, only: str | None) -> int:
         sides = [*looking]
     known = {main.branch, *(side.branch for side in sides)}
     sides += [side for side in branches if side.branch not in known]
-    found = merging.find(here, main, sides, lambda side: not only or f"{side.branch}/".startswith(f"{only}/"))
+
+    def is_wanted(side: Side) -> bool:
+        return not only or f"{side.branch}/".startswith(f"{only}/")
+
+    if only and not any(map(is_wanted, (main, *sides))):
+        _check_exists(here.root, only)
+    found = merging.find(here, main, sides, is_wanted)
     people = _who_is_where(context)
     document = {
         "main": main.branch,
@@ -64,6 +70,13 @@ def conflicts(context: Context, refs: str | None, only: str | None) -> int:
     }
     context.answer(document, "\n\n".join(_paragraphs(context, found, people, len(sides))))
     return EXIT_REFUSED if found.conflicts else EXIT_CHECKOUT if found.unknown else 0
+
+
+def _check_exists(root: str, name: str) -> None:
+    """A mistyped name must not pass for a branch without conflicts. Raises: UsageError."""
+    places = (f"{prefix}{name}" for prefix in ("", "refs/", "refs/heads/", "refs/remotes/"))
+    if not git.output(root, "for-each-ref", "--count=1", "--", *places):
+        raise UsageError(f"no branch here is called {texts.said(name)}. To list them: git branch --all")
 
 
 def _who_is_where(context: Context) -> _People:

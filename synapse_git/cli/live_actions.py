@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import glob
 import os
 import subprocess
 import sys
@@ -213,7 +214,7 @@ def _turn(option: str, part: Part) -> list[str]:
 def _paths(selected: Selected) -> list[str]:
     """The arguments that limit a command to the selected file, under both names if it was renamed."""
     paths = [selected.file.path, selected.file.old_path] if selected.file else []
-    return ["--", *(os.fsdecode(repo_paths.to_bytes(path)) for path in paths if path)] if paths else []
+    return ["--", *(glob.escape(os.fsdecode(repo_paths.to_bytes(path))) for path in paths if path)] if paths else []
 
 
 def _confirm(row: Row, question: str) -> bool:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 from collections import Counter
 from functools import cached_property
+from itertools import takewhile
 
 from msgspec.structs import replace
 
@@ -27,7 +28,9 @@ from synapse_git.history.stashes import Stash, Stashes
 from synapse_git.history.store import Store
 from synapse_git.history.working_tree import WorkingTree
 from synapse_git.history.writers import NOBODY, PERSON, Writer, Writers
+from synapse_git.repo import refs
 
+_MAX_HEAD_MOVES = 200
 _PERSONS: Writers = frozenset({PERSON})
 
 
@@ -47,6 +50,7 @@ class GitReturns:
             return
         if not self._follow_reset(draft) and draft.changed and draft.cause.writer.agents:
             self._follow_stash(draft)
+            self._follow_new_base(draft)
 
     def note_committed(self, draft: Draft, state: FileState | None) -> None:
         """``state``: the file's new record."""
@@ -103,6 +107,21 @@ class GitReturns:
     def _has_old_head(self) -> bool:
         """It is missing in a new clone at the same place."""
         return self._tree.objects.read(self._old_head, 1 << 30) is not None
+
+    def _follow_new_base(self, draft: Draft) -> None:
+        """Git has carried the uncommitted changes over to other commits, as ``--autostash`` does, and that is all."""
+        reading = draft.reading
+        if reading.old is None or reading.old.base == reading.base_key or draft.undone or draft.owned.lines is None:
+            return
+        if not any(_fresh(draft)) and not self._has_committed:
+            _credit_git(draft)
+
+    @cached_property
+    def _has_committed(self) -> bool:
+        """Was a commit made here since the old HEAD? It may have changes that were never seen uncommitted."""
+        log = refs.head_log(self._tree.git_dir, _MAX_HEAD_MOVES)
+        moves = [*takewhile(lambda move: move.commit != self._old_head, log)]
+        return len(moves) == len(log) or any(move.message.startswith("commit") for move in moves)
 
     # ---- the stash ----
 

@@ -248,14 +248,15 @@ def _last_loss_with_content(lost: Sequence[Version]) -> list[Version]:
 
 
 def _last_loss(lost: Iterable[Version]) -> list[Version]:
-    """The newest of ``lost``, and those before it that belong to the same call or the same burst."""
+    """The newest of ``lost``, and those before it that belong to the same call, undo or burst."""
     found: list[Version] = []
     for one in lost:
         if found:
             newer = found[-1]
             calls = {version.stored.entry.call if version.stored else "" for version in (one, newer)}
             same_call = len(calls) == 1 and calls != {""}
-            if not same_call and (one.writer != newer.writer or newer.until - one.until > _SAME_LOSS_S):
+            same_burst = one.writer == newer.writer and newer.until - one.until <= _SAME_LOSS_S
+            if not same_call and (not same_burst or one.was_undone or newer.was_undone):
                 break
         found.append(one)
     return found

@@ -10,8 +10,16 @@ from synapse_git.base import layout, repo_paths, texts
 from synapse_git.isolation import editable_installs, virtualenvs
 
 
-def warnings(original: str, root: str, env: Mapping[str, str]) -> Iterator[str]:
+def warnings(original: str, root: str, env: Mapping[str, str], *, python: bool = True) -> Iterator[str]:
     """For commands with ``env`` in the worktree ``root``. Both paths have no links in them."""
+    if python:
+        yield from _of_python(original, root, env)
+    if links := [link for link in _package_links(root) if _is_source(link, original, root)]:
+        link, shown = repo_paths.show(links[0]), repo_paths.show(original)
+        yield f"{link} leads to the sources in {shown}. Install the dependencies in the worktree"
+
+
+def _of_python(original: str, root: str, env: Mapping[str, str]) -> Iterator[str]:
     shown = repo_paths.show(original)
     owns = [path for name in virtualenvs.USUAL_NAMES if virtualenvs.is_virtualenv(path := f"{root}/{name}")]
     for own in owns:
@@ -19,12 +27,12 @@ def warnings(original: str, root: str, env: Mapping[str, str]) -> Iterator[str]:
             yield f"{repo_paths.show(own)} imports the project from {shown}. Make a virtualenv of the worktree's own"
     usable = [own for own in owns if not _imports_from(own, original, root)]
     for prefix in pythons_into(original, root, env):
-        fix = f"Use that of the worktree:  . {texts.shell(usable[0])}/bin/activate" if usable else "Use a virtualenv"
+        fix = "Use a virtualenv of the worktree's own"
+        if usable:
+            fix = f"Use that of the worktree:  . {texts.shell(usable[0])}/bin/activate"
         yield f"the Python in {repo_paths.show(prefix)} imports the project from {shown}. {fix}"
     if any(_is_source(path, original, root) for path in env.get("PYTHONPATH", "").split(":")):
         yield f"PYTHONPATH leads to the sources in {shown}. Make it relative"
-    if links := [link for link in _package_links(root) if _is_source(link, original, root)]:
-        yield f"{repo_paths.show(links[0])} leads to the sources in {shown}. Install the dependencies in the worktree"
 
 
 def pythons_into(original: str, root: str, env: Mapping[str, str]) -> list[str]:

@@ -175,7 +175,7 @@ class Lander:
         with suppress(CheckoutError):
             if main.root:
                 outcome.notes += submodules.follow(self._here, self.steps, main.root, main.commit)
-            outcome.notes += remarks.on_landed(self._here, branch, main, changes, outcome)
+            outcome.notes += remarks.on_landed(self._invocation, branch, main, changes, outcome)
 
     def _remember(self, branch: Branch, outcome: Outcome, people: Sequence[str]) -> None:
         """Send a failure to the worktree's agents, and keep it for `status`."""

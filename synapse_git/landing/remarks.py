@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import islice
 
@@ -14,17 +15,22 @@ from synapse_git.landing.invocation import Invocation
 from synapse_git.landing.outcome import Outcome, Status
 from synapse_git.merging import numbered_files
 from synapse_git.repo import checkout, guard_settings, refs
-from synapse_git.repo.checkout import Checkout
+
+# Python searches it before any editable install.
+_RELATIVE_PYTHONPATH = re.compile(r"""\bPYTHONPATH=['"]?([\w.]|\$\{?PWD\b)""")
 
 
-def on_landed(here: Checkout, branch: Branch, main: Branch, changes: dict[str, str], outcome: Outcome) -> Iterator[str]:
+def on_landed(
+    invocation: Invocation, branch: Branch, main: Branch, changes: dict[str, str], outcome: Outcome
+) -> Iterator[str]:
     """``branch`` and ``main`` are as they were before the landing. Raises: CheckoutError."""
+    here = invocation.checkout
     if outcome.tested:
         moved = refs.head(checkout.at(branch.root)) != outcome.commit
         if later := moved and branches.count(here, f"{outcome.commit}..{branch.ref}"):
             yield f"{later} commit{'s' * (later > 1)} arrived during the tests, and did not land"
         yield from changed_by_tests(outcome.root, {})
-        yield from _wrong_sources(here, outcome)
+        yield from _wrong_sources(invocation, outcome)
     pushed = branch.upstream.startswith("refs/remotes/") and branch.upstream != main.upstream
     if pushed and branches.count(here, branch.upstream, f"^{outcome.commit}"):
         yield f"{repo_paths.show(branch.upstream.removeprefix('refs/remotes/'))} still has its earlier commits"
@@ -52,13 +58,14 @@ def on_all(invocation: Invocation, main: Branch, outcomes: Sequence[Outcome]) ->
         notes.append(f"{main.shown} is {behind} commit{'s' * (behind > 1)} behind {upstream}. Pull before you push")
     for outcome in outcomes:
         if outcome.tested and outcome.status is not Status.LANDED:
-            notes += _wrong_sources(here, outcome)
+            notes += _wrong_sources(invocation, outcome)
     return notes
 
 
-def _wrong_sources(here: Checkout, outcome: Outcome) -> Iterator[str]:
+def _wrong_sources(invocation: Invocation, outcome: Outcome) -> Iterator[str]:
     """A worktree that uses the main checkout's environment may have tested the sources of that one."""
-    main_root = os.path.realpath(checkout.work_tree(here.common_dir, os.environ))
+    main_root = os.path.realpath(checkout.work_tree(invocation.checkout.common_dir, os.environ))
     if outcome.root and (root := os.path.realpath(outcome.root)) != main_root:
-        for warning in islice(leads_back.warnings(main_root, root, os.environ), 1):
+        has_own_path = bool(_RELATIVE_PYTHONPATH.search(invocation.test_command))
+        for warning in islice(leads_back.warnings(main_root, root, os.environ, python=not has_own_path), 1):
             yield f"the tests of {repo_paths.show(outcome.branch)} may have run the wrong code: {warning}"

@@ -298,3 +298,54 @@ def test_an_undone_turn_is_marked_until_something_is_recovered(box):
     assert "(undone) src/a.py" in box.done("synapse-git", "turns")
     box.done("synapse-git", "recover", "src/a.py")
     assert "undone" not in box.done("synapse-git", "turns")
+
+
+def advance_main(repo):
+    """The branch ``upstream`` gets a change of the file's last line. The checkout stays as it is."""
+    repo.git("worktree", "add", "-q", "-b", "upstream", "../upstream")
+    repo.box.done("sh", "-c", "cd ../upstream && echo upstream >>a && git commit -qam upstream")
+
+
+@pytest.mark.parametrize(
+    "calls",
+    [
+        ["git rebase -q --autostash upstream"],
+        ["git merge -q --autostash upstream"],
+        ["git stash -q && git rebase -q upstream && git stash pop -q"],
+        ["git stash -q", "git rebase -q upstream", "git stash pop -q"],
+    ],
+)
+def test_a_turn_that_only_rebases_has_nothing_to_show_or_undo(repo, calls):
+    advance_main(repo)
+    repo.begin_turn("ana")
+    for line in calls:
+        repo.run("ana", line)
+    files = repo.picture()
+    assert shown(repo, "--last") == []
+    assert repo.undo("ana", last=True).left == []
+    assert repo.picture() == files and repo.read("a").endswith("upstream\n")
+
+
+def test_a_rebase_and_an_edit_in_one_call_are_undone_without_what_the_rebase_brought(repo):
+    advance_main(repo)
+    expected = repo.read("a") + "upstream\n"
+    repo.begin_turn("ana")
+    repo.run("ana", "git rebase -q --autostash upstream && sed -i 's/line 4/edited/' a")
+    repo.undo("ana", last=True)
+    assert repo.read("a") == expected
+
+
+def test_what_a_call_has_written_and_committed_is_not_undone(repo):
+    repo.begin_turn("ana")
+    repo.run("ana", "echo more >>a && git commit -qam all")
+    files = repo.picture()
+    assert shown(repo, "--last") == ["+more"]
+    assert left(repo.undo("ana", last=True)) == [("a", "committed")]
+    assert repo.picture() == files
+
+
+def test_a_directory_is_recovered_without_what_an_earlier_undo_took_out(repo):
+    repo.undo("ana", turn=2)
+    repo.undo("ana", turn=3)
+    repo.synapse("recover", ".")
+    assert "docs" in repo.read("a") and "new" not in repo.picture()
