@@ -15,8 +15,8 @@ from synapse_git.history.writers import NOBODY, Chosen, Writers
 
 
 class Dependency(NamedTuple):
-    """``builders`` have edited a line that ``authors`` added, nested a line under a new one, or written into the middle
-    of what ``authors`` have rewritten.
+    """``builders`` have edited a line that ``authors`` added, nested a line under a new one, written into the middle
+    of what ``authors`` have rewritten, or displaced a line that those had changed.
     """
 
     builders: Writers
@@ -76,8 +76,9 @@ def rewriters(lines: Sequence[Line], chosen: Chosen) -> Writers:
 
 def joined_with(lines: Sequence[Line], chosen: Chosen) -> Writers:
     """The other writers who have rewritten lines of the chosen ones, or whose lines those have rewritten."""
-    replaced = (line for block in _blocks_to_commit(lines) for line in _replaced(block))
-    pairs = (line.added_by | line.removed_by for line in replaced)
+    blocks = [*_blocks_to_commit(lines)]
+    pairs = [line.added_by | line.removed_by for block in blocks for line in _replaced(block)]
+    pairs += [one.builders | one.authors for block in blocks for one in _displacements(block)]
     return frozenset(writer for pair in pairs if any(map(chosen, pair)) for writer in pair if not chosen(writer))
 
 
@@ -210,6 +211,7 @@ def _replaced(block: Sequence[Line]) -> set[Line]:
 def _dependencies(block: Sequence[Line]) -> set[Dependency]:
     found = {Dependency(line.removed_by, line.added_by) for line in _replaced(block)}
     found |= {Dependency(adders, removers) for adders, removers in line_order.unordered(block)}
+    found.update(_displacements(block))
     parents: list[Line] = []
     refactored = line_refactorings.among(block) if len(line_owners.owners(block)) > 1 else {}
     for index, line in enumerate(block):
@@ -226,6 +228,30 @@ def _dependencies(block: Sequence[Line]) -> set[Dependency]:
         else:
             parents.append(line)
     return found
+
+
+def _displacements(block: Sequence[Line]) -> Iterator[Dependency]:
+    """Who has moved, removed or indented anew the code around a line of HEAD that another had changed.
+
+    Without the other's change, HEAD's line would stand at its old place and depth, in the wrong surroundings.
+    """
+    if len(line_owners.owners(block)) < 2:
+        return
+    adders = NOBODY.union(*{line.added_by for line in block})
+    originals = [line for line in block if not line.added_by and is_significant(line.text)]
+    parents: list[Line] = []
+    for line in originals:
+        while parents and indentation(parents[-1].text) >= indentation(line.text):
+            parents.pop()
+        removers = parents[-1].removed_by if parents else NOBODY
+        if removers and not line_order.overlap(removers, adders | line.removed_by):
+            yield Dependency(removers, line.removed_by)
+        parents.append(line)
+    depths = {(line.removed_by, indentation(line.text)) for line in originals}
+    for line, touch_up in line_owners.touch_ups(block):
+        depth = indentation(touch_up.before[0])
+        if depth != indentation(touch_up.after[0]) and (line.added_by, depth) in depths and not touch_up.committed:
+            yield Dependency(touch_up.by, line.added_by)
 
 
 def _is_edit_of(original: Line, line: Line) -> bool:

@@ -159,15 +159,21 @@ class FileWork:
     @cached_property
     def owned(self) -> Owned:
         """Against HEAD's version of its `origin`, if it has one. The rename is then a change to the whole."""
-        if not self.origin:
-            return self._recorded
-        old, lines = self.origin.file, self._recorded.lines or ()
-        return Owned(renames.against(lines, self.origin.head, old.owners, old.state.ownership.removals), old.owners)
+        return self.against(self.origin) if self.origin else self._recorded
+
+    def against(self, origin: Origin) -> Owned:
+        old, lines = origin.file, self._recorded.lines or ()
+        return Owned(renames.against(lines, origin.head, old.owners, old.state.ownership.removals), old.owners)
 
     @cached_property
     def origin(self) -> Origin | None:
         """Known only for a renamed text file that several have written. No other needs it to be divided."""
-        if self.base or len(names_of(self.owners)) < 2 or (lines := self._recorded.lines) is None:
+        return self.renamed_from if not self.base and len(names_of(self.owners)) > 1 else None
+
+    @cached_property
+    def renamed_from(self) -> Origin | None:
+        """As `origin`, for any number of writers. It reads all deleted files."""
+        if self.base or (lines := self._recorded.lines) is None:
             return None
         shares = ((renamed_files.kept_share(lines, one.head, one.file.owners), one) for one in self._deleted())
         share, best = max(shares, key=lambda pair: pair[0], default=(0.0, None))

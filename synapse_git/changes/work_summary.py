@@ -3,17 +3,21 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import closing, contextmanager
 from typing import Any, NamedTuple
 
 from synapse_git.base import repo_paths
 from synapse_git.changes import patches
-from synapse_git.changes.work import FileWork, Work, by, names_of
+from synapse_git.changes.work import FileWork, Origin, Work, by, names_of
 from synapse_git.history.git_objects import GitObjects
+from synapse_git.history.line_owners import Line
 from synapse_git.history.store import Store
 from synapse_git.history.working_tree import WorkingTree
+from synapse_git.history.writers import Chosen
 from synapse_git.repo import checkout
+
+_MAX_COMPARISONS = 200
 
 
 class ChangedFile(NamedTuple):
@@ -60,10 +64,15 @@ def by_writer(store: Store, root: str) -> dict[str, Summary]:
             return {}
         files = sorted(work.files(), key=lambda file: -file.state.copy.at)
         renamed = _renamed(files)
-        old_names = set(renamed.values())
+        moved = {*renamed, *renamed.values()}
+        edited = _renamed_and_edited(files, besides=moved)
+        old_names = {*renamed.values(), *(origin.file.path for origin in edited.values())}
         for file in (file for file in files if file.path not in old_names):
             for name in names_of(file.owners):
-                added, removed = (0, 0) if file.path in renamed else work.count(file, by(name))
+                if origin := edited.get(file.path):
+                    added, removed = _count(file.against(origin).lines or (), by(name))
+                else:
+                    added, removed = (0, 0) if file.path in renamed else work.count(file, by(name))
                 found[name].append(ChangedFile(file.path, added, removed, file.state.copy.at))
     return {name: Summary(tuple(files)) for name, files in found.items()}
 
@@ -76,6 +85,19 @@ def _renamed(files: Sequence[FileWork]) -> dict[str, str]:
         if old := deleted.pop((file.state.stored or file.state.copy.blob, *names_of(file.owners)), None):
             found[file.path] = old
     return found
+
+
+def _renamed_and_edited(files: Sequence[FileWork], besides: Collection[str]) -> dict[str, Origin]:
+    """By their new paths. Each new file is compared with each deleted one, so none is found if those are many."""
+    new = [file for file in files if not file.base and file.path not in besides]
+    if not 0 < len(new) * sum(not file.mode for file in files) <= _MAX_COMPARISONS:
+        return {}
+    return {file.path: file.renamed_from for file in new if file.renamed_from}
+
+
+def _count(lines: Sequence[Line], chosen: Chosen) -> tuple[int, int]:
+    added = sum(any(map(chosen, line.added_by)) for line in lines if not line.removed_by)
+    return added, sum(any(map(chosen, line.removed_by)) for line in lines if not line.added_by)
 
 
 def patch(store: Store, root: str, writer: str) -> bytes:

@@ -2,6 +2,7 @@
 
 import pytest
 
+from synapse_git.changes import work_summary
 from tests.changes.recorded import Recorded, numbered
 from tests.history.in_process import store_of
 
@@ -73,3 +74,14 @@ def test_such_a_removal_outlasts_the_undo_or_commit_of_the_rename(repo, action):
         repo.synapse("commit", "-m", "rename", "--of", "ana")
         assert repo.git("show", "HEAD:new") == ANAS
     assert changed_lines(repo.synapse("diff", "bob"))[2:] == ["-line 5"]
+
+
+def test_the_summary_for_status_counts_the_edits_and_not_the_moved_lines(repo):
+    def counts():
+        with store_of(repo.box.env, repo.root) as store:
+            summaries = work_summary.by_writer(store, str(repo.root))
+        return {name: [file[:3] for file in summary.files] for name, summary in summaries.items()}
+
+    assert counts() == {"ana": [("new", 1, 1)], "you": [("new", 1, 1)]}
+    repo.undo("you")
+    assert counts() == {"ana": [("new", 1, 1)]}

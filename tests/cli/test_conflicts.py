@@ -105,6 +105,9 @@ def test_branches_without_a_worktree(three: Box) -> None:
 
     assert pairs() == [["main", "ana"], ["main", "ben"], ["ana", "ben"]]
     assert pairs("--refs", "refs/pull", "--only", "pull/7") == [["main", "pull/7/head"], ["ana", "pull/7/head"]]
+    assert pairs("--only", "pull/7") == []
+    mistyped = three.synapse("conflicts", "--only", "anna")
+    assert mistyped.code == 2 and "no branch here is called anna" in mistyped.err
 
 
 def test_work_that_is_in_main_already(three: Box) -> None:

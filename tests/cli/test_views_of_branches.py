@@ -8,6 +8,7 @@ from tests import shop
 from tests.box import Box
 from tests.live_terminal import live_view
 from tests.shop import as_person
+from tests.simulated_agent.agent import SimulatedAgent
 
 
 @pytest.fixture(scope="module")
@@ -64,3 +65,17 @@ def test_a_turn_is_reviewed_undone_and_recovered_a_branch_lands_and_log_tells_it
     assert len(commits) == len(set(commits)) and not any("landing" in line or "@" in line for line in told)
     document = day.synapse("log", "--json").json()
     assert "undo" in {one["kind"] for one in document["activity"]} and "Apply them" not in json.dumps(document)
+
+
+def test_the_name_of_the_selected_file_is_no_pattern(box):
+    box.cwd = box.init()
+    box.done("synapse-git", "install")
+    agent = SimulatedAgent.started(box)
+    for name in ("g[1].py", "g1.py"):
+        agent.write(name)
+    with live_view(box, LINES="30") as type_until:
+        type_until("", "g[1].py")
+        type_until("\t\tjj", "▶ g[1].py")
+        type_until("u", "Undo these changes?")
+        type_until("y\n", "Press Enter")
+    assert [file.name for file in box.cwd.glob("g*.py")] == ["g1.py"]

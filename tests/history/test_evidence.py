@@ -203,6 +203,25 @@ def test_a_reformatted_line_is_still_the_scripts(scene):
     assert [*scene(f"{appending(LINE)}; ruff format .", "ruff format .").save(wrapped)] == ["a"]
 
 
+@pytest.mark.parametrize(
+    ("command", "writer"),
+    [
+        ("ruff format -q other.py; sleep 4", ""),
+        ("uv run ruff check --fix other.py && pytest", ""),
+        ("npx prettier --write other.py", ""),
+        ("ruff format other.py app.py", "a"),
+        ("ruff format", "a"),
+        ("ruff format other.py .", "a"),
+        ("ruff format other.py $more", "a"),
+        ("ruff format --config other.py", "a"),
+    ],
+)
+def test_a_formatter_that_is_given_files_writes_no_others(scene, tmp_path, command, writer):
+    for name in ("app.py", "other.py"):
+        (tmp_path / name).touch()
+    assert scene(command).save(WITH_LINE) == {writer: [LINE]}
+
+
 def test_a_call_with_too_much_text_is_judged_by_time(scene):
     huge = scene(appending("x = 1\n" * 200_000))
     assert huge.calls[0].steps is None

@@ -45,3 +45,10 @@ def test_submodules_follow_in_the_tests_on_main_and_back(project):
     assert project.status(two) == "## two" and not (two / "lib/new").exists()
     project.tests("test -e lib/new")
     assert project.outcome("two")["status"] == "landed"
+
+
+def test_the_advice_after_a_conflict_can_be_pasted_where_land_ran(project):
+    one = project.branch("one", "echo one >src/a.py")
+    project.commit("echo main >src/a.py")
+    project.sh(f"{project.outcome('one')['fix'].partition('again: ')[2]} || true")
+    assert "UU src/a.py" in project.status(one)

@@ -17,3 +17,7 @@ def test_an_environment_that_leads_to_the_main_checkout_is_named(project):
 
     project.branch("plain")
     assert project.outcome("plain")["notes"] == []
+
+    project.tests("PYTHONPATH=src true")
+    (project.branch("own") / ".venv").symlink_to(project.root / ".venv")
+    assert project.outcome("own")["notes"] == []

@@ -93,6 +93,8 @@ class _StepReader:
             yield from self._of_script(script, command, is_inline=False)
         elif command.program in ("git", "synapse-git"):  # a commit's message is in no file
             yield WritingStep(Kind.PROGRAM, Reach.UNKNOWN, mentions=_mentions(_restored(command)))
+        elif formatted := programs.formatted_files(command):
+            yield WritingStep(Kind.PROGRAM, Reach.NAMED, mentions=_mentions(formatted))
         else:
             yield WritingStep(Kind.PROGRAM, Reach.UNKNOWN, self._hashed("\n".join(given)), mentions=_mentions(given))
 

@@ -11,7 +11,7 @@ import re
 from typing import Literal
 
 from synapse_hub.guard.shell import file_changes, private_copies
-from synapse_hub.guard.shell.command import Command, Word
+from synapse_hub.guard.shell.command import Command, Word, joined
 from synapse_hub.guard.shell.options import arguments
 from synapse_hub.guard.shell.wrappers import SHELLS, script_of
 
@@ -74,6 +74,9 @@ _CHECKERS = _names(
 # Formatters and compilers, which only check with one of these options.
 _FORMATTERS = _names("black cargo dotnet gofmt isort mix prettier ruff rustfmt terraform tsc vue-tsc")
 _CHECK_OPTIONS = _names("--check --check-only --diff --list-different --noEmit --verify-no-changes -check")
+# Given files, these write only those. The plain words may stand beside the files, and take no value.
+_FILE_FORMATTERS = _names("autopep8 biome black clang-format eslint gofmt isort prettier rubocop ruff stylelint yapf")
+_PLAIN_WORDS = _names("check format lint -a -i -q -w --fix --in-place --quiet --silent --unsafe-fixes --write")
 _FIXING = re.compile(r"-[uwaA]|--(fix|write|update|apply|bless|auto-?correct|(inline-)?snapshot|force-regen|accept).*")
 _INTERPRETER = re.compile(r"(python|pypy|node|ruby|php|bash|sh|zsh)[\d.]*")
 _TASK_RUNNERS = _names(
@@ -97,6 +100,14 @@ def writes_besides(command: Command) -> Writes:
     if not command.words or _writes_only_changes(command) or private_copies.stays_inside(command):
         return "nothing"
     return "untracked" if _only_checks(command.words) or git_verb(command) == "push" else "anything"
+
+
+def formatted_files(command: Command) -> list[str]:
+    """The absolute paths that a formatter is given. Empty for another program, or if it may write other files too."""
+    if command.program not in _FILE_FORMATTERS or None in command.words:
+        return []
+    paths = [joined(command.directory, word) for word in command.words[1:] if word and word not in _PLAIN_WORDS]
+    return paths if all(os.path.isabs(path) and os.path.isfile(path) for path in paths) else []
 
 
 def only_reads(command: Command) -> bool:
