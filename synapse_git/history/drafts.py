@@ -53,7 +53,7 @@ def draft(one: Reading, cause: Cause, blobs: Blobs, reader: Reader | None, renam
     old = recorded_content(one.old, blobs)
     owned = one.old.ownership.with_text(old.texts)
     changed = not _has_same_content(one) or one.mode != old.mode
-    step = _step_across_rename(one, owned, old, new, cause, renames) if changed else Step(owned, [])
+    step = _step(one, owned, old, new, cause, renames) if changed else Step(owned, [])
     replaced = _replaced_settings(one, owned, new, cause, reader) if changed else []
     if replaced:
         step = step._replace(undone=replaced)
@@ -83,20 +83,7 @@ def recorded_content(state: FileState, blobs: Blobs) -> Content:
     return content_of(raw, state.copy.mode)._replace(size=state.copy.size)
 
 
-def _step_across_rename(one: Reading, owned: Owned, old: Content, new: Content, cause: Cause, renames: Renames) -> Step:
-    """Whoever changes a line that another has only moved with its file changes a committed line."""
-    has_others = any(not owner.overlaps(cause.writer) for owner in owned.owners)
-    if not (has_others and one.old and owned.lines) or new.texts is None:
-        return _step(one, owned, old, new, cause)
-    lines, movers = renames.unowned(one.path, one.old, owned.lines)
-    step = _step(one, owned._replace(lines=lines), old, new, cause)
-    if not movers or step.owned.lines is None:
-        return step
-    with_movers = [line._replace(added_by=line.added_by or movers) for line in step.owned.lines]
-    return step._replace(owned=step.owned._replace(lines=with_movers))
-
-
-def _step(one: Reading, owned: Owned, old: Content, new: Content, cause: Cause) -> Step:
+def _step(one: Reading, owned: Owned, old: Content, new: Content, cause: Cause, renames: Renames) -> Step:
     if old.mode and new.mode and not (old.blob and new.blob):  # one of the two was not read
         committed = one.clean and one.old is not None and one.old.base != one.base_key and not one.old.ignored
         looks_edited = not one.clean and (2 * new.size >= old.size or one.pending == "due")
@@ -105,6 +92,9 @@ def _step(one: Reading, owned: Owned, old: Content, new: Content, cause: Cause) 
     if _is_updated_database(one, old, new, cause):
         return file_owners.shared(owned)
     step = file_owners.next_write(owned, old, new, cause.writer, exact=cause.exact)
+    is_foreign = any(not owner.overlaps(cause.writer) for hunk in step.undone for owner in hunk.owners)
+    if is_foreign and one.old and new.texts and (moved := renames.committed_lines(one.path, one.old)):
+        step = file_owners.next_write(owned, old, new, cause.writer, exact=cause.exact, committed=moved)
     if old.mode == GITLINK:
         return step._replace(undone=[])
     return step._replace(undone=_lost_by_recovery(step.undone, cause)) if cause.restores else step

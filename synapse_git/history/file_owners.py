@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from itertools import groupby
 from typing import NamedTuple
 
@@ -92,12 +92,14 @@ def first_write(head: Content, new: Content, writer: Writer) -> Step:
     return Step(Owned(lines, NOBODY if only_lines else FRESH), [])
 
 
-def next_write(owned: Owned, old: Content, new: Content, writer: Writer, *, exact: bool) -> Step:
+def next_write(
+    owned: Owned, old: Content, new: Content, writer: Writer, *, exact: bool, committed: Collection[bytes] = ()
+) -> Step:
     """A file that differed from HEAD, as ``old``, is ``new`` now. HEAD is taken to be where it was."""
     if not new.mode:
         return _delete(owned, old)
     if owned.lines is not None and new.texts is not None:
-        lines, undone = line_owners.write(owned.lines, writer, new.texts, exact=exact)
+        lines, undone = line_owners.write(owned.lines, writer, new.texts, exact=exact, committed=committed)
         return Step(Owned(lines, FRESH if _mode_differs(old, new) else owned.whole), undone)
     if not old.mode:
         return _recreate(owned)

@@ -99,10 +99,18 @@ def removed_hunks(lines: Iterable[Line]) -> list[Undone]:
     return _grouped((), ((line.removed_by, line.text) for line in lines if line.removed_by and not line.added_by))
 
 
-def write(lines: Sequence[Line], writer: Writer, texts: Sequence[bytes], *, exact: bool = False) -> Written:
+def write(
+    lines: Sequence[Line],
+    writer: Writer,
+    texts: Sequence[bytes],
+    *,
+    exact: bool = False,
+    committed: Collection[bytes] = (),
+) -> Written:
     """The file after ``writer`` has made it ``texts``, and the changes that this undoes.
 
     ``exact``: an edit tool replaced text that it had quoted, so nothing was undone by accident.
+    ``committed``: lines that HEAD has in another file. Removing one is the writer's change, and undoes nobody's.
     """
     hunks = _hunks([line for line in lines if not line.removed_by], texts, writer)
     lines = line_order.interleaved(lines, hunks, frozenset({writer}))
@@ -118,6 +126,7 @@ def write(lines: Sequence[Line], writer: Writer, texts: Sequence[bytes], *, exac
         segment.follow_formatting(writer)
         segment.follow_renames(writer, repeated)
         segment.follow_edits(writer, exact=exact)
+        segment.follow_committed(committed)
         segment.follow_layout(NOBODY if exact else _owners_around(lines, segment, writer))
         result += [*lines[done : segment.low], *segment.lines(writer)]
         undone += [] if exact else segment.undone()
@@ -402,6 +411,9 @@ class _Segment:
                 self._edited.add(leaving[at_old])
         if 2 * len(pairs) > sum(is_significant(self.old[index].text) for index in leaving):
             self._edited.update(index for index in leaving if index in self.leaving)
+
+    def follow_committed(self, committed: Collection[bytes]) -> None:
+        self._edited.update(index for index in self.leaving if self.old[index].text in committed)
 
     def follow_layout(self, around: Writers) -> None:
         """Blank lines and brackets that come without any other new line belong to the line that they follow."""

@@ -30,7 +30,7 @@ from synapse_git.history.stashes import Stashes
 from synapse_git.history.store import FileSet, Store, Worktree
 from synapse_git.history.survival import Survival
 from synapse_git.history.working_tree import WorkingTree
-from synapse_git.history.writers import Cause
+from synapse_git.history.writers import NOBODY, Cause
 from synapse_git.repo import git, refs
 
 __all__ = ["Cause", "CauseOf", "Change", "Recorder"]
@@ -87,7 +87,8 @@ class Recorder:
     def lines_to_protect(self, path: str, state: FileState) -> list[Line] | None:
         """The lines of `owned`. Those that a rename has only moved have no owner. Raises: CheckoutError."""
         lines = self.owned(state).lines
-        return None if lines is None else self._renames.unowned(path, state, lines).lines
+        committed = self._renames.committed_lines(path, state) if lines else set()
+        return lines and [line._replace(added_by=NOBODY) if line.text in committed else line for line in lines]
 
     def due(self) -> list[str]:
         """The files that are still to be copied."""

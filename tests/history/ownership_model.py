@@ -44,6 +44,13 @@ def _words(lines):
     return [line.strip() for line in lines or ()]
 
 
+def _is_edit(mark, head, before, files):
+    """Has a renamed file lost a line that HEAD has under its old name? That is an edit like any other."""
+    committed = {line for path in head.keys() - before.keys() for line in head[path]}
+    is_edited = mark.sign == ADDED and mark.path in files and mark.path not in head
+    return is_edited and mark.text in _words(committed.intersection(before[mark.path]))
+
+
 class Model:
     """``owners``: the writer of each mark."""
 
@@ -62,6 +69,9 @@ class Model:
         """``writer`` has left these files. Returns what that lost."""
         now, before, self._files = marks(head, files), self._files, files
         gone = {mark: owner for mark, owner in self.owners.items() if mark not in now}
+        gone = {
+            mark: owner for mark, owner in gone.items() if owner == writer or not _is_edit(mark, head, before, files)
+        }
         self._undone |= set() if kind == "commit" else gone.keys()
         moved = {mark.text: owner for mark, owner in gone.items() if mark.sign == ADDED}
         returning = self.stashes.pop() if kind == "pop" else self._last_lost if kind in ("undo", "paste") else {}

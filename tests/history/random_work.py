@@ -190,6 +190,8 @@ class Work:
         target = self.dice.choice(sorted(self.files))
         taken = {line.strip() for line in (*self.head.get(path, ()), *self.head.get(target, ()))}
         taken |= {line.strip() for line in self.files[target] if target != path}
+        if target != path and target not in self.head:  # as above: HEAD may have them there under the file's old name
+            taken |= {line.strip() for old in self.head.keys() - self.files.keys() for line in self.head[old]}
         moving = [line for line in self.files[path] if line.strip() not in taken and self.dice.random() < 0.7]
         rest = [line for line in self.files[path] if line not in moving]
         if not moving or not rest:
