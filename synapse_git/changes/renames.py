@@ -1,6 +1,7 @@
-"""Line owners across a rename, which `renamed_files` recognizes. Pure.
+"""Line owners across a rename. Pure.
 
-If others have lines in the new file too, theirs can be separated only against HEAD's version under the old name.
+The history has a rename as a deleted file and a new one, in which the mover has added every line of HEAD. If others
+have lines there too, theirs can be separated only against HEAD's version under the old name.
 """
 
 from __future__ import annotations
@@ -9,8 +10,16 @@ from collections.abc import Iterable, Sequence
 from itertools import groupby
 
 from synapse_git.history import line_owners
+from synapse_git.history.line_matching import is_significant
 from synapse_git.history.line_owners import Line, Undone
 from synapse_git.history.writers import Writers
+
+
+def kept_share(lines: Iterable[Line], head: Sequence[bytes], movers: Writers) -> float:
+    """The share of the significant lines of ``head`` that ``movers`` have added to the new file ``lines``."""
+    moved = {line.text for line in lines if any(one.overlaps(mover) for one in line.added_by for mover in movers)}
+    wanted = set(filter(is_significant, head))
+    return len(wanted & moved) / len(wanted) if wanted else 0.0
 
 
 def against(lines: Sequence[Line], head: Sequence[bytes], movers: Writers, removals: Sequence[Undone]) -> list[Line]:

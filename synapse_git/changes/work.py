@@ -16,7 +16,7 @@ from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes import filters, json_commas, renames, separation
-from synapse_git.history import line_matching, line_owners, renamed_files
+from synapse_git.history import line_matching, line_owners
 from synapse_git.history.file_owners import EXISTS, Owned
 from synapse_git.history.git_objects import GITLINK, TreeEntry
 from synapse_git.history.line_owners import Line
@@ -33,6 +33,8 @@ GIT = "git"
 """The name for the untouched result of a merge, pick or rebase in progress."""
 REGULAR = 0o100644
 EXECUTABLE = 0o100755
+# As in Git, a new file is a renamed one if it has this share of that file.
+_RENAME_SHARE = 0.5
 
 
 def by(*names: str) -> Chosen:
@@ -175,9 +177,9 @@ class FileWork:
         """As `origin`, for any number of writers. It reads all deleted files."""
         if self.base or (lines := self._recorded.lines) is None:
             return None
-        shares = ((renamed_files.kept_share(lines, one.head, one.file.owners), one) for one in self._deleted())
+        shares = ((renames.kept_share(lines, one.head, one.file.owners), one) for one in self._deleted())
         share, best = max(shares, key=lambda pair: pair[0], default=(0.0, None))
-        return best if share >= renamed_files.RENAME_SHARE and not self.is_filtered else None
+        return best if share >= _RENAME_SHARE and not self.is_filtered else None
 
     @cached_property
     def _recorded(self) -> Owned:

@@ -7,28 +7,14 @@ from __future__ import annotations
 
 import os
 import stat
-from collections.abc import Iterable, Sequence
 
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history import line_matching
 from synapse_git.history.git_objects import GitObjects
-from synapse_git.history.line_matching import is_significant
-from synapse_git.history.line_owners import Line
 from synapse_git.history.records import FileState
 from synapse_git.history.store import FileSet, Store
-from synapse_git.history.writers import Writers
-
-RENAME_SHARE = 0.5
-"""As in Git, a new file is a renamed one if it has this share of that file."""
 
 _MAX_CANDIDATES = 20
-
-
-def kept_share(lines: Iterable[Line], head: Sequence[bytes], movers: Writers) -> float:
-    """The share of the significant lines of ``head`` that ``movers`` have added to the new file ``lines``."""
-    moved = {line.text for line in lines if any(one.overlaps(mover) for one in line.added_by for mover in movers)}
-    wanted = set(filter(is_significant, head))
-    return len(wanted & moved) / len(wanted) if wanted else 0.0
 
 
 class Renames:
