@@ -175,10 +175,12 @@ class ClaimChecks:
             return
         if not is_decided(problem):
             raise Refused(problem)
-        lines = texts.refusal(problem)
+        text = "\n".join(texts.refusal(problem))
         if conflicts := problem.get("conflicts"):
-            lines.append(holders.advice(self._state_env, str(conflicts[0]["owner"]), wait_for="PATH"))
-        raise Objection("\n".join(lines), is_logged=True)
+            holder = str(conflicts[0]["owner"])
+            advice = holders.advice(self._state_env, holder, wait_for="PATH")
+            text = f"{holders.as_holder(text, self._state_env, holder)}\n{advice}"
+        raise Objection(text, is_logged=True)
 
     def _wait_for_news(self, namespace: str) -> None:
         if _is_shared(namespace):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 
 from synapse_git.agents import agent_tasks
@@ -37,7 +38,15 @@ def with_states(text: str, sessions: Sessions) -> str:
     for session in sessions.known():
         if ask(session.name) in text:
             text = text.replace(ask(session.name), advice(sessions.env, session.name))
+            text = as_holder(text, sessions.env, session.name)
     return text
+
+
+def as_holder(text: str, state_env: Mapping[str, str], holder: str) -> str:
+    """The claims core knows no turns, and says of every holder that it is working on its files."""
+    if not is_idle(state_env, holder):
+        return text
+    return re.sub(rf"(?<!\S)({re.escape(texts.said(holder))}) is working on ", r"\1 holds ", text)
 
 
 def with_code(text: str) -> str:

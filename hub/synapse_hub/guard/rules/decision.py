@@ -148,7 +148,7 @@ def _loss(command: str, loss: Loss) -> Verdict:
     hurt = {file.path: owner for file in loss.files if (owner := _hurt(loss, file))}
     if not hurt:
         return Allow()
-    why = f"{command} would take away unfinished work: {_with_owners(hurt)}"
+    why = f"{command} would take away unfinished work: {_with_owners(hurt, loss.files)}"
     if loss.uncopied:
         why += ". It is too large or excluded, so no copy of it can be kept"
     return _by_owners(hurt.values(), why, *advice.spare_others(command, loss, hurt))
@@ -175,7 +175,7 @@ def _commit(command: str, commit: Commit) -> Verdict:
     others = kept_out(commit)
     if not others:
         return Allow()
-    why = f"{command} would include unfinished work of others: {_with_owners(others)}"
+    why = f"{command} would include unfinished work of others: {_with_owners(others, commit.files)}"
     mixed = any(file.shared for file in commit.files if file.path in others)
     return _by_owners(others.values(), why, *[advice.COMMIT_OWN_LINES] * mixed)
 
@@ -314,14 +314,19 @@ def _first(owners: Collection[Owner], *kinds: str) -> Owner | None:
     return next((owner for kind in kinds for owner in sorted(owners) if owner.kind == kind), None)
 
 
-def _with_owners(files: dict[str, Owner]) -> str:
+def _with_owners(in_the_way: dict[str, Owner], files: Iterable[File | StagedFile]) -> str:
+    """Each path with all other agents that have work in it, or else with the owner who is in the way."""
     origins = {
         "person": "the user's edit",
         "either": "perhaps the user's edit",
         "background": "perhaps the user's edit",
         "inherited": "left by an earlier session",
     }
-    named = [f"{repo_paths.show(path)} ({texts.said(one.name) or origins[one.kind]})" for path, one in files.items()]
+    agents = {file.path: _names(one for one in file.owners if one.kind == "agent") for file in files}
+    named = [
+        f"{repo_paths.show(path)} ({agents[path] or texts.said(owner.name) or origins[owner.kind]})"
+        for path, owner in in_the_way.items()
+    ]
     return texts.few(named, _MAX_NAMED_FILES)
 
 

@@ -41,6 +41,19 @@ def test_each_agent_commits_its_own_lines_and_the_claim_passes_on(box, pair):
     assert holders(box) == ["claude-2"]
 
 
+def test_a_refusal_names_all_agents_in_the_file_and_calls_no_idle_one_working(box, repo, pair):
+    one, two = pair
+    two.edit(FILE, "line(9)\n", "by two\n")
+    one.event("Stop")
+    three = SimulatedAgent(box, repo, "s3")
+    denied = three.run(f"git checkout {FILE}", check=False).refusal
+    assert f"{FILE} (claude-1 and claude-2)" in denied
+    refusals = [denied, three.run("git commit -qam all", check=False).result.err]
+    box.done("git", "config", "synapse.guard.share", "false")
+    for refusal in (*refusals, three.edit(FILE, "line(5)", "by three", check=False).refusal):
+        assert "claude-1 holds " in refusal and "claude-1 is idle" in refusal and "is working" not in refusal
+
+
 def test_a_released_file_passes_on_and_its_old_holders_lines_are_free(box, pair):
     one, two = pair
     two.edit(FILE, "line(9)\n", "by two\n")
