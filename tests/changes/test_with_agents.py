@@ -48,6 +48,8 @@ def test_an_undo_is_told_ends_claims_is_no_loss_and_can_be_reversed(box, repo, o
     assert ended.code == 0 and "src/a.py: as in HEAD again" in ended.out and "undone" not in heard
     box.done(*shlex.split(told.partition("Reverse it: ")[2]))
     assert box.done("synapse-git", "diff") == owners
+    assert "your changes in long.txt are back" in one.run("true").told
+    assert "are back" not in one.run("true").told
 
 
 def test_an_agent_commits_its_lines_past_a_hook_that_stashes_but_not_past_a_claim(box, repo, one):

@@ -86,7 +86,7 @@ class Hooks:
         running = RunningRecords(state_env)
         self._reports = LossReports(services.hub, checkouts, sessions, running.had_yes)
         line_claims = LineClaims(services, sessions)
-        publisher = Publisher(services, event_loop, checkouts, self._reports, line_claims, self._end_discarded)
+        publisher = Publisher(services, event_loop, checkouts, self._reports, line_claims, self._follow_changes)
         self.histories = Histories(state, os.environ, publisher.publish)
         work, authorship = WorkOwners(self.histories), Authorship(self.histories, sessions)
 
@@ -187,8 +187,9 @@ class Hooks:
         # A bare refusal repeats an earlier one, which a hook that timed out has not shown.
         return told if told != "no" else f"no\nsynapse-git: {self._git_hooks.refused[1]}"
 
-    def _end_discarded(self, here: Checkout, recorder: Recorder, changes: Sequence[Change]) -> None:
+    def _follow_changes(self, here: Checkout, recorder: Recorder, changes: Sequence[Change]) -> None:
         discarded_work.end_claims(self._claim_ends, here, recorder, changes)
+        self._after_undo.follow_reversals(here, recorder, changes)
 
     def _answer_by_pipe(self, raw: bytes) -> str:
         if not raw.startswith(f"{hook_protocol.PROTOCOL}\0".encode()):

@@ -1,11 +1,17 @@
-"""After an agent's changes were undone: tell it, and end the claims on files without lines of their holders."""
+"""After an agent's changes were undone: tell it, and end the claims on files without lines of their holders.
+
+It is also told if the undo is reversed.
+"""
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Sequence
 
 from synapse_git.base import repo_paths, texts
+from synapse_git.base.bounded import trim
 from synapse_git.changes.undo import Outcome, Request
+from synapse_git.history.recorder import Change, Recorder
 from synapse_git.history.writers import YOU, names
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.changed_paths import in_tree
@@ -15,6 +21,7 @@ from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.work.work_owners import WorkOwners
 
 _MAX_NAMED_FILES = 10
+_MAX_REMEMBERED = 10_000
 
 
 class AfterUndo:
@@ -22,22 +29,41 @@ class AfterUndo:
         self._sessions = sessions
         self._work = work
         self._claim_ends = claim_ends
+        # The undos that agents were told of: the root of the checkout, the path and the agent.
+        self._told: dict[tuple[str, str, str], None] = {}
 
     def follow(self, here: Checkout, request: Request, outcome: Outcome, began: float) -> None:
         """``began``: the Unix time before the undo. Raises: CheckoutError."""
         undone = [file.path for file in outcome.done]
         if not undone or request.writer == YOU:
             return
-        self._tell(request, undone, outcome.turns)
+        self._tell(here, request, undone, outcome.turns)
         recorder = self._work.checkout(here).recorder
         states = {path: recorder.store.file(recorder.id, path) for path in undone}
         writers = {here.spell(path): names(state.ownership.owners) for path, state in states.items() if state}
         ending = Ending(Occasion.UNDO, request.writer, began, in_tree(undone, here), [*writers], writers)
         self._claim_ends.end(here, ending)
 
-    def _tell(self, request: Request, undone: list[str], turns: Sequence[int]) -> None:
+    def follow_reversals(self, here: Checkout, recorder: Recorder, changes: Sequence[Change]) -> None:
+        """Tell the agents whose undone changes `recover` has brought back. Raises: CheckoutError."""
+        back = defaultdict[str, list[str]](list)
+        for change in (change for change in changes if change.entry.restored):
+            state = recorder.store.file(recorder.id, change.path)
+            for agent in names(state.ownership.owners) if state else ():
+                if (key := (here.root, change.path, agent)) in self._told:
+                    self._told.pop(key, None)
+                    if not change.entry.writer.may_be(agent):
+                        back[agent].append(change.path)
+        for agent, paths in back.items():
+            files = texts.few([*map(repo_paths.show, paths)], _MAX_NAMED_FILES)
+            text = f"synapse-git: The undo was reversed: your changes in {files} are back."
+            self._sessions.notices.add(self._sessions.listener(agent), text)
+
+    def _tell(self, here: Checkout, request: Request, undone: list[str], turns: Sequence[int]) -> None:
         if request.actor == request.writer or not self._sessions.is_live(request.writer):
             return
+        self._told.update(dict.fromkeys((here.root, path, request.writer) for path in undone))
+        trim(self._told, _MAX_REMEMBERED)
         files = texts.few([*map(repo_paths.show, undone)], _MAX_NAMED_FILES)
         what = "your uncommitted changes"
         if len(turns) == 1:
