@@ -18,6 +18,7 @@ from synapse_git.client import hub_client
 from synapse_git.merging import conflicts as merging
 from synapse_git.merging.conflicts import Conflict, File, Side
 from synapse_git.repo import checkout, git
+from synapse_git.views.reader import Reader
 
 _KINDS = {
     merging.CHANGED: "both change it",
@@ -93,8 +94,8 @@ def _name(side: Side) -> str:
     return repo_paths.show(side.branch or os.path.basename(side.root))
 
 
-def _with_people(side: Side, people: _People) -> str:
-    there = " and ".join(people.get(side.root, ()))
+def _with_people(side: Side, people: _People, reader: Reader) -> str:
+    there = " and ".join(map(reader.name, people.get(side.root, ())))
     return f"{_name(side)} (with {there})" if there else _name(side)
 
 
@@ -123,9 +124,9 @@ def _place(side: Side) -> object:
 
 
 def _paragraphs(context: Context, found: merging.Found, people: _People, looked_at: int) -> list[str]:
-    paragraphs = []
+    paragraphs, reader = [], Reader.of(context)
     for conflict in found.conflicts:
-        first, second = (_with_people(side, people) for side in conflict.sides)
+        first, second = (_with_people(side, people, reader) for side in conflict.sides)
         names = [*map(_name, conflict.sides)]
         count = len(conflict.files)
         lines = [f"{first} and {second} conflict in {count} file{'s' * (count > 1)}"]
@@ -137,7 +138,7 @@ def _paragraphs(context: Context, found: merging.Found, people: _People, looked_
             lines.append(f"  and {count - _SHOWN_FILES} more: synapse-git conflicts --json")
         paragraphs.append("\n".join([*lines, f"  {_advice(context, found.main, conflict, people)}"]))
     if found.unknown:
-        rows = [f"  {_with_people(side, people)}: {side.problem}" for side in found.unknown]
+        rows = [f"  {_with_people(side, people, reader)}: {side.problem}" for side in found.unknown]
         paragraphs.append("\n".join(["Nobody can tell about", *rows]))
     concerned = {side[:2] for conflict in found.conflicts for side in conflict.sides if side is not found.main}
     clean = looked_at - len(found.unknown) - len(concerned)

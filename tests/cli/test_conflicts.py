@@ -170,6 +170,8 @@ def test_agents_are_named(three: Box) -> None:
     out = three.synapse("conflicts", agent="ana-1").out
     assert "ana (with ana-1) and ben (with ben-1) conflict in 1 file" in out
     assert "agree now: synapse-git send --to ben-1 TEXT" in out
+    three.done("synapse-git", "claim", "b.txt", cwd=three.cwd.parent / "ben")
+    assert "you" in three.synapse("conflicts").out.partition("ben (with ")[2].partition(")")[0]
 
 
 def test_odd_files_and_a_huge_one_leave_nothing_behind(three: Box) -> None:
