@@ -19,7 +19,7 @@ from synapse_git.cli.common.command import command, text
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.own_writer import own_writer
 from synapse_git.history import replacing
-from synapse_git.isolation import ignored_files, leads_back, moving, pnpm
+from synapse_git.isolation import ignored_files, leads_back, moving, pnpm, poetry
 from synapse_git.isolation.moving import Obstacle
 from synapse_git.isolation.new_worktree import NewWorktree
 from synapse_git.repo import checkout
@@ -108,6 +108,9 @@ def _finish_environment(original: str, root: str, env: Mapping[str, str]) -> Ite
         pnpm.link_local_packages(original, root, environment)
     except OSError as error:
         yield f"pnpm's local packages may have others' changes: {error}. Run there: pnpm install"
+    projects = (os.path.join(root, os.path.dirname(place)) for place in poetry.outside_virtualenvs(original, env))
+    if any(poetry.passes_over_venv(project, env) for project in projects):
+        yield "Poetry is set to ignore the worktree's .venv. Run there: export POETRY_VIRTUALENVS_IN_PROJECT=true"
     if unignored := ignored_files.not_ignored_in(root, environment.carried):
         yield f"do not commit {output.listed(unignored)}: the rule that ignores it here is not on the branch"
 

@@ -10,10 +10,9 @@ from synapse_git.base import layout, repo_paths, texts
 from synapse_git.isolation import editable_installs, virtualenvs
 
 
-def warnings(original: str, root: str, env: Mapping[str, str], *, python: bool = True) -> Iterator[str]:
+def warnings(original: str, root: str, env: Mapping[str, str]) -> Iterator[str]:
     """For commands with ``env`` in the worktree ``root``. Both paths have no links in them."""
-    if python:
-        yield from _of_python(original, root, env)
+    yield from _of_python(original, root, env)
     if links := [link for link in _package_links(root) if _is_source(link, original, root)]:
         link, shown = repo_paths.show(links[0]), repo_paths.show(original)
         yield f"{link} leads to the sources in {shown}. Install the dependencies in the worktree"
@@ -23,9 +22,9 @@ def _of_python(original: str, root: str, env: Mapping[str, str]) -> Iterator[str
     shown = repo_paths.show(original)
     owns = [path for name in virtualenvs.USUAL_NAMES if virtualenvs.is_virtualenv(path := f"{root}/{name}")]
     for own in owns:
-        if _imports_from(own, original, root):
+        if _imports_from(own, original, root, env):
             yield f"{repo_paths.show(own)} imports the project from {shown}. Make a virtualenv of the worktree's own"
-    usable = [own for own in owns if not _imports_from(own, original, root)]
+    usable = [own for own in owns if not _imports_from(own, original, root, env)]
     for prefix in pythons_into(original, root, env):
         fix = "Use a virtualenv of the worktree's own"
         if usable:
@@ -38,11 +37,19 @@ def _of_python(original: str, root: str, env: Mapping[str, str]) -> Iterator[str
 def pythons_into(original: str, root: str, env: Mapping[str, str]) -> list[str]:
     """The prefixes of the active Python environments outside of ``root`` that import from ``original``."""
     outside = (prefix for prefix in editable_installs.prefixes_in_use(env) if not repo_paths.covers(root, prefix))
-    return [prefix for prefix in outside if _imports_from(prefix, original, root)]
+    return [prefix for prefix in outside if _imports_from(prefix, original, root, env)]
 
 
-def _imports_from(prefix: str, original: str, root: str) -> bool:
-    return any(_is_source(path, original, root) for path in editable_installs.paths_in(prefix))
+def _imports_from(prefix: str, original: str, root: str, env: Mapping[str, str]) -> bool:
+    """Python searches PYTHONPATH first. An editable install names a package, or the directory that has it."""
+    searched = {os.path.normpath(os.path.join(root, path)) for path in env.get("PYTHONPATH", "").split(":") if path}
+    for path in editable_installs.paths_in(prefix):
+        if _is_source(path, original, root):
+            own = os.path.normpath(os.path.join(root, os.path.relpath(os.path.realpath(path), original)))
+            is_package = os.path.exists(f"{own}/__init__.py") or os.path.isfile(own)
+            if (os.path.dirname(own) if is_package else own) not in searched:
+                return True
+    return False
 
 
 def _is_source(path: str, original: str, root: str) -> bool:

@@ -102,7 +102,8 @@ def _carry(original: str, root: str, env: Mapping[str, str], progress: Callable[
     environment = ignored_files.environment(original, env)
     carrier = Carrier(original, root, environment, relocation.between(original, root, env), progress)
     warnings = carrier.carry()
-    outside = [*filter(virtualenvs.is_virtualenv, leads_back.pythons_into(original, root, env))]
+    in_any_shell = {**env, "PYTHONPATH": ""}
+    outside = [*filter(virtualenvs.is_virtualenv, leads_back.pythons_into(original, root, in_any_shell))]
     if outside and not environment.virtualenvs and not os.path.lexists(f"{root}/.venv"):
         virtualenvs.make_thin(outside[0], f"{root}/.venv", carrier.sources)
     return warnings

@@ -30,6 +30,14 @@ def outside_virtualenvs(root: str, env: Mapping[str, str]) -> dict[str, str]:
     return by_place
 
 
+def passes_over_venv(project: str, env: Mapping[str, str]) -> bool:
+    """Is Poetry set never to use the ``.venv`` in the directory ``project``?"""
+    return _setting(project, env, "POETRY_VIRTUALENVS_IN_PROJECT", "virtualenvs", "in-project").lower() in (
+        "false",
+        "0",
+    )
+
+
 def _of_project(project: str, env: Mapping[str, str]) -> str:
     """The one that `poetry env use` has chosen, or else the one that was made last. '' if there is none."""
     folder = _virtualenvs_folder(project, env)
@@ -51,14 +59,14 @@ def _of_project(project: str, env: Mapping[str, str]) -> str:
 
 
 def _virtualenvs_folder(project: str, env: Mapping[str, str]) -> str:
-    settings = [_toml(f"{project}/poetry.toml"), _toml(f"{_settings_folder(env)}/config.toml")]
-
-    def setting(variable: str, *keys: str) -> str:
-        return next(filter(None, (env.get(variable), *(_value(layer, *keys) for layer in settings))), "")
-
-    cache = setting("POETRY_CACHE_DIR", "cache-dir") or _cache_folder(env)
-    folder = setting("POETRY_VIRTUALENVS_PATH", "virtualenvs", "path") or "{cache-dir}/virtualenvs"
+    cache = _setting(project, env, "POETRY_CACHE_DIR", "cache-dir") or _cache_folder(env)
+    folder = _setting(project, env, "POETRY_VIRTUALENVS_PATH", "virtualenvs", "path") or "{cache-dir}/virtualenvs"
     return os.path.normpath(os.path.join(project, os.path.expanduser(folder.replace("{cache-dir}", cache))))
+
+
+def _setting(project: str, env: Mapping[str, str], variable: str, *keys: str) -> str:
+    layers = map(_toml, (f"{project}/poetry.toml", f"{_settings_folder(env)}/config.toml"))
+    return env.get(variable) or next(filter(None, (_value(layer, *keys) for layer in layers)), "")
 
 
 def _cache_folder(env: Mapping[str, str]) -> str:
@@ -88,7 +96,7 @@ def _toml(path: str) -> dict[str, Any]:
 
 
 def _value(table: Any, *keys: str) -> str:
-    """The text under these nested keys, '' if there is none."""
+    """The string or boolean under these nested keys as text, '' if there is none."""
     for key in keys:
         table = table.get(key) if isinstance(table, dict) else None
-    return table if isinstance(table, str) else ""
+    return str(table) if isinstance(table, str | bool) else ""

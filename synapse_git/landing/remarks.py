@@ -16,8 +16,8 @@ from synapse_git.landing.outcome import Outcome, Status
 from synapse_git.merging import numbered_files
 from synapse_git.repo import checkout, guard_settings, refs
 
-# Python searches it before any editable install.
-_RELATIVE_PYTHONPATH = re.compile(r"""\bPYTHONPATH=['"]?([\w.]|\$\{?PWD\b)""")
+_PYTHONPATH = re.compile(r"""\bPYTHONPATH=['"]?([^\s'";&]+)""")
+_WORKING_DIRECTORY = re.compile(r"\$PWD\b|\$\{PWD\}|\$\(pwd\)")
 
 
 def on_landed(
@@ -66,6 +66,8 @@ def _wrong_sources(invocation: Invocation, outcome: Outcome) -> Iterator[str]:
     """A worktree that uses the main checkout's environment may have tested the sources of that one."""
     main_root = os.path.realpath(checkout.work_tree(invocation.checkout.common_dir, os.environ))
     if outcome.root and (root := os.path.realpath(outcome.root)) != main_root:
-        has_own_path = bool(_RELATIVE_PYTHONPATH.search(invocation.test_command))
-        for warning in islice(leads_back.warnings(main_root, root, os.environ, python=not has_own_path), 1):
+        env = dict(os.environ)
+        if search_paths := _PYTHONPATH.findall(invocation.test_command):
+            env["PYTHONPATH"] = _WORKING_DIRECTORY.sub(".", ":".join(search_paths))
+        for warning in islice(leads_back.warnings(main_root, root, env), 1):
             yield f"the tests of {repo_paths.show(outcome.branch)} may have run the wrong code: {warning}"

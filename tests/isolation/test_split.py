@@ -95,9 +95,12 @@ def test_the_worktree_gets_poetrys_virtualenv_and_pnpms_packages_with_the_moved_
     one.run("git add package.json pyproject.toml && git commit -qm projects")
     package = install_with_pnpm(box, repo, ".", ["long.txt"])
     poetry_virtualenv(box, box.home / ".cache/pypoetry/virtualenvs", repo)
+    box.write(".config/pypoetry/config.toml", "virtualenvs.in-project = false\n", cwd=box.home)
 
-    there = Path(json.loads(one.run("synapse-git split cart --json").result.out)["worktree"])
+    answer = json.loads(one.run("synapse-git split cart --json").result.out)
 
+    there = Path(answer["worktree"])
+    assert any("POETRY_VIRTUALENVS_IN_PROJECT=true" in note for note in answer["notes"])
     assert (there / package / "long.txt").read_text() == numbered().replace("line 9", "by one")
     assert box.done(there / ".venv/bin/python", "-c", "import dep") == "dep of 3.11\n"
     assert box.done("git", "status", "--short", cwd=there) == " M long.txt\n"

@@ -18,6 +18,7 @@ def test_an_environment_that_leads_to_the_main_checkout_is_named(project):
     project.branch("plain")
     assert project.outcome("plain")["notes"] == []
 
-    project.tests("PYTHONPATH=src true")
-    (project.branch("own") / ".venv").symlink_to(project.root / ".venv")
-    assert project.outcome("own")["notes"] == []
+    for name, search_path, is_right in (("own", "src", True), ("full", '"$PWD/src:lib"', True), ("other", ".", False)):
+        project.tests(f"PYTHONPATH={search_path} true")
+        (project.branch(name) / ".venv").symlink_to(project.root / ".venv")
+        assert (project.outcome(name)["notes"] == []) == is_right
