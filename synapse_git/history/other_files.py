@@ -11,7 +11,7 @@ from functools import cached_property
 from synapse_git.base import repo_paths
 from synapse_git.history.drafts import recorded_content
 from synapse_git.history.line_matching import fingerprint
-from synapse_git.history.line_owners import Undone
+from synapse_git.history.line_owners import Line, Undone
 from synapse_git.history.records import Copy, FileState
 from synapse_git.history.store import FileSet, Store
 from synapse_git.history.survival import divide
@@ -83,33 +83,50 @@ class OtherFiles:
         ``by``: who has cut them. Only its lines count then: their owner may have written the same line in two files.
         """
         rest = list(hunks)
-        for other, added in self._added.items():
-            if other != path:
-                copies = Counter(text for text, writers in added if not by or any(map(by.overlaps, writers)))
-                rest = divide(rest, copies, Counter()).missing
+        for _, copies in self._added_elsewhere(path, by):
+            rest = divide(rest, copies, Counter()).missing
         return rest
+
+    def copies(self, path: str, hunks: Sequence[Undone], by: Writer) -> Iterator[tuple[str, list[Undone]]]:
+        """The other files to which ``by`` has added some of ``hunks`` lately, each with those hunks."""
+        rest = list(hunks)
+        for other, copies in self._added_elsewhere(path, by):
+            found, rest = divide(rest, copies, Counter())
+            if found:
+                yield other, found
+
+    def lines(self, path: str) -> Sequence[Line]:
+        """Those of one of the `recent` files."""
+        return self._lines_of(self.recent[path])
 
     def not_in_other_worktrees(self, path: str, hunks: Sequence[Undone], by: Writer) -> list[Undone]:
         """What is left of ``hunks`` without the lines that ``by`` has carried to the same file of another worktree."""
         rest = list(hunks)
         for other in self._store.worktrees():
             if other.id != self._worktree:
-                added = self._added_lines(path, other.id)
+                added = self._added_lines(self._store.file(other.id, path))
                 copies = Counter(text for text, writers in added if any(map(by.overlaps, writers)))
                 rest = divide(rest, copies, Counter()).missing
         return rest
 
     @cached_property
+    def recent(self) -> dict[str, FileState]:
+        """The files that were written last, and still differ from HEAD."""
+        paths = (path for path in self._store.latest_paths(self._worktree, _MAX_RECENT) if path not in self._changing)
+        return {path: state for path in paths if (state := self._store.file(self._worktree, path))}
+
+    def _added_elsewhere(self, path: str, by: Writer | None) -> Iterator[tuple[str, Counter[bytes]]]:
+        for other, added in self._added.items():
+            if other != path:
+                yield other, Counter(text for text, writers in added if not by or any(map(by.overlaps, writers)))
+
+    @cached_property
     def _added(self) -> dict[str, list[tuple[bytes, Writers]]]:
-        return {path: list(self._added_lines(path, self._worktree)) for path in self._recent_paths()}
+        return {path: self._added_lines(state) for path, state in self.recent.items()}
 
-    def _recent_paths(self) -> Iterator[str]:
-        return (path for path in self._store.latest_paths(self._worktree, _MAX_RECENT) if path not in self._changing)
+    def _added_lines(self, state: FileState | None) -> list[tuple[bytes, Writers]]:
+        lines = self._lines_of(state) if state and not state.ignored and state.ownership.runs else ()
+        return [(fingerprint(line.text), line.added_by) for line in lines if line.added_by and not line.removed_by]
 
-    def _added_lines(self, path: str, worktree: int) -> Iterator[tuple[bytes, Writers]]:
-        state = self._store.file(worktree, path)
-        if state and not state.ignored and state.ownership.runs:
-            lines = state.ownership.with_text(recorded_content(state, self._store.blobs).texts).lines or ()
-            yield from (
-                (fingerprint(line.text), line.added_by) for line in lines if line.added_by and not line.removed_by
-            )
+    def _lines_of(self, state: FileState) -> Sequence[Line]:
+        return state.ownership.with_text(recorded_content(state, self._store.blobs).texts).lines or ()

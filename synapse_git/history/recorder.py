@@ -1,7 +1,7 @@
 """Bring the history of one checkout up to date: find what changed, and store it.
 
-A file passes through `reading`, `shares`, `drafts`, `uncopied`, `returns`, `git_returns`, `copies` and `entries`,
-in that order.
+A file passes through `reading`, `shares`, `drafts`, `uncopied`, `returns`, `git_returns`, `copied_lines`,
+`copies` and `entries`, in that order.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from synapse_git.base import texts
 from synapse_git.history import committed_touch_ups, entries, returns, rewinds, shares, uncopied
+from synapse_git.history.copied_lines import CopiedLines
 from synapse_git.history.copies import Copier
 from synapse_git.history.drafts import Draft, draft, recorded_content
 from synapse_git.history.entries import Change, Entries
@@ -210,9 +211,12 @@ class Recorder:
             returning.follow(one)
         for one in drafts:
             git_returns.follow(one)
+        others = OtherFiles(self.store, self.id, {one.path for one in drafts if one.changed or one.reading.clean})
+        copied = CopiedLines(self.store, self.id, others)
+        for one in changed:
+            copied.follow(one)
         states = self._copier.states(drafts)
         branch = texts.said(refs.branch(self.tree.git_dir), most=None) if survival and drafts else ""
-        others = OtherFiles(self.store, self.id, {one.path for one in drafts if one.changed or one.reading.clean})
         maker = Entries(self.store, self.id, branch, survival, others)
         changes = [maker.change(one, state) for one, state in zip(drafts, states, strict=True)]
         with self.store.transaction():
@@ -222,6 +226,7 @@ class Recorder:
                 git_returns.note_committed(one, state)
                 if change and entries.is_worth_keeping(one, change.entry):
                     self.store.put_entry(self.id, change.path, change.entry)
+            copied.save()
             committed_touch_ups.mark(self.store, self.id, drafts)
             self.store.synced(self.id, head)
         self.head = head

@@ -80,6 +80,8 @@ class Model:
 
         def owner_of(mark):
             earlier = self.owners.get(mark) or returning.get(mark)
+            if kind == "cut" and earlier == writer and mark.sign == ADDED:  # it may have copied the line before
+                return moved.get(mark.text, writer)
             return earlier or (mark.sign == ADDED and moved.get(mark.text)) or writer
 
         self.owners = {mark: owner_of(mark) for mark in now}

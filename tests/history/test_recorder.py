@@ -169,7 +169,18 @@ def test_the_same_line_of_its_owner_in_another_file_hides_no_loss(here, written,
 def test_what_was_copied_before_it_was_cut_is_not_lost(here):
     here.by("ana", "echo 'debug = True' >>a; echo 'level = 3' >c")
     here.by("ben", "tail -n 1 a >>b; cp c d")
+    assert (here.owners("b"), here.owners("d")) == (["ben"], ["ben"])
     here.by("ben", "git checkout -q a; rm c")
+    assert (here.lost(), here.owners("b"), here.owners("d")) == ([], ["ana"], ["ana"])
+
+
+def test_of_equal_lines_in_a_copy_the_one_in_the_same_surroundings_goes_to_its_owner(here):
+    here.by("cy", "printf 'def one():\\n  run()\\n\\ndef two():\\n  stop()\\n' >a; git commit -qam two")
+    here.by("ana", "printf '\\n  run()\\n' >>a")
+    here.by("ben", "(tail -n 4 a; echo; head -n 2 a) >new")
+    here.by("ben", "echo 'import new' >a")
+    assert here.of("ana", "new") == "\n  run()\n"
+    assert here.of("ben", "new") == "def two():\n  stop()\n\ndef one():\n  run()\n"
 
 
 @pytest.mark.parametrize("away", ["git stash -q", "git switch -qc side; git commit -qam wip; git switch -q -"])

@@ -37,13 +37,14 @@ Step = Replace | Overwrite
 class Touched(NamedTuple):
     """An uncommitted line that the edit changes or removes; or, if ``removed``, a removed line that it brings back.
 
-    ``rewritten``: other text takes its place.
+    ``rewritten``: other text takes its place. ``edited``: that text is a new version of the line.
     """
 
     owners: Writers
     text: bytes
     removed: bool = False
     rewritten: bool = False
+    edited: bool = False
 
 
 def steps(arguments: object, is_this_file: Callable[[str], bool]) -> list[Step] | None:
@@ -77,7 +78,8 @@ def touched_by_content(lines: Sequence[Line], writer: Writer, content: bytes) ->
     """The same, if the file becomes ``content``."""
     written = line_owners.write(lines, writer, line_matching.split(content))
     texts = {fingerprint(line.text): line.text for line in lines}
-    found = [Touched(line.added_by, line.text) for line in written.lines if line.added_by and line.removed_by == FRESH]
+    built_on = (line for line in written.lines if line.added_by and line.removed_by == FRESH)
+    found = [Touched(line.added_by, line.text, edited=True) for line in built_on]
     for hunk in written.undone:
         found += [Touched(hunk.owners, texts[text]) for text in hunk.added]
         found += [Touched(hunk.owners, texts[text], removed=True) for text in hunk.removed]

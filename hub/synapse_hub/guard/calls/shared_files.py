@@ -16,7 +16,9 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history import line_owners, sharing
 from synapse_git.history.attribution import EDIT, Call
-from synapse_git.history.line_owners import Line
+from synapse_git.history.line_matching import fingerprint
+from synapse_git.history.line_owners import Line, Undone
+from synapse_git.history.other_files import OtherFiles
 from synapse_git.history.sharing import Shared
 from synapse_git.history.writers import Writer
 from synapse_git.repo import git
@@ -117,9 +119,22 @@ class SharedFiles:
             raise self._objection(agent, file, others, why, way)
         touched = edit_preview.touched(lines, Writer((agent,)), edit)
         quotes = all(isinstance(step, Replace) for step in edit)
+        if quotes and touched:
+            touched = self._not_moved(agent, file, touched)
         idle = [other for other in others if quotes and holders.is_idle(self._sessions.env, other)]
         refused = [line for line in touched if not (line.rewritten and _agents([line], others) <= {*idle})]
         self._deny(agent, file, refused, others, quote=quote)
+
+    def _not_moved(self, agent: str, file: SharedFile, touched: Sequence[Touched]) -> list[Touched]:
+        """Lines that the agent has copied to another file only move if it cuts them here."""
+        recorder = self._work.checkout(file.here).recorder
+        cut = [line for line in touched if not (line.removed or line.edited)]
+        hunks = [
+            Undone(owners, tuple(fingerprint(line.text) for line in cut if line.owners == owners))
+            for owners in {line.owners for line in cut}
+        ]
+        is_copied = not OtherFiles(recorder.store, recorder.id).not_copied(file.path, hunks, Writer((agent,)))
+        return [line for line in touched if not (is_copied and line in cut)]
 
     def _check_commands(self, agent: str, file: SharedFile, commands: Sequence[Command]) -> None:
         """The same for shell commands whose result can be foreseen. `LineNotices` covers the others."""

@@ -54,6 +54,21 @@ def test_a_refusal_names_all_agents_in_the_file_and_calls_no_idle_one_working(bo
         assert "claude-1 holds " in refusal and "claude-1 is idle" in refusal and "is working" not in refusal
 
 
+def test_an_edit_may_cut_the_holders_line_once_it_is_copied_and_the_line_stays_the_holders(box, pair):
+    one, two = pair
+    block = "line(1)\nsend(body)\nline(3)\n"
+    assert "SCOPE_CONFLICT" in two.edit(FILE, block, "import part\n", check=False).refusal
+    two.write("src/part.py", block)
+    assert "SCOPE_CONFLICT" in two.edit(FILE, "(body)", "(body, retries=3)", check=False).refusal
+    assert "SCOPE_CONFLICT" in two.write(FILE, COMMITTED, check=False).refusal
+
+    assert "took away" not in two.edit(FILE, block, "import part\n").told
+
+    assert "rewritten" not in one.run("true").told
+    assert "+send(body)" in box.done("synapse-git", "diff", "claude-1", "--", "src/part.py")
+    assert "send(body)" not in box.done("synapse-git", "diff", "claude-2")
+
+
 def test_a_released_file_passes_on_and_its_old_holders_lines_are_free(box, pair):
     one, two = pair
     two.edit(FILE, "line(9)\n", "by two\n")
