@@ -6,21 +6,11 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import compress, groupby
 from typing import NamedTuple
 
-from synapse_git.changes import json_commas
-from synapse_git.history import line_matching, line_order, line_owners, line_refactorings
+from synapse_git.changes import dependencies, json_commas
+from synapse_git.history import line_matching, line_owners, line_refactorings
 from synapse_git.history.line_matching import Hunk, is_significant, without_end
 from synapse_git.history.line_owners import Line
-from synapse_git.history.line_refactorings import indentation
 from synapse_git.history.writers import NOBODY, Chosen, Writers
-
-
-class Dependency(NamedTuple):
-    """``builders`` have edited a line that ``authors`` added, nested a line under a new one, written into the middle
-    of what ``authors`` have rewritten, or displaced a line that those had changed.
-    """
-
-    builders: Writers
-    authors: Writers
 
 
 class Place(NamedTuple):
@@ -47,9 +37,10 @@ def join(texts: Sequence[bytes]) -> bytes:
     return b"".join(line_matching.with_ends(texts))
 
 
-def prerequisites(lines: Iterable[Line], chosen: Chosen) -> Writers:
+def prerequisites(lines: Sequence[Line], chosen: Chosen) -> Writers:
     """The other writers whose lines those of the chosen ones build on."""
-    found = (one for block in _blocks_to_commit(lines) for one in _dependencies(block))
+    found = [one for block in _blocks_to_commit(lines) for one in dependencies.in_block(block)]
+    found += [one for of_line in dependencies.on_renested(lines).values() for one in of_line]
     return NOBODY.union(
         *(one.authors for one in found if any(map(chosen, one.builders)) and not any(map(chosen, one.authors)))
     )
@@ -59,7 +50,7 @@ def to_commit(lines: Iterable[Line], chosen: Chosen) -> list[bool]:
     """For each line, whether a commit of the chosen writers has it. One that another has only deleted stays out."""
     kept = []
     for block in _blocks_to_commit(lines):
-        replaced = _replaced(block)
+        replaced = dependencies.replaced(block)
         for line in block:
             is_deleted = line.added_by and line.removed_by and line not in replaced
             is_added = not line.added_by or any(map(chosen, line.added_by))
@@ -76,9 +67,9 @@ def rewriters(lines: Sequence[Line], chosen: Chosen) -> Writers:
 
 def joined_with(lines: Sequence[Line], chosen: Chosen) -> Writers:
     """The other writers who have rewritten lines of the chosen ones, or whose lines those have rewritten."""
-    blocks = [*_blocks_to_commit(lines)]
-    pairs = [line.added_by | line.removed_by for block in blocks for line in _replaced(block)]
-    pairs += [one.builders | one.authors for block in blocks for one in _displacements(block)]
+    runs = [*_blocks_to_commit(lines)]
+    pairs = [line.added_by | line.removed_by for block in runs for line in dependencies.replaced(block)]
+    pairs += [one.builders | one.authors for block in runs for one in dependencies.displacements(block)]
     return frozenset(writer for pair in pairs if any(map(chosen, pair)) for writer in pair if not chosen(writer))
 
 
@@ -91,9 +82,11 @@ def without(lines: Sequence[Line], strip: Callable[[Writers], Writers], *, force
     left: list[Place] = []
     before: list[Line] = []
     is_kept: list[bool] = []
-    number = 1
-    for block in _blocks(lines):
-        builders = NOBODY.union(*(strip(one.builders) for one in _dependencies(block) if not strip(one.authors)))
+    number, start, on_renested = 1, 0, dependencies.on_renested(lines)
+    for block in blocks(lines):
+        found = dependencies.in_block(block).union(*(on_renested.get(start + at, ()) for at in range(len(block))))
+        start += len(block)
+        builders = NOBODY.union(*(strip(one.builders) for one in found if not strip(one.authors)))
         after: Sequence[Line | None] = block
         if builders and not force:
             left.append(Place(number, builders))
@@ -178,14 +171,14 @@ def _loses_final_newline(lines: Sequence[Line], whole: bytes) -> bool:
     return without_end(last.text) not in (b"", last_in_head)
 
 
-def _blocks(lines: Iterable[Line]) -> Iterator[list[Line]]:
+def blocks(lines: Iterable[Line]) -> Iterator[list[Line]]:
     """Runs of changed lines, and of unchanged ones."""
     return (list(block) for _, block in groupby(lines, _is_changed))
 
 
 def _blocks_to_commit(lines: Iterable[Line]) -> Iterator[list[Line]]:
     """The same, as if whoever has replaced a refactored line had replaced HEAD's. The refactoring then goes along."""
-    for block in _blocks(lines):
+    for block in blocks(lines):
         for index in [*line_refactorings.replaced(block)]:
             writers = block[index].removed_by
             block[index - 1] = block[index - 1]._replace(removed_by=writers)
@@ -195,70 +188,6 @@ def _blocks_to_commit(lines: Iterable[Line]) -> Iterator[list[Line]]:
 
 def _is_changed(line: Line) -> bool:
     return bool(line.added_by or line.removed_by)
-
-
-def _replaced(block: Sequence[Line]) -> set[Line]:
-    """The uncommitted lines in whose place another writer has put its own."""
-    adders = NOBODY.union(*{line.added_by for line in block if not line.removed_by})
-    replaced = set()
-    for line in reversed(block):
-        if line.added_by and line_order.overlap(line.removed_by, adders):
-            replaced.add(line)
-            adders |= line.added_by
-    return replaced
-
-
-def _dependencies(block: Sequence[Line]) -> set[Dependency]:
-    found = {Dependency(line.removed_by, line.added_by) for line in _replaced(block)}
-    found |= {Dependency(adders, removers) for adders, removers in line_order.unordered(block)}
-    found.update(_displacements(block))
-    parents: list[Line] = []
-    refactored = line_refactorings.among(block) if len(line_owners.owners(block)) > 1 else {}
-    for index, line in enumerate(block):
-        if index in refactored:  # as a line of HEAD does, it ends the run
-            parents.clear()
-        if index in refactored or not line.added_by or line.removed_by or not is_significant(line.text):
-            continue
-        while parents and indentation(parents[-1].text) >= indentation(line.text):
-            parents.pop()
-        if parents:
-            found.add(Dependency(line.added_by, parents[-1].added_by))
-        if index and _is_edit_of(block[index - 1], line):
-            parents.clear()  # what is nested under it has a place in HEAD too
-        else:
-            parents.append(line)
-    return found
-
-
-def _displacements(block: Sequence[Line]) -> Iterator[Dependency]:
-    """Who has moved, removed or indented anew the code around a line of HEAD that another had changed.
-
-    Without the other's change, HEAD's line would stand at its old place and depth, in the wrong surroundings.
-    """
-    if len(line_owners.owners(block)) < 2:
-        return
-    adders = NOBODY.union(*{line.added_by for line in block})
-    originals = [line for line in block if not line.added_by and is_significant(line.text)]
-    parents: list[Line] = []
-    for line in originals:
-        while parents and indentation(parents[-1].text) >= indentation(line.text):
-            parents.pop()
-        removers = parents[-1].removed_by if parents else NOBODY
-        if removers and not line_order.overlap(removers, adders | line.removed_by):
-            yield Dependency(removers, line.removed_by)
-        parents.append(line)
-    depths = {(line.removed_by, indentation(line.text)) for line in originals}
-    for line, touch_up in line_owners.touch_ups(block):
-        depth = indentation(touch_up.before[0])
-        if depth != indentation(touch_up.after[0]) and (line.added_by, depth) in depths and not touch_up.committed:
-            yield Dependency(touch_up.by, line.added_by)
-
-
-def _is_edit_of(original: Line, line: Line) -> bool:
-    """Does ``line`` stand for that line of HEAD, at the same depth?"""
-    is_replaced = not original.added_by and line_order.overlap(original.removed_by, line.added_by)
-    is_level = indentation(original.text) == indentation(line.text)
-    return is_replaced and is_level and bool(line_matching.edited_pairs([original.text], [line.text]))
 
 
 # ---- another version of the file, such as the staged one ----

@@ -19,6 +19,7 @@ from synapse_git.changes import (
     line_ends,
     patches,
     turn_review,
+    undo_moves,
     undo_steps,
     undo_turns,
     worktree_files,
@@ -135,6 +136,7 @@ def undo(recorder: Recorder, request: Request, cause_of: CauseOf) -> Outcome:
         else:
             changed = work.files(request.pathspecs)
             plan, updated = undo_steps.plan_all(work, changed, request.writer, strip, force=request.force), []
+        plan = undo_moves.without_halves(work, plan, by(request.writer))
         outcome = Outcome([], [], updated, turns=[turn.number for turn in chosen.turns] if chosen else ())
         if chosen and not any((*plan, updated)):
             outcome = outcome._replace(earlier_turn=_earlier_turn(work, request, chosen))

@@ -12,7 +12,7 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError, Refused, UsageError
 from synapse_git.base.interruptions import interruptible
 from synapse_git.changes import commit as committing
-from synapse_git.changes import index, separation
+from synapse_git.changes import index, moves, separation
 from synapse_git.changes.commit import Invocation, Outcome, Overtaken, Part
 from synapse_git.changes.work import FileWork, Work, by, names_of
 from synapse_git.cli.common import output, work_access
@@ -92,8 +92,8 @@ def _is_joined(context: Context, work: Work, other: str, writers: Sequence[str],
     if agent not in writers or other in (agent, YOU):
         return False
     files = [file for file in work.files(pathspecs) if any(map(by(other), file.owners))]
-    joined = (separation.joined_with(file.owned.lines or (), by(agent)) for file in files)
-    return bool(files) and all(any(map(by(other), writers_in_file)) for writers_in_file in joined)
+    joined = moves.joined_files(work.files(), by(agent))
+    return bool(files) and all(any(map(by(other), joined.get(file.path, ()))) for file in files)
 
 
 def _commit(
@@ -131,7 +131,7 @@ def _plan(context: Context, work: Work, names: Sequence[str], pathspecs: Sequenc
         where = " in those paths" if pathspecs else ""
         detail = f"nothing to commit: there are no uncommitted changes{where} by {_listed(names)}"
         raise _refused(detail, "See whose there are: synapse-git diff --stat")
-    _check_separable(context, [part.file for part in planned], names)
+    _check_separable(context, work, [part.file for part in planned], names)
     for part in planned:
         if objection := committing.objection(work.tree, part, chosen):
             detail = f"{repo_paths.show(part.file.path)} cannot be divided safely: {objection}"
@@ -139,7 +139,7 @@ def _plan(context: Context, work: Work, names: Sequence[str], pathspecs: Sequenc
     return planned
 
 
-def _check_separable(context: Context, files: Sequence[FileWork], names: Sequence[str]) -> None:
+def _check_separable(context: Context, work: Work, files: Sequence[FileWork], names: Sequence[str]) -> None:
     """Raises: Refused, if the changes cannot go in without those of other writers."""
     chosen, agent = by(*names), work_access.acting_agent(context)
     shared = [file for file in files if file.others(chosen)]
@@ -153,7 +153,7 @@ def _check_separable(context: Context, files: Sequence[FileWork], names: Sequenc
         detail = f"Git converts {paths} with a filter, so the changes of {_called(context, others)} cannot be left out"
         raise _only_together(context, detail, others, names)
     if agent:
-        _check_not_joined(context, shared, agent, chosen)
+        _check_not_joined(context, work, files, agent, chosen)
     paths, others = involved(lambda file: separation.rewriters(file.owned.lines or (), chosen))
     if others:
         detail = f"in {paths}, lines of {_listed(names)} were rewritten by {_called(context, others)}"
@@ -167,6 +167,9 @@ def _check_separable(context: Context, files: Sequence[FileWork], names: Sequenc
     detail = f"in {paths}, the changes of {_listed(names)} build on uncommitted ones of {_called(context, others)}"
     if any(_needs(file, by(*names_of(others)), chosen) for file in shared):
         raise _only_together(context, detail, others, names)
+    states = agent_states.read(context.hub)
+    if agent and (idle := [name for name in names_of(others) if states.of(name).state in ("idle", "ended")]):
+        raise _only_together(context, f"{detail}, and {idle[0]} is idle", others, names)
     if agent:
         fix = f"Wait until those are committed, or commit your other files: {_OTHER_FILES}"
     else:
@@ -174,11 +177,11 @@ def _check_separable(context: Context, files: Sequence[FileWork], names: Sequenc
     raise _refused(f"{detail}. Nothing was committed", fix)
 
 
-def _check_not_joined(context: Context, files: Sequence[FileWork], agent: str, chosen: Chosen) -> None:
+def _check_not_joined(context: Context, work: Work, files: Sequence[FileWork], agent: str, chosen: Chosen) -> None:
     """Raises: Refused, with the command that commits both, where the agent and another have rewritten each other."""
-    joined = {file.path: separation.joined_with(file.owned.lines or (), chosen) for file in files}
-    paths, others = [path for path in joined if joined[path]], NOBODY.union(*joined.values())
-    if not paths or YOU in names_of(others):
+    joined = moves.joined_files(work.files(), chosen)
+    paths, others = sorted(joined), NOBODY.union(*joined.values())
+    if not any(file.path in joined for file in files) or YOU in names_of(others):
         return
     detail = f"in {output.listed(paths)}, your changes and those of {_called(context, others)} are in the same lines"
     typed = " ".join(work_access.typed_path(os.path.join(context.checkout.root, path)) for path in paths)

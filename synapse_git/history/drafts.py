@@ -26,6 +26,7 @@ class Draft:
 
     ``undone``: the uncommitted changes that the write took out; ``base``: the version that those were made to, as
     `Content.parts`; ``overwritten``: they were all that had been added. ``returned``: changes that it brings back.
+    ``reverted``: for a recovery or an undo, all that it took out. Little of that is ``undone`` by accident.
     """
 
     reading: Reading
@@ -37,6 +38,7 @@ class Draft:
     base: Counter[bytes] = field(default_factory=Counter)
     overwritten: bool = False
     returned: list[Undone] = field(default_factory=list)
+    reverted: list[Undone] = field(default_factory=list)
     old: Content = field(default_factory=Content)
 
     @property
@@ -54,10 +56,15 @@ def draft(one: Reading, cause: Cause, blobs: Blobs, reader: Reader | None, renam
     owned = one.old.ownership.with_text(old.texts)
     changed = not _has_same_content(one) or one.mode != old.mode
     step = _step(one, owned, old, new, cause, renames) if changed else Step(owned, [])
+    reverted = step.undone if cause.restores else []
+    if reverted:
+        step = step._replace(undone=_lost_by_recovery(reverted, cause))
     replaced = _replaced_settings(one, owned, new, cause, reader) if changed else []
     if replaced:
         step = step._replace(undone=replaced)
-    result = Draft(one, new, cause, step.owned, changed, step.undone, returned=list(step.returned), old=old)
+    result = Draft(
+        one, new, cause, step.owned, changed, step.undone, returned=list(step.returned), reverted=reverted, old=old
+    )
     if step.undone:
         result.base = Counter(line.text for line in owned.lines or () if not line.added_by)
         if not old.mode and one.old.base == one.base_key:
@@ -95,9 +102,7 @@ def _step(one: Reading, owned: Owned, old: Content, new: Content, cause: Cause, 
     is_foreign = any(not owner.overlaps(cause.writer) for hunk in step.undone for owner in hunk.owners)
     if is_foreign and one.old and new.texts and (moved := renames.committed_lines(one.path, one.old)):
         step = file_owners.next_write(owned, old, new, cause.writer, exact=cause.exact, committed=moved)
-    if old.mode == GITLINK:
-        return step._replace(undone=[])
-    return step._replace(undone=_lost_by_recovery(step.undone, cause)) if cause.restores else step
+    return step._replace(undone=[]) if old.mode == GITLINK else step
 
 
 def _replaced_settings(one: Reading, owned: Owned, new: Content, cause: Cause, reader: Reader | None) -> list[Undone]:

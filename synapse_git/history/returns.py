@@ -31,7 +31,7 @@ _MAX_PROBES = 3
 
 def follow_moves(drafts: Sequence[Draft]) -> None:
     """Lines that left one file and arrived in another keep their owners, and are not lost."""
-    sources = [draft for draft in drafts if draft.undone]
+    sources = [draft for draft in drafts if draft.undone or draft.reverted]
     if not sources:
         return
     arrivals: dict[bytes, list[Draft]] = {}
@@ -42,12 +42,14 @@ def follow_moves(drafts: Sequence[Draft]) -> None:
             arrivals.setdefault(text, []).append(draft)
     for source in sources:
         targets: dict[str, Draft] = {}
-        for hunk in source.undone:
+        leaving = source.reverted or source.undone
+        for hunk in leaving:
             rare = sorted((arrivals[text] for text in hunk.added if text in arrivals), key=len)[:_MAX_PROBES]
             targets |= {one.path: one for found in rare for one in found[:_MAX_PROBES] if one is not source}
         if targets:
             added = sum((gained[path] for path in targets), Counter[bytes]())
-            moved, source.undone = divide(source.undone, added, Counter())
+            moved = divide(leaving, added, Counter()).found
+            source.undone = divide(source.undone, added, Counter()).missing
             for target in targets.values():
                 target.returned += moved
             source.overwritten = source.overwritten and not moved

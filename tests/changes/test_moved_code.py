@@ -1,4 +1,4 @@
-"""One agent moves or indents a function in which another has uncommitted lines."""
+"""One agent moves, wraps or indents code in which another has uncommitted lines."""
 
 import pytest
 
@@ -57,3 +57,71 @@ def test_a_changed_line_of_head_is_not_left_behind_at_its_old_place(box, repo, d
 
     repo.synapse("commit", "-m", "x", "--of", "bob", "--of", "ana")
     assert repo.git("show", "HEAD:m.py") == written
+
+
+@pytest.mark.parametrize("displace", [move_down, move_out])
+def test_a_move_is_undone_whole_or_not_at_all(box, repo, displace):
+    new = LOAD.replace("    return", "    rows.sort()\n    return")
+    repo.write("ana", "m.py", new + REST)
+    repo.begin_turn("bob")
+    for path, text in {**displace(new), "notes.txt": "moved\n"}.items():
+        box.write(path, text)
+    repo.record("bob")
+    before = repo.picture()
+
+    outcome = repo.undo("bob")
+
+    assert [file.path for file in outcome.done] == ["notes.txt"]
+    assert {place.path for place in outcome.left} == displace(new).keys()
+    assert repo.picture() == {path: state for path, state in before.items() if path != "notes.txt"}
+
+    assert not repo.undo("bob", last=True).left
+    assert repo.picture() == {"m.py": ((new + REST).encode(), False)}
+    assert "+    rows.sort()" in repo.synapse("diff", "ana")
+
+
+WRAPPED = "def load(\n    path,\n    mode,\n):\n"
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "is_separable"),
+    [("    mode,\n", "    mode,\n    limit,\n", False), ("):\n    data", "):\n    check(path)\n    data", True)],
+)
+def test_a_line_in_brackets_that_another_has_opened_builds_on_those(box, repo, old, new, is_separable):
+    repo.edit("ana", "m.py", "def load(path):\n", WRAPPED)
+    repo.edit("bob", "m.py", old, new)
+    assert bool(repo.undo("ana", dry_run=True).left) != is_separable
+    assert box.synapse("commit", "-m", "x", "--of", "bob").code == (0 if is_separable else 1)
+    compile(repo.git("show", "HEAD:m.py"), "m.py", "exec")
+
+
+NESTED = (
+    "def pay(items):\n    for item in items:\n        if item.ok:\n            book(item)\n\n            ship(item)\n"
+)
+FLAT = NESTED.replace("if item.ok:", "if not item.ok:\n                continue").replace(" " * 12, " " * 8)
+
+
+@pytest.mark.parametrize("dedents_first", [False, True])
+def test_a_line_in_dedented_code_is_not_put_outside_its_block(box, dedents_first):
+    repo = Recorded(box, {"m.py": NESTED})
+    repo.write(*(("bob", "m.py", FLAT) if dedents_first else ("ana", "m.py", NESTED + "            charge(item)\n")))
+    repo.write("ana" if dedents_first else "bob", "m.py", both := FLAT + "        charge(item)\n")
+
+    assert "build on uncommitted ones of bob" in box.synapse("commit", "-m", "x", "--of", "ana").err
+    assert repo.undo("bob").left
+    assert repo.read("m.py") == both
+
+    repo.synapse("commit", "-m", "x", "--of", "bob")
+    assert repo.git("show", "HEAD:m.py") == FLAT
+    repo.synapse("commit", "-m", "x", "--of", "ana")
+    assert repo.status() == []
+
+
+def test_a_line_above_dedented_code_and_one_in_reformatted_code_are_independent(box):
+    repo = Recorded(box, {"m.py": NESTED, "n.py": NESTED})
+    repo.write("bob", "m.py", FLAT)
+    repo.edit("ana", "m.py", "        if", "        log(item)\n        if")
+    repo.write("ana", "n.py", NESTED + "    log(items)\n")
+    repo.write("bob", "n.py", repo.read("n.py").replace("    ", "\t"))
+    repo.synapse("commit", "-m", "x", "--of", "ana")
+    assert repo.git("show", "HEAD:m.py") == NESTED.replace("        if", "        log(item)\n        if")

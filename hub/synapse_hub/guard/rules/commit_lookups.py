@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import os
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from functools import cache
 
 from synapse_git.base import files, repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES, PRIVATE_INDEX
-from synapse_git.changes import separation
+from synapse_git.changes import moves
 from synapse_git.changes.work import Work
-from synapse_git.history.writers import Writer, Writers
+from synapse_git.history.writers import NOBODY, Writer, Writers
 from synapse_git.repo import git, refs, uncommitted
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
@@ -64,10 +65,12 @@ def committed(scene: Scene, here: Checkout, paths: Sequence[str], env: Mapping[s
     as_merged = changed_paths.staged_as_merged(env, picked) - conflicted if picked else set()
     named = set(scene.work.named(scene.agent, here, [*foreign]))
     index_name = os.path.basename(env.get("GIT_INDEX_FILE", "index"))
+    joined = cache(lambda: _joined_files(scene, here))
     found = []
     for path in (path for path in foreign if path not in as_merged):
         whose = scene.owners(one for one in staged[path] if not _is_own(scene, one))
-        whose -= _idle_partners(scene, here, path) if any(owner.kind == "agent" for owner in whose) else set()
+        if any(owner.kind == "agent" for owner in whose):
+            whose -= _idle_partners(scene, joined().get(path, NOBODY))
         if (
             path in conflicted
             and _has_markers(f"{here.root}/{path}")
@@ -100,13 +103,16 @@ def _is_own(scene: Scene, writer: Writer) -> bool:
     return writer.may_be(scene.agent) and not writer.is_uncertain
 
 
-def _idle_partners(scene: Scene, here: Checkout, path: str) -> frozenset[Owner]:
+def _joined_files(scene: Scene, here: Checkout) -> dict[str, Writers]:
+    work = Work.of(scene.work.checkout(here).recorder)
+    return moves.joined_files(work.files(), lambda writer: _is_own(scene, writer))
+
+
+def _idle_partners(scene: Scene, joined: Writers) -> frozenset[Owner]:
     """Where one agent has rewritten lines of another, neither's changes can be committed alone. So either commits both.
 
     An agent whose session has ended counts as the person, who is asked.
     """
-    file = Work.of(scene.work.checkout(here).recorder).file(path)
-    joined = separation.joined_with((file.owned.lines if file else None) or (), lambda writer: _is_own(scene, writer))
     agents = (owner for owner in scene.owners(joined) if owner.kind == "agent")
     return frozenset(owner for owner in agents if holders.is_idle(scene.sessions.env, owner.name))
 

@@ -69,6 +69,32 @@ def test_an_edit_may_cut_the_holders_line_once_it_is_copied_and_the_line_stays_t
     assert "send(body)" not in box.done("synapse-git", "diff", "claude-2")
 
 
+def test_the_joint_commit_after_a_move_to_another_file_has_both_files(box, repo):
+    head, function = "import os\n", "def send(body):\n    check(body)\n    post(body)\n"
+    box.write(FILE, head + function)
+    box.done("sh", "-c", "git add . && git commit -qm send && synapse-git agents install claude")
+    one, two = SimulatedAgent(box, repo, "s1"), SimulatedAgent(box, repo, "s2")
+    one.edit(FILE, "post(body)", "post(body, retries=3)")
+    two.write("src/part.py", moved := function.replace("post(body)", "post(body, retries=3)"))
+    two.edit(FILE, moved, "from part import send\n")
+    one.event("Stop")
+
+    together = two.run("synapse-git commit -m two", check=False).result.err.rpartition(": ")[2]
+
+    assert two.run(together).ok
+    assert (box.done("git", "show", "HEAD:src/part.py"), box.done("git", "status", "--porcelain")) == (moved, "")
+
+
+def test_an_agent_is_not_told_to_wait_for_the_commit_of_an_idle_one(box, pair):
+    one, two = pair
+    one.write("src/new.py", "def new():\n    pass\n")
+    two.edit("src/new.py", "    pass\n", "    log()\n    pass\n")
+    assert "Wait until" in two.run("synapse-git commit -m two", check=False).result.err
+    one.event("Stop")
+    refusal = two.run("synapse-git commit -m two", check=False).result.err
+    assert "claude-1 is idle" in refusal and "The user can commit all together" in refusal and "Wait" not in refusal
+
+
 def test_a_released_file_passes_on_and_its_old_holders_lines_are_free(box, pair):
     one, two = pair
     two.edit(FILE, "line(9)\n", "by two\n")

@@ -1,0 +1,43 @@
+"""The two ends of a move of committed code. The history has them as a removal and an addition that are not related."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Sequence
+
+from synapse_git.changes import dependencies, separation
+from synapse_git.changes.work import FileWork
+from synapse_git.history.line_matching import fingerprint, is_significant
+from synapse_git.history.line_order import overlap
+from synapse_git.history.writers import NOBODY, Chosen, Writers
+
+
+def joined_files(files: Sequence[FileWork], chosen: Chosen) -> dict[str, Writers]:
+    """By path, the other writers whose changes there can only be committed together with those of the chosen ones.
+
+    If one has moved code out of a file in which the other had changed it, that holds for the file it went to as well.
+    """
+    joined: dict[str, Writers] = {}
+    for file in (file for file in files if file.others(chosen) and any(map(chosen, file.owners))):
+        if partners := separation.joined_with(file.owned.lines or (), chosen):
+            for path in (file.path, *_destinations(file, files)):
+                joined[path] = joined.get(path, NOBODY) | partners
+    return joined
+
+
+def code_in(texts: Iterable[bytes]) -> list[bytes]:
+    """The fingerprints of the significant lines."""
+    return [fingerprint(text) for text in texts if is_significant(text)]
+
+
+def is_mostly_in(code: Sequence[bytes], other: Collection[bytes]) -> bool:
+    return bool(code) and 2 * sum(text in other for text in code) >= len(code)
+
+
+def _destinations(source: FileWork, files: Sequence[FileWork]) -> Iterator[str]:
+    for block in separation.blocks(source.owned.lines or ()):
+        movers = NOBODY.union(*(one.builders for one in dependencies.displacements(block)))
+        cut = code_in(line.text for line in block if not line.added_by and overlap(line.removed_by, movers))
+        for file in (file for file in files if cut and overlap(file.owners, movers)):
+            pasted = code_in(line.text for line in file.owned.lines or () if overlap(line.added_by, movers))
+            if is_mostly_in(cut, set(pasted)):
+                yield file.path
