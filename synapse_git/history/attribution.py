@@ -151,7 +151,8 @@ class Inquiry:
         seen = 0.0 if has_run else _time_within(self._changed, last)
         writer = Writer(finding.agents, "sure" if is_sure else "probably", seen)
         exact = is_named and all(call.exact for call in calls)
-        return Cause(writer, last.id, last.reason, exact, generates=finding.evidence is Evidence.TEST_OUTPUT)
+        generates, quoted = finding.evidence is Evidence.TEST_OUTPUT, finding.evidence is Evidence.QUOTE
+        return Cause(writer, last.id, last.reason, exact, generates, quoted=quoted)
 
 
 def settled(writer: Writer, call: Call, still_open: Collection[Call]) -> Writer:

@@ -40,11 +40,15 @@ class Evidence(IntEnum):
 
 
 class Earlier(IntEnum):
-    """What a step has done to the file in an earlier change: nothing, written it, or written its own text there."""
+    """What a step has done to the file in an earlier change: nothing, written it, or written its own text there.
+
+    ``WROTE_OTHERS``: it searches for its files, and wrote its text to others so long ago that it has probably ended.
+    """
 
     NOTHING = 0
     WROTE = 1
     WROTE_TEXT = 2
+    WROTE_OTHERS = 3
 
 
 class Suspect(NamedTuple):
@@ -166,7 +170,10 @@ class _Change:
         return finding._replace(suspects=tuple(suspect for suspect in finding.suspects if suspect.agent in agents))
 
     def _quoted(self, hunk: Hunk) -> list[Finding | None]:
-        """For each new line, the steps that have it in their text. A line without words goes with the one above."""
+        """For each new line, the steps that have it in their text. A line without words goes with the one above.
+
+        In a hunk that begins with a blank line, as appended functions do, blank lines go with the line below.
+        """
         lines = [*map(_hashed, hunk.new)]
         telling = [index for index, line in enumerate(lines) if line and line not in self._removed]
         above = [*map(_hashed, self._old[max(hunk.start - 1, 0) : hunk.start])]
@@ -181,7 +188,11 @@ class _Change:
             best = _best((script, _quote(script, length), length) for script, length in quoting if length >= least)
             findings[index] = best if best.evidence is Evidence.QUOTE else None
         current = findings[telling[0]] if telling else None
-        return [current := findings.get(index, current) for index in range(len(lines))]
+        by_line = [current := findings.get(index, current) for index in range(len(lines))]
+        is_blank = [not line.strip() for line in hunk.new]
+        for index in reversed(range(len(lines) - 1)) if lines and is_blank[0] else ():
+            by_line[index] = by_line[index + is_blank[index]]
+        return by_line
 
     def _unquoted(self, hunk: Hunk, at_work: Collection[Suspect] = ()) -> Finding:
         """By the words that have changed, and without text where those do not fit."""
@@ -269,7 +280,7 @@ def _quote(suspect: Suspect, length: int) -> Evidence:
 
 
 def _standing(suspect: Suspect) -> Evidence:
-    if suspect.is_done:
+    if suspect.is_done or (suspect.earlier is Earlier.WROTE_OTHERS and suspect.standing is Evidence.ANYTHING):
         return Evidence.NONE
     return Evidence.ANYTHING if suspect.earlier is Earlier.WROTE_TEXT else suspect.standing
 

@@ -136,6 +136,19 @@ def rewrapped(old: Sequence[bytes], new: Sequence[bytes]) -> dict[int, list[int]
     return found
 
 
+def merges(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[int, list[int]]]:
+    """The index of each new line whose words are just those of several old lines that begin alike, with theirs."""
+    if len(old) * len(new) > _MAX_ALIGNED_PAIRS:
+        return
+    free = {index: words for index, line in enumerate(old) if (words := _FIRST_WORD.findall(line))}
+    for index, words in enumerate(map(_FIRST_WORD.findall, new)):
+        whole = set(words)
+        parts = [at for at, part in free.items() if part[:1] == words[:1] and whole.issuperset(part)]
+        if len(parts) > 1 and whole == {word for at in parts for word in free[at]}:
+            yield index, parts
+            free = {at: part for at, part in free.items() if at not in parts}
+
+
 def similar_pairs(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[int, int]]:
     """The indexes of old lines and of the new lines that are edits of them, each line at most once."""
     from difflib import SequenceMatcher  # slow to load, and most commands only read the history

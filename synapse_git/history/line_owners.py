@@ -125,6 +125,7 @@ def write(
     for segment in segments:
         segment.follow_formatting(writer)
         segment.follow_renames(writer, repeated)
+        segment.follow_merges(writer)
         segment.follow_edits(writer, exact=exact)
         segment.follow_committed(committed)
         segment.follow_layout(NOBODY if exact else _owners_around(lines, segment, writer))
@@ -392,6 +393,19 @@ class _Segment:
                 self.inherit(arriving[at_new], line.added_by)
                 self.note_touch_up(writer, [line], [arriving[at_new]])
                 del self.leaving[leaving[at_old]]
+
+    def follow_merges(self, writer: Writer) -> None:
+        """A line that joins several, as a tool does with imports from one module, belongs to the owners of all."""
+        if not self.foreign(writer):
+            return
+        leaving, arriving = list(self.leaving), list(self.arriving)
+        old_texts, new_texts = [self.old[at].text for at in leaving], [self.new[at] for at in arriving]
+        for at_new, parts in line_matching.merges(old_texts, new_texts):
+            merged = [leaving[at] for at in parts]
+            if any(_is_foreign(self.old[index], writer) for index in merged):
+                self.inherit(arriving[at_new], NOBODY.union(*(self.old[index].added_by or FRESH for index in merged)))
+                for index in merged:
+                    del self.leaving[index]
 
     def follow_edits(self, writer: Writer, *, exact: bool) -> None:
         """A line with a similar one in its place was edited, not undone. A guess takes over no line."""

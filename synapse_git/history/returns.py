@@ -148,13 +148,14 @@ class Returns:
         is_one_line, was_deleted = _is_one_line(back), not entry.after.mode
         if was_deleted and draft.reading.base:  # nobody types a committed file again
             return False
+        is_spelled_out = draft.cause.exact or (draft.cause.quoted and not was_deleted)
         if not entry.victims:  # its owner has discarded it
-            return draft.cause.exact or is_one_line or not (writer.agents or was_deleted)
+            return is_spelled_out or is_one_line or not (writer.agents or was_deleted)
         # The person's commit hooks put back what they have set aside before that is reported.
         is_at_once = stored.status is Status.UNREPORTED or stored.path != draft.path
         if writer.overlaps(entry.writer) and (writer.agents or is_at_once):
             return False
-        return draft.cause.exact or (is_one_line and not was_deleted)
+        return is_spelled_out or (is_one_line and not was_deleted)
 
     def _earlier(self, path: str) -> Iterator[Stored]:
         yield from self._store.returnable(self._worktree, path, _MAX_RETURNING)
@@ -176,7 +177,7 @@ def is_typed_over_stash(tree: WorkingTree, draft: Draft, change: Sequence[Undone
 
 def _is_typed_over_undo(draft: Draft, added: Counter[bytes], removed: Counter[bytes]) -> bool:
     change = Undone(NOBODY, tuple(added.elements()), tuple(removed.elements()))
-    return _may_be_typed(draft) and (draft.cause.exact or _is_one_line([change]))
+    return _may_be_typed(draft) and (draft.cause.exact or draft.cause.quoted or _is_one_line([change]))
 
 
 def _may_be_typed(draft: Draft) -> bool:

@@ -4,11 +4,15 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Iterable
+from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from synapse_git.history.attribution import Call, Changed
 from synapse_git.history.evidence import Earlier, Evidence, Finding
-from synapse_git.history.writing_steps import Kind
+from synapse_git.history.writing_steps import Kind, Reach
+
+# A script that searches for its files has reached the next one by this time.
+_NEXT_FILE_S = 1.0
 
 
 class _Write(NamedTuple):
@@ -18,13 +22,21 @@ class _Write(NamedTuple):
     at: float
 
 
+@dataclass
+class _CallWrites:
+    """``by_file``: by absolute path and the step's number. ``last_text_at``: when each step's text last arrived."""
+
+    by_file: dict[tuple[str, int], _Write] = field(default_factory=dict)
+    last_text_at: dict[int, float] = field(default_factory=dict)
+
+
 class StepWrites:
     """Safe for several threads."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
-        # By agent and call, then by absolute path and the step's number.
-        self._writes: dict[tuple[str, str], dict[tuple[str, int], _Write]] = {}
+        # By agent and call.
+        self._writes: dict[tuple[str, str], _CallWrites] = {}
 
     def note(self, changed: Changed, finding: Finding) -> None:
         """An edit tool is left out: it may be seen in the middle of its write."""
@@ -35,18 +47,26 @@ class StepWrites:
         with self._lock:
             for suspect in finding.suspects:
                 if suspect.step.kind is not Kind.EDIT:
-                    writes = self._writes.setdefault((suspect.agent, suspect.call), {})
-                    writes.setdefault((changed.path, suspect.number), write)
+                    writes = self._writes.setdefault((suspect.agent, suspect.call), _CallWrites())
+                    writes.by_file.setdefault((changed.path, suspect.number), write)
+                    if has_written_text and suspect.step.reach is Reach.SEARCHED:
+                        writes.last_text_at[suspect.number] = max(
+                            changed.at, writes.last_text_at.get(suspect.number, 0)
+                        )
 
     def earlier(self, changed: Changed, call: Call, number: int) -> Earlier:
-        """What the step with this number has done to the file before that change."""
+        """What the step with this number has done before that change."""
         with self._lock:
-            write = self._writes.get((call.agent, call.id), {}).get((changed.path, number))
-        return write.what if write and write.at < changed.at else Earlier.NOTHING
+            writes = self._writes.get((call.agent, call.id)) or _CallWrites()
+            write, last_text_at = writes.by_file.get((changed.path, number)), writes.last_text_at.get(number)
+        if write:
+            return write.what if write.at < changed.at else Earlier.NOTHING
+        return Earlier.WROTE_OTHERS if last_text_at and last_text_at < changed.at - _NEXT_FILE_S else Earlier.NOTHING
 
     def paths(self, call: Call) -> list[str]:
         with self._lock:
-            return [*dict.fromkeys(path for path, _ in self._writes.get((call.agent, call.id), ()))]
+            writes = self._writes.get((call.agent, call.id)) or _CallWrites()
+            return [*dict.fromkeys(path for path, _ in writes.by_file)]
 
     def forget(self, call: Call) -> None:
         with self._lock:

@@ -31,9 +31,9 @@ class Scene:
             named = tuple(map(os.fsencode, intent.named))
             self.calls.append(Call(agent, agent, 1.0, "", named, intent.writes, steps=steps_of(intent, None)))
 
-    def save(self, text):
+    def save(self, text, *, later_s=0.0):
         """Returns the lines that this adds, by writer: a letter, several for an uncertain one, or '' for the person."""
-        changed = Changed(self.path, True, time.time(), time.time(), 0.0)
+        changed = Changed(self.path, True, time.time() + later_s, time.time() + later_s, 0.0)
         inquiry = Inquiry(changed, self.calls, [], lambda call, number: self.writes.earlier(changed, call, number))
         old, added = line_matching.split(self.text.encode()), {}
         for finding, texts in inquiry.shares(old, line_matching.split(text.encode())):
@@ -50,6 +50,7 @@ class Scene:
 def scene(tmp_path):
     for name, text in {"app.py": BEFORE, "other.py": "", "edit.py": f"open('app.py', 'a').write({LINE!r})"}.items():
         (tmp_path / name).write_text(text)
+    (tmp_path / "probe.py").write_text("import app\nprint(app.main())\n")
     return lambda *commands: Scene(tmp_path, *commands)
 
 
@@ -95,6 +96,11 @@ def test_a_line_is_of_the_call_that_has_it_in_a_step_that_writes(scene, command)
         python(f"print({LINE!r} in open('app.py').read())"),
         "python -c 'import app; print(app.__file__)'; pytest",
         "node --check app.py && npm test",
+        "python -c 'import app; print(app.main())'; pytest",
+        python("import app\nresult = app.main()\nassert result is None\nfor n in range(3): print(n, result)"),
+        """node -e "const app = require('./app'); console.log(app.main())" """,
+        "python -m json.tool other.py",
+        "python probe.py",
         python("ast.parse(open('app.py').read())"),
         python("sys.stdout.write(Path('app.py').read_text())"),
         python(f"open('other.py', 'w').write(open('app.py').read() + {LINE!r})"),
@@ -107,6 +113,46 @@ def test_a_line_is_of_the_call_that_has_it_in_a_step_that_writes(scene, command)
 def test_a_step_that_cannot_write_the_file_is_no_evidence(scene, command):
     assert scene(command).save(WITH_LINE) == {"": [LINE]}
     assert scene(command, "npm run generate").save(WITH_LINE) == {"b": [LINE]}
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "python -c 'import generate; generate.main(); print(1)'",
+        python("import generate\nif True: generate.main()\nprint('done')"),
+        python("import subprocess\nprint(subprocess.run('make'))"),
+        "python -c 'import generate'",
+        "python -m json.tool other.py app.py",
+    ],
+)
+def test_a_script_that_calls_something_for_its_effect_may_write_anything(scene, command):
+    assert scene(command).save(WITH_LINE) == {"a": [LINE]}
+
+
+def test_a_script_of_the_project_may_write_anything_whatever_it_prints(scene, tmp_path):
+    (tmp_path / ".git").mkdir()
+    (tmp_path / ".git/HEAD").write_text("ref: refs/heads/main\n")
+    assert scene("python probe.py").save(WITH_LINE) == {"a": [LINE]}
+
+
+@pytest.mark.parametrize(("later_s", "text", "writer"), [(0, LINE, "a"), (5, LINE, ""), (5, "const x = 1", "a")])
+def test_a_script_that_searches_for_files_is_over_soon_after_its_text_has_arrived(scene, later_s, text, writer):
+    renaming = scene("grep -rl var $SOURCES | xargs sed -i 's/var/const/'; pytest")
+    assert [*renaming.save(BEFORE.replace("var", "const"))] == ["a"]
+    renaming.path, renaming.text = (
+        renaming.path.replace("app.py", "notes.txt"),
+        text.replace("const", "var") * (text != LINE),
+    )
+    assert renaming.save(text, later_s=later_s) == {writer: [text]}
+
+
+def test_the_blank_lines_before_an_appended_function_are_its_writers(scene):
+    first, second = "\n\ndef start(server):\n    server.listen(80)\n", "\n\ndef stop(client):\n    client.close(1)\n"
+    both = scene(appending(first), appending(second))
+    changed = Changed(both.path, True, time.time(), time.time(), 0.0)
+    inquiry = Inquiry(changed, both.calls, [], lambda call, number: both.writes.earlier(changed, call, number))
+    old, new = (line_matching.split(text.encode()) for text in (BEFORE, BEFORE + first + second))
+    assert b"".join(inquiry.shares(old, new)[0][1]).decode() == BEFORE + first
 
 
 def test_a_commit_message_is_no_evidence(scene):

@@ -7,6 +7,7 @@ import re
 import stat
 from collections.abc import Iterable, Iterator, Sequence
 
+from synapse_git.base import layout
 from synapse_git.base.files import open_file
 from synapse_git.history import words
 from synapse_git.history.writing_steps import Kind, Reach, WritingStep
@@ -113,6 +114,9 @@ class _StepReader:
         text = self._hashed(script)
         if is_inline and script_text.only_prints(script):
             return
+        if (is_inline or _is_scratch_file(command)) and script_text.is_probe(script):
+            yield WritingStep(Kind.PROGRAM, Reach.UNTRACKED)
+            return
         given = [word for word in _arguments(command) if word != script]
         code = script_text.code_of(script)
         writing = script_text.without_reads(code)
@@ -175,6 +179,12 @@ def _script_file(command: Command) -> str:
         return "" if "m" in given.options else next(iter(given.operands), "") or ""
     program = command.words[0] or "" if command.words else ""
     return program if "/" in program and "bin/" not in program else ""
+
+
+def _is_scratch_file(command: Command) -> bool:
+    """Does it run a Python, JavaScript or similar file that lies outside of any repository?"""
+    path = joined(command.directory, _script_file(command))
+    return bool(_INTERPRETER.fullmatch(command.program)) and not layout.root_around(os.path.dirname(path))
 
 
 def _restored(command: Command) -> list[str]:

@@ -50,7 +50,8 @@ class LineNotices:
                 if not touch_up.committed and any(writer.may_be(agent) for writer in touch_up.by):
                     for owner in other_live_agents(self._sessions, agent, line.added_by):
                         touched_up[owner].setdefault(path, []).extend(touch_up.swaps())
-            rewritten = [*_replaced_by(agent, lines), *_rewritten_by_a_guess(recorder, entries, lines)]
+            foreign = [line for line in lines if not any(writer.may_be(agent) for writer in line.added_by)]
+            rewritten = [*_replaced_by(agent, lines), *_rewritten_by_a_guess(recorder, entries, foreign)]
             # An edit of an exclusive file is reported as one against its claim.
             if rewritten and sharing.read(here).of(here, path) is not Shared.NOTHING:
                 self._tell_rewritten(agent, here, path, rewritten, by_edit=entries[0].reason == EDIT)
@@ -88,13 +89,14 @@ class LineNotices:
             self._log(agent, owner, here, path)
             if by_edit and not self._notices.first(owner, f"{agent} built on {path}"):
                 continue
-            together = "The changes of both of you in that file can only be committed together."
+            is_joined = any(line.removed_by for line in own)  # after a guess, the line is still its owner's
+            together = "The changes of both of you in that file can only be committed together." if is_joined else ""
             to_owner = f"synapse-git: {agent} has rewritten uncommitted lines of yours in {shown}. "
             to_agent = f"synapse-git: done. This call rewrote uncommitted lines of {owner} in {shown}. "
             if not by_edit:
                 to_agent += "Unless the task needs that, put them back as they were. "
-            self._notices.add(self._sessions.listener(owner), f"{to_owner}Read it again. {together}")
-            self._notices.add(agent, to_agent + together)
+            self._notices.add(self._sessions.listener(owner), f"{to_owner}Read it again. {together}".rstrip())
+            self._notices.add(agent, f"{to_agent}{together}".rstrip())
 
     def _log(self, agent: str, owner: str, here: Checkout, path: str) -> None:
         """For the person. The holder has no task, since this is about lines and not about a claim."""

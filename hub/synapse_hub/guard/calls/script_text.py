@@ -33,6 +33,9 @@ _ONLY_READ = re.compile(
     r"""|Path\(['"][^'"\n]{1,255}['"]\)\.read_"""
 )
 _CALL = re.compile(r"(\w{1,40})\s{0,2}\(")
+_CALL_STATEMENT = re.compile(r"(?:^|[;:{]|=>|\bawait\b)[ \t]{0,80}([\w.]{1,80})\(", re.MULTILINE)
+_OUTPUT = re.compile(r"p?print|console\.\w+|(sys|process)\.std(out|err)\.write|assert(\.\w+)?|sys\.path\.\w+|if|for")
+_SHOWING = re.compile(r"\b(p?print|console\.|stdout\.write|assert)")
 _PRINTING = frozenset({"print", "log"})
 _CONVERTING = frozenset({"repr", "str", "len", "dir", "type", "list", "sorted", "dumps", "stringify", "loads", "parse"})
 _READING = frozenset({"open", "Path", "read", "read_text", "readFileSync", "load", "require", "getsource", "signature"})
@@ -68,6 +71,14 @@ def only_prints(script: str) -> bool:
     """Such as ``import click; print(click.__file__)``."""
     called = set(_CALL.findall(_STRING.sub("", script)))
     return _HARMLESS.issuperset(called) and not _PRINTING.isdisjoint(called) and not can_write(script)
+
+
+def is_probe(script: str) -> bool:
+    """Does it only compute, check and print values? A call whose result it does not use may be made for its effect."""
+    code = _LITERAL.sub("''", script)
+    for_effect = (name for name in _CALL_STATEMENT.findall(code) if not _OUTPUT.fullmatch(name))
+    shows_something = bool(_SHOWING.search(code))
+    return shows_something and not (any(for_effect) or can_write(script) or starts_programs(script))
 
 
 def searches(script: str) -> bool:

@@ -33,7 +33,7 @@ _SAVE_S = 0.5
 _CALL_END_S = 5.0
 LONGEST_HOOKS_S = 600.0
 
-_SAVED_OVER = "If they have saved changes of their own there, repeat your edit instead: recover would take those out. "
+_SAVED_OVER = "recover restores the whole file. If that has other changes by now, repeat your edit instead. "
 
 log = logging.getLogger("synapse_hub")
 
@@ -105,7 +105,7 @@ class LossReports:
         restored = one is not None and bool(listeners) and self._restore(history, one, loss)
         way = "It was put back at once" if restored else loss.way_back()
         how = f" ({loss.reason})" if loss.reason else ""
-        caution = _SAVED_OVER if _was_saved_over(loss) else ""
+        caution = _SAVED_OVER if _was_saved_over(loss) and not restored else ""
         self._tell(
             listeners,
             loss,
@@ -185,5 +185,5 @@ class LossReports:
 
 
 def _was_saved_over(loss: Loss) -> bool:
-    """Did the person write other content in its place, as an editor with a stale buffer does?"""
-    return not loss.writer.agents and any(one.entry.after.size and not one.entry.clean for one in loss.entries)
+    """Was other content written in its place, as by a formatter or an editor with a stale buffer?"""
+    return any(one.entry.after.size and not one.entry.clean for one in loss.entries)

@@ -29,6 +29,7 @@ class Refused(NamedTuple):
     ``conflicted``: those at which the operation has stopped; ``brought``: all that it has changed.
     ``objection``: what the rules say of ``others``; ``nameable``: they may go in if the agent names them.
     ``giving_way``: those of ``spelled`` on which no claim counts, since the agent has lines in them too.
+    ``mixed``: those of ``others`` that agents have staged, with lines of the author and of another agent.
     """
 
     operation: Operation
@@ -47,6 +48,7 @@ class Refused(NamedTuple):
     objection: str = ""
     nameable: bool = False
     giving_way: Collection[str] = ()
+    mixed: Sequence[str] = ()
 
 
 def text(problem: Mapping[str, Any], change: Refused) -> str:
@@ -58,6 +60,10 @@ def text(problem: Mapping[str, Any], change: Refused) -> str:
     lines = texts.refusal(_for_reader(problem, change, refused)) if problem else []
     if others:
         lines.append(change.objection)
+    swept = [path for path in change.mixed if path not in change.unstaged]
+    if swept and not change.operation.way_out:
+        unstage = f"{_git(change, swept)} reset --quiet -- {typed(swept, _MOST_FOR_AGENTS)}"
+        lines.append(f"Their lines are staged too, and would stop later commits. Unstage them:  {unstage}")
     if change.operation.way_out and not others:
         lines.append(f"Give up the {change.operation.name}:  {change.operation.way_out}")
     elif others and not change.operation.way_out:

@@ -8,6 +8,7 @@ from collections.abc import Collection, Sequence
 from synapse_git.base import repo_paths, texts
 from synapse_hub.guard.claims import holders
 from synapse_hub.guard.rules.facts import (
+    OWN,
     CheckedOutBranch,
     Damage,
     DroppedCommits,
@@ -17,7 +18,7 @@ from synapse_hub.guard.rules.facts import (
     StaleIndex,
     Stash,
 )
-from synapse_hub.guard.shell.effects import Cleans, Discards, GivesUp, Removes
+from synapse_hub.guard.shell.effects import Cleans, Discards, GivesUp, Removes, Writes
 
 WORKTREE = "Work in a worktree of your own:  git worktree add ../NAME -b BRANCH"
 COMMIT_OWN_LINES = "Commit only your own lines:  synapse-git commit -m MESSAGE"
@@ -49,11 +50,23 @@ def spare_others(command: str, loss: Loss, hurt: Collection[str]) -> list[str]:
         return [f"To pull and leave it where it is:  {_git_in(place)} pull --ff-only --no-rebase --no-autostash"]
     elif command in ("git pull", "git rebase", "git merge"):
         return [WORKTREE]
+    elif (mixed := _mixed(loss, hurt)) and isinstance(effect, Discards):
+        if effect.source == "stash":
+            return [f"To test without anybody's changes:  {_ours(place)} alone --clean -- COMMAND"]
+        undo = f"{_ours(place)} undo {texts.shell_operand(place.agent)} -- {_typed(sorted([*own, *mixed]))}"
+        return [f"Only your own lines:  {undo}"]
+    elif mixed and isinstance(effect, Writes):
+        return ["You may change your own and the committed lines in place, with an edit tool or sed -i."]
     elif own and (way := _for_files(command, loss, own)):
         return [f"Only your own files:  {way}"]
     if all(file.ignored for file in loss.files if file.path in hurt):
         return [f"Git ignores it, so no commit has a copy. To see what is there:  ls -l -- {_files_in(place, [*hurt])}"]
     return [f"To see whose changes they are:  {_ours(place)} diff --stat"]
+
+
+def _mixed(loss: Loss, hurt: Collection[str]) -> list[str]:
+    """The files with lines of both the agent and another."""
+    return [file.path for file in loss.files if file.path in hurt and OWN in file.owners and not file.ignored]
 
 
 def _for_files(command: str, loss: Loss, paths: Sequence[str]) -> str:

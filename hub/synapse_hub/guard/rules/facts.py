@@ -52,10 +52,11 @@ def owner_of(writer: Writer, agent: str, is_live: Callable[[str], bool]) -> Owne
 
 
 class Place(NamedTuple):
-    """The checkout at ``root``. ``is_current``: the agent's shell stands there, so printed commands need no ``-C``."""
+    """The checkout at ``root``. ``is_current``: the shell of ``agent`` stands there, so commands need no ``-C``."""
 
     root: str
     is_current: bool = True
+    agent: str = ""
 
 
 class File(NamedTuple):

@@ -16,7 +16,7 @@ from synapse_git.history.records import FileState
 from synapse_git.repo import git, refs, uncommitted
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
-from synapse_hub.guard.rules import git_dir_lookups, pathspecs, unbranched_commits
+from synapse_hub.guard.rules import git_dir_lookups, pathspecs, replacements, unbranched_commits
 from synapse_hub.guard.rules.facts import PERSON, Fact, File, ForeignWorktree, Loss, UsedWorktree
 from synapse_hub.guard.rules.scene import Scene, hidden_files, listed_paths
 from synapse_hub.guard.shell.effects import (
@@ -63,7 +63,9 @@ def written(scene: Scene, effect: Writes) -> Iterator[Fact]:
         if not effect.in_place and os.path.isfile(effect.path):
             states = scene.work.states(here, files_in(scene.work.histories.of(here), here, [effect.path]))
             uncopied = any(state.pending for state in states.values())
-            yield Loss(effect, scene.place(here), _files(scene, here, states), by_name=True, uncopied=uncopied)
+            files = _files(scene, here, states)
+            files = tuple(replacements.narrowed(scene, here, effect, file, states[file.path]) for file in files)
+            yield Loss(effect, scene.place(here), files, by_name=True, uncopied=uncopied)
 
 
 def removed(scene: Scene, effect: Removes) -> Iterator[Fact]:

@@ -88,7 +88,7 @@ class Scene:
         return self._checkouts[directory]
 
     def place(self, here: Checkout) -> Place:
-        return Place(here.root, self._directory == here.root)
+        return Place(here.root, self._directory == here.root, self.agent)
 
     def touch(self, here: Checkout, paths: Sequence[str], *, spelled: bool = False) -> None:
         """The call changes ``paths``, so claims on them stand against it."""

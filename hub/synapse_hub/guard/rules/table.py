@@ -81,7 +81,7 @@ def _on_files(command: Command) -> Iterator[Effect]:
         elif change.kind == "removes":
             removed[os.path.dirname(change.moved_to), change.named].append(change.path)
         else:
-            yield Writes(change.path, in_place=change.kind == "edits")
+            yield Writes(change.path, in_place=change.kind == "edits", source=change.source)
     for (moved_to, named), paths in removed.items():
         yield Removes(tuple(paths), moved_to, named)
 

@@ -21,10 +21,11 @@ UNKNOWN_PATHSPEC = ""
 
 @dataclass(frozen=True)
 class Writes:
-    """``in_place``: the old content is edited or appended to, not replaced."""
+    """``in_place``: the old content is edited or appended to, not replaced. ``source``: the file that is put there."""
 
     path: str
     in_place: bool = False
+    source: str = ""
 
 
 @dataclass(frozen=True)

@@ -219,9 +219,13 @@ class _Shell:
         else:
             outcome = self._compound(stage.node)
         self._stdin, self._typed = outer
-        if changes:
-            self._line.commands[position] = self._line.commands[position]._replace(input=self._typed_since(start))
         sources = self._operands_since(start) if changes else frozenset()
+        if changes:
+            # As with `mv`, a file is only edited if what replaces it was made from it: `sed … a >tmp && cat tmp >a`.
+            origins = {origin for source in sources for origin in self._disk.made_from.get(source, ())}
+            edits = tuple(change._replace(kind="edits") if change.path in origins else change for change in changes)
+            redirection = self._line.commands[position]
+            self._line.commands[position] = redirection._replace(changes=edits, input=self._typed_since(start))
         for change in changes:
             kept = self._disk.made_from.get(change.path, ()) if change.kind == "edits" else ()
             self._disk.made_from[change.path] = sources.union(kept) - {change.path}

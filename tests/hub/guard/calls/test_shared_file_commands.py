@@ -70,3 +70,58 @@ def test_a_command_that_rewords_another_agents_line_is_told_to_both(box, pair):
         assert "rewrote uncommitted lines of claude-1 in CHANGELOG.md" in two.run(command).told
         assert "claude-2 has rewritten uncommitted lines of yours in CHANGELOG.md" in one.run("true").told
         assert "uncommitted lines" not in two.run("true").told
+
+
+def test_a_backup_may_be_put_back_while_it_has_all_lines_of_the_others(box, repo, pair):
+    one, two = pair
+    two.edit("CHANGELOG.md", "- old\n", "- Add a cart\n- old\n")
+    saved, backup = (repo / "CHANGELOG.md").read_text(), box.home / "backup"
+    two.run(f"cp CHANGELOG.md {backup} && sed -i.bak s/cart/basket/ CHANGELOG.md && rm CHANGELOG.md.bak")
+    assert "SCOPE_CONFLICT" in two.run(f"echo x >{backup}; cp {backup} CHANGELOG.md", check=False).refusal
+    assert not two.run(f"cp {backup} CHANGELOG.md").told
+    assert (repo / "CHANGELOG.md").read_text() == saved
+    assert two.run(f"sed s/cart/basket/ CHANGELOG.md >{backup}.2 && cat {backup}.2 >CHANGELOG.md").ok
+
+    one.edit("CHANGELOG.md", "page\n", "page\n- Send reminders by mail\n")
+    assert "(claude-1)" in two.run(f"cp {backup} CHANGELOG.md", check=False).refusal
+
+
+def test_refusals_in_a_file_of_two_agents_name_a_command_that_works(box, repo, pair):
+    _, two = pair
+    saved = (repo / "CHANGELOG.md").read_text()
+    two.edit("CHANGELOG.md", "- old\n", "- Add a cart\n- old\n")
+
+    def advised(text, label):
+        return text.partition(f"{label}:  ")[2].splitlines()[0]
+
+    assert "alone --clean" in two.run("git stash", check=False).refusal
+    assert "in place" in two.run("echo new >CHANGELOG.md", check=False).refusal
+    two.run("git add CHANGELOG.md")
+    two.run(advised(two.run("git commit -m cart", check=False).result.err, "Unstage them"))
+    assert box.done("git", "diff", "--cached") == ""
+    two.run(advised(two.run("git restore CHANGELOG.md", check=False).refusal, "Only your own lines"))
+    assert (repo / "CHANGELOG.md").read_text() == saved
+
+
+def test_imports_that_a_tool_merges_are_not_lost_and_belong_to_both(box, repo, pair):
+    one, two = pair
+    one.edit("src/a.py", "a", "from typing import List\na")
+    two.edit("src/a.py", "from", "from typing import Any\nfrom")
+    box.write("sort-imports", "printf 'from typing import Any, List\\na\\n' >src/a.py", cwd=box.home)
+
+    assert not two.run(f"sh {box.home}/sort-imports").told
+
+    assert "taken away" not in one.run("true").told
+    for name in ("claude-1", "claude-2"):
+        assert "+from typing import Any, List" in box.done("synapse-git", "diff", name)
+
+
+@pytest.mark.parametrize("discard", ["synapse-git undo claude-1", "git checkout -q ."])
+def test_lines_that_a_script_types_again_after_they_were_rejected_are_its_agents(box, pair, discard):
+    one, two = pair
+    script = "printf 'if not path:\\n    return 0\\n' >>src/a.py"
+    one.run(script)
+    box.done(*discard.split())
+    assert "src/a.py" in one.run("true").told
+    two.run(script)
+    assert "+if not path:" in box.done("synapse-git", "diff", "claude-2")
