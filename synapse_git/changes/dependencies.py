@@ -5,15 +5,20 @@ A block is a run of changed lines. Nesting is read from indentation and brackets
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import accumulate
 from typing import NamedTuple
 
+from synapse_git.changes import json_commas
 from synapse_git.history import line_matching, line_order, line_owners, line_refactorings
 from synapse_git.history.line_matching import fingerprint, is_significant
 from synapse_git.history.line_owners import Line
 from synapse_git.history.line_refactorings import indentation
 from synapse_git.history.writers import NOBODY, Writers
+
+_CLOSING = re.compile(rb"\s*[)\]}]+[;,]?\s*")
 
 
 class Dependency(NamedTuple):
@@ -73,15 +78,43 @@ def displacements(block: Sequence[Line]) -> Iterator[Dependency]:
             yield Dependency(touch_up.by, line.added_by)
 
 
-def on_renested(lines: Sequence[Line]) -> dict[int, set[Dependency]]:
-    """By index, for a whole file: the lines that stand in code which another writer has nested at another level.
+def by_line(lines: Sequence[Line]) -> dict[int, set[Dependency]]:
+    """Those that only the whole file shows, by the index of the line that builds on another."""
+    found = defaultdict[int, set[Dependency]](set)
+    if len(line_owners.owners(lines)) > 1:
+        in_lists = [*_in_continued_lists(lines)]
+        if in_lists and json_commas.is_json(b"".join(line_owners.current(lines))):  # its commas are mended
+            in_lists = []
+        for index, authors in (*in_lists, *_in_renested_code(lines)):
+            found[index].add(Dependency(lines[index].added_by, authors))
+    return found
+
+
+def _in_continued_lists(lines: Sequence[Line]) -> Iterator[tuple[int, Writers]]:
+    """The lines that follow a line of HEAD which had ended a list or a chain of calls, and who has continued that."""
+    originals, continued = set[bytes](), None
+    for index, line in enumerate(lines):
+        text = line.text.rstrip()
+        if not line.added_by and not line.removed_by:
+            originals, continued = set(), None
+        elif line.removed_by:
+            originals.update(() if line.added_by else [text])
+        elif (text.endswith(b",") and text[:-1] in originals) or text + b";" in originals:
+            continued = line
+        elif continued and is_significant(text) and indentation(text) >= indentation(continued.text):
+            is_entry = continued.text.rstrip().endswith(b",") or text.lstrip().startswith(b".")
+            if is_entry:
+                yield index, continued.added_by
+
+
+def _in_renested_code(lines: Sequence[Line]) -> Iterator[tuple[int, Writers]]:
+    """The lines that stand in code which is `renested`, and by whom.
 
     Without that change, as with an early return in place of an ``if``, such a line would be outside of its block.
     """
-    if len(line_owners.owners(lines)) < 2 or not (moved := renested(lines)):
-        return {}
+    if not (moved := renested(lines)):
+        return
     code = [index for index, line in enumerate(lines) if not line.removed_by and is_significant(line.text)]
-    found = defaultdict[int, set[Dependency]](set)
     for indexes, is_downwards in ((code, True), (code[::-1], False)):
         neighbour = None
         for index in indexes:
@@ -92,25 +125,25 @@ def on_renested(lines: Sequence[Line]) -> dict[int, set[Dependency]]:
                 deeper = indentation(line.text) - indentation(neighbour.text)
                 if deeper < 0 or (not is_downwards and line_order.overlap(line.added_by, neighbour.added_by)):
                     neighbour = None
-                elif is_downwards or not deeper:
-                    found[index].add(Dependency(line.added_by, neighbour.added_by))
-    return found
+                elif indentation(line.text) and (is_downwards or not deeper):
+                    yield index, neighbour.added_by
 
 
 def renested(lines: Sequence[Line]) -> set[int]:
-    """The indexes of lines of HEAD that a writer has put under more or fewer others. A formatter does not do that."""
-    places = defaultdict[bytes, list[tuple[Line, int]]](list)
+    """The indexes of lines of HEAD that a writer has left in their place, but put under more or fewer others."""
+    # Blank lines and brackets may stay as they are in the middle of such code.
+    regions = [*accumulate(not (line.added_by or line.removed_by) and is_significant(line.text) for line in lines)]
+    places = defaultdict[tuple[int, bytes], set[tuple[Writers, int, int]]](set)
     for index, level in _levels(lines, (at for at, line in enumerate(lines) if not line.added_by)):
-        if lines[index].removed_by:
-            places[fingerprint(lines[index].text)].append((lines[index], level))
+        if (line := lines[index]).removed_by:
+            places[regions[index], fingerprint(line.text)].add((line.removed_by, level, indentation(line.text)))
     found = set()
     for index, level in _levels(lines, (at for at, line in enumerate(lines) if not line.removed_by)) if places else ():
         line = lines[index]
-        earlier = places.get(fingerprint(line.text), ()) if line.added_by else ()
         is_same_place = [
-            level == old_level or indentation(old.text) == indentation(line.text)
-            for old, old_level in earlier
-            if line_order.overlap(old.removed_by, line.added_by)
+            level == old_level or old_depth == indentation(line.text)
+            for removers, old_level, old_depth in places.get((regions[index], fingerprint(line.text)), ())
+            if line_order.overlap(removers, line.added_by)
         ]
         if is_same_place and not any(is_same_place):
             found.add(index)
@@ -144,10 +177,12 @@ def _nestings(block: Sequence[Line]) -> Iterator[Dependency]:
             if is_significant(line.text):
                 yield Dependency(line.added_by, opener.added_by)
             still_open += _open_brackets(line.text)
-        if index in refactored or not is_significant(line.text):
+        if index in refactored or not (is_significant(line.text) or _CLOSING.fullmatch(line.text)):
             continue
         while parents and indentation(parents[-1].text) >= indentation(line.text):
             parents.pop()
+        if not is_significant(line.text):
+            continue
         if parents:
             yield Dependency(line.added_by, parents[-1].added_by)
         if index and _is_edit_of(block[index - 1], line):

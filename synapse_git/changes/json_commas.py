@@ -20,7 +20,7 @@ def mended(texts: Sequence[bytes], whole: bytes) -> list[bytes]:
     They stay as they are unless ``whole`` is valid JSON, and commas alone are what they lack.
     """
     result = list(texts)
-    if not _START.match(whole) or _is_valid(b"".join(texts)) or not _is_valid(whole):
+    if not is_json(whole) or _is_valid(b"".join(texts)):
         return result
     filled = [index for index, text in enumerate(texts) if text.strip()]
     for index, following in pairwise(filled):
@@ -29,6 +29,10 @@ def mended(texts: Sequence[bytes], whole: bytes) -> list[bytes]:
             is_closed = texts[following].lstrip().startswith((b"}", b"]", b","))
             result[index] = line[1] + (b"" if is_open or is_closed else b",") + line[2]
     return result if _is_valid(b"".join(result)) else list(texts)
+
+
+def is_json(content: bytes) -> bool:
+    return bool(_START.match(content)) and _is_valid(content)
 
 
 def stripped(texts: Sequence[bytes], whole: bytes) -> list[bytes]:

@@ -11,16 +11,18 @@ from synapse_git.history.line_order import overlap
 from synapse_git.history.writers import NOBODY, Chosen, Writers
 
 
-def joined_files(files: Sequence[FileWork], chosen: Chosen) -> dict[str, Writers]:
+def joined_files(files: Sequence[FileWork], chosen: Chosen, wanted: Collection[str] = ()) -> dict[str, Writers]:
     """By path, the other writers whose changes there can only be committed together with those of the chosen ones.
 
-    If one has moved code out of a file in which the other had changed it, that holds for the file it went to as well.
+    If one has moved code that the other had changed, the file that it went to is joined too.
+    ``wanted``: only these paths, and the other ends of their moves.
     """
     joined: dict[str, Writers] = {}
     for file in (file for file in files if file.others(chosen) and any(map(chosen, file.owners))):
-        if partners := separation.joined_with(file.owned.lines or (), chosen):
-            for path in (file.path, *_destinations(file, files)):
-                joined[path] = joined.get(path, NOBODY) | partners
+        partners = separation.joined_with(file.owned.lines or (), chosen)
+        ends = {file.path, *_destinations(file, files)} if partners else set()
+        for path in ends if not wanted or not ends.isdisjoint(wanted) else ():
+            joined[path] = joined.get(path, NOBODY) | partners
     return joined
 
 

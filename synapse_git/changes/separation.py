@@ -40,7 +40,7 @@ def join(texts: Sequence[bytes]) -> bytes:
 def prerequisites(lines: Sequence[Line], chosen: Chosen) -> Writers:
     """The other writers whose lines those of the chosen ones build on."""
     found = [one for block in _blocks_to_commit(lines) for one in dependencies.in_block(block)]
-    found += [one for of_line in dependencies.on_renested(lines).values() for one in of_line]
+    found += [one for of_line in dependencies.by_line(lines).values() for one in of_line]
     return NOBODY.union(
         *(one.authors for one in found if any(map(chosen, one.builders)) and not any(map(chosen, one.authors)))
     )
@@ -56,6 +56,11 @@ def to_commit(lines: Iterable[Line], chosen: Chosen) -> list[bool]:
             is_added = not line.added_by or any(map(chosen, line.added_by))
             kept.append(is_added and not is_deleted and not any(map(chosen, line.removed_by)))
     return kept
+
+
+def with_only(lines: Iterable[Line], chosen: Chosen) -> list[bytes]:
+    """HEAD with the chosen writers' changes. A refactored line that another has replaced is that writer's."""
+    return line_owners.with_only((line for block in _blocks_to_commit(lines) for line in block), chosen)
 
 
 def rewriters(lines: Sequence[Line], chosen: Chosen) -> Writers:
@@ -82,9 +87,9 @@ def without(lines: Sequence[Line], strip: Callable[[Writers], Writers], *, force
     left: list[Place] = []
     before: list[Line] = []
     is_kept: list[bool] = []
-    number, start, on_renested = 1, 0, dependencies.on_renested(lines)
+    number, start, by_line = 1, 0, dependencies.by_line(lines)
     for block in blocks(lines):
-        found = dependencies.in_block(block).union(*(on_renested.get(start + at, ()) for at in range(len(block))))
+        found = dependencies.in_block(block).union(*(by_line.get(start + at, ()) for at in range(len(block))))
         start += len(block)
         builders = NOBODY.union(*(strip(one.builders) for one in found if not strip(one.authors)))
         after: Sequence[Line | None] = block

@@ -208,7 +208,7 @@ class FileWork:
         """HEAD's version with the chosen writers' changes, or the whole file if it is one piece."""
         if not self.others(chosen) or (lines := self.divisible_lines) is None:
             return Blob(self.mode, self.content)
-        return self.part(chosen, line_owners.with_only(lines, chosen))
+        return self.part(chosen, separation.with_only(lines, chosen))
 
     def part(self, chosen: Chosen, texts: Sequence[bytes]) -> Blob:
         """A version that has the lines ``texts``, and a new mode if that is a change of the chosen writers."""

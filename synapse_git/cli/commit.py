@@ -179,9 +179,9 @@ def _check_separable(context: Context, work: Work, files: Sequence[FileWork], na
 
 def _check_not_joined(context: Context, work: Work, files: Sequence[FileWork], agent: str, chosen: Chosen) -> None:
     """Raises: Refused, with the command that commits both, where the agent and another have rewritten each other."""
-    joined = moves.joined_files(work.files(), chosen)
+    joined = moves.joined_files(work.files(), chosen, {file.path for file in files})
     paths, others = sorted(joined), NOBODY.union(*joined.values())
-    if not any(file.path in joined for file in files) or YOU in names_of(others):
+    if not paths or YOU in names_of(others):
         return
     detail = f"in {output.listed(paths)}, your changes and those of {_called(context, others)} are in the same lines"
     typed = " ".join(work_access.typed_path(os.path.join(context.checkout.root, path)) for path in paths)

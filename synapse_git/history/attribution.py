@@ -151,7 +151,8 @@ class Inquiry:
         seen = 0.0 if has_run else _time_within(self._changed, last)
         writer = Writer(finding.agents, "sure" if is_sure else "probably", seen)
         exact = is_named and all(call.exact for call in calls)
-        generates, quoted = finding.evidence is Evidence.TEST_OUTPUT, finding.evidence is Evidence.QUOTE
+        quoted = finding.evidence is Evidence.QUOTE and not any(suspect.step.is_patch for suspect in finding.suspects)
+        generates = finding.evidence is Evidence.TEST_OUTPUT
         return Cause(writer, last.id, last.reason, exact, generates, quoted=quoted)
 
 

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from itertools import groupby
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -12,13 +14,40 @@ from synapse_git.history import line_matching, line_owners
 from synapse_git.history.drafts import Draft
 from synapse_git.history.file_owners import Owned, Ownership
 from synapse_git.history.line_matching import fingerprint, is_significant
-from synapse_git.history.line_owners import FRESH, Line, Undone
+from synapse_git.history.line_owners import FRESH, Line
 from synapse_git.history.other_files import OtherFiles
 from synapse_git.history.store import Store
 from synapse_git.history.writers import Writer, Writers
 
+# Two files have single lines and imports in common by chance. A copy has this many other lines in a row.
+_MIN_COPIED_LINES = 2
+_IMPORT = re.compile(rb"\s*(import|from|use|using|#include)\b|.*\brequire\(")
 # The copy may have the blocks in another order. Each round of matching finds at least one more.
 _MAX_ROUNDS = 10
+
+
+class CopiedLine(NamedTuple):
+    """The cut line ``original`` has a copy at ``at`` among the lines of ``path``."""
+
+    original: Line
+    path: str
+    at: int
+
+
+def find(
+    others: OtherFiles, path: str, before: Sequence[Line], after: Sequence[bytes], writer: Writer
+) -> list[CopiedLine]:
+    """The lines of other writers that go if ``writer`` makes the file ``after``, and that it has copied elsewhere."""
+    undone = line_owners.write(before, writer, after).undone
+    cut = [hunk for hunk in undone if _is_foreign(hunk.owners, writer)]
+    leaving, found = _leaving(before, after) if cut else [], []
+    for other, hunks in others.copies(path, cut, writer) if cut else ():
+        wanted = Counter(text for hunk in hunks for text in hunk.added)
+        for original, at in _matches(leaving, others.lines(other), writer):
+            if _is_foreign(original.added_by, writer) and wanted[fingerprint(original.text)] > 0:
+                wanted[fingerprint(original.text)] -= 1
+                found.append(CopiedLine(original, other, at))
+    return found
 
 
 class CopiedLines:
@@ -28,28 +57,28 @@ class CopiedLines:
         self._store = store
         self._worktree = worktree
         self._others = others
-        self._changed: dict[str, list[Line]] = {}
+        self._found: list[CopiedLine] = []
 
     def follow(self, draft: Draft) -> None:
-        """Look for the lines of other writers that ``draft`` takes out, among its writer's in other files."""
-        writer, old = draft.cause.writer, draft.reading.old
-        if old is None or not any(_is_foreign(hunk.owners, writer) for hunk in draft.undone or _built_on(draft)):
+        """Look for the lines of other writers that ``draft`` takes out."""
+        writer, old, lines = draft.cause.writer, draft.reading.old, draft.owned.lines or ()
+        # The history has every line that an edit tool takes out as rewritten, and not as undone.
+        losers = [*(hunk.owners for hunk in draft.undone), *(line.added_by for line in lines if _is_rewritten(line))]
+        if old is None or not any(_is_foreign(owners, writer) for owners in losers):
             return
         before = old.ownership.with_text(draft.old.texts).lines or []
-        # For an edit tool, the history has every line that it takes out as rewritten.
-        undone = line_owners.write(before, writer, draft.new.texts or ()).undone if draft.cause.exact else draft.undone
-        cut = [hunk for hunk in undone if _is_foreign(hunk.owners, writer)]
-        moved = Counter[bytes]()
-        for path, hunks in self._others.copies(draft.path, cut, writer):
-            lines = self._changed.setdefault(path, list(self._others.lines(path)))
-            wanted = Counter(text for hunk in hunks for text in hunk.added)
-            moved += _hand_back(_leaving(before, draft.new.texts or ()), lines, wanted, writer)
-        if moved and draft.owned.lines:
-            kept = [line for line in draft.owned.lines if not (_is_built_on(line) and moved[fingerprint(line.text)])]
+        found = find(self._others, draft.path, before, draft.new.texts or (), writer)
+        self._found += found
+        if lines and (moved := {copy.original.text for copy in found}):
+            kept = [line for line in lines if not (_is_rewritten(line) and line.text in moved)]
             draft.owned = draft.owned._replace(lines=kept)
 
     def save(self) -> None:
-        for path, lines in self._changed.items():
+        """Give the copies to the owners of the originals."""
+        changed = {path: list(self._others.lines(path)) for path in {copy.path for copy in self._found}}
+        for original, path, at in self._found:
+            changed[path][at] = changed[path][at]._replace(added_by=original.added_by)
+        for path, lines in changed.items():
             state = self._others.recent[path]
             ownership = Ownership.of(Owned(lines, state.ownership.whole))
             self._store.put_file(self._worktree, path, replace(state, ownership=ownership))
@@ -59,13 +88,8 @@ def _is_foreign(owners: Writers, writer: Writer) -> bool:
     return bool(owners) and not any(owner.overlaps(writer) or owner.how == "git" for owner in owners)
 
 
-def _is_built_on(line: Line) -> bool:
+def _is_rewritten(line: Line) -> bool:
     return bool(line.added_by) and line.removed_by == FRESH
-
-
-def _built_on(draft: Draft) -> list[Undone]:
-    lines = draft.owned.lines if draft.cause.exact else None
-    return [Undone(line.added_by) for line in lines or () if _is_built_on(line)]
 
 
 def _leaving(before: Sequence[Line], after: Sequence[bytes]) -> list[Line]:
@@ -75,28 +99,24 @@ def _leaving(before: Sequence[Line], after: Sequence[bytes]) -> list[Line]:
     return [line for hunk in hunks for line in live[hunk.start : hunk.end]]
 
 
-def _hand_back(cut: Sequence[Line], lines: list[Line], wanted: Counter[bytes], copier: Writer) -> Counter[bytes]:
-    """Give the ``wanted`` copies of ``cut`` in ``lines`` their owners. Returns their fingerprints."""
-    copies = [at for at, line in enumerate(lines) if not line.removed_by and any(map(copier.overlaps, line.added_by))]
-    texts = [fingerprint(line.text) for line in cut]
-    moved = Counter[bytes]()
-    for at_cut, at_copy in _pairs(texts, [fingerprint(lines[at].text) for at in copies]):
-        text, owners = texts[at_cut], cut[at_cut].added_by
-        if moved[text] < wanted[text] and _is_foreign(owners, copier):
-            lines[copies[at_copy]] = lines[copies[at_copy]]._replace(added_by=owners)
-            moved[text] += 1
-    return moved
-
-
-def _pairs(cut: Sequence[bytes], copied: Sequence[bytes]) -> Iterator[tuple[int, int]]:
-    """The indexes of equal lines. Blank lines and brackets count only in a block that has other lines too."""
-    left, right = [*range(len(cut))], [*range(len(copied))]
+def _matches(cut: Sequence[Line], lines: Sequence[Line], copier: Writer) -> Iterator[tuple[Line, int]]:
+    """Each of the ``cut`` lines that is in a block which ``copier`` has added to ``lines``, with its index there."""
+    live = [at for at, line in enumerate(lines) if not line.removed_by]
+    left = dict(enumerate(fingerprint(line.text) for line in cut))
+    added = (position for position, at in enumerate(live) if any(map(copier.overlaps, lines[at].added_by)))
+    right = {position: fingerprint(lines[live[position]].text) for position in added}
     for _ in range(_MAX_ROUNDS):
-        equal = line_matching.equal_pairs([cut[at] for at in left], [copied[at] for at in right])
-        pairs = [(left[at_left], right[at_right]) for at_left, at_right in equal]
-        blocks = ([*block] for _, block in groupby(pairs, lambda pair: pair[0] - pair[1]))
-        taken = dict(pair for block in blocks if any(is_significant(cut[at]) for at, _ in block) for pair in block)
-        if not taken:
+        at_left, at_right = [*left], [*right]
+        equal = line_matching.equal_pairs([*left.values()], [*right.values()])
+        pairs = ((at_left[one], at_right[other]) for one, other in equal)
+        blocks = [[*block] for _, block in groupby(pairs, lambda pair: pair[0] - pair[1])]
+        copied = [pair for block in blocks if _is_telling([cut[at].text for at, _ in block]) for pair in block]
+        if not copied:
             return
-        yield from taken.items()
-        left, right = [at for at in left if at not in taken], sorted({*right}.difference(taken.values()))
+        for at, position in copied:
+            del left[at], right[position]
+            yield cut[at], live[position]
+
+
+def _is_telling(texts: Sequence[bytes]) -> bool:
+    return sum(is_significant(text) and not _IMPORT.match(text) for text in texts) >= _MIN_COPIED_LINES

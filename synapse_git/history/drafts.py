@@ -26,7 +26,7 @@ class Draft:
 
     ``undone``: the uncommitted changes that the write took out; ``base``: the version that those were made to, as
     `Content.parts`; ``overwritten``: they were all that had been added. ``returned``: changes that it brings back.
-    ``reverted``: for a recovery or an undo, all that it took out. Little of that is ``undone`` by accident.
+    ``reverted``: for a recovery or an undo, all that it took out. ``undone`` has only what counts as a loss.
     """
 
     reading: Reading

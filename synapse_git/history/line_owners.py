@@ -7,6 +7,7 @@ owners from whom they were taken earlier. `line_order` says where a removed line
 
 from __future__ import annotations
 
+import re
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import groupby, pairwise
@@ -18,6 +19,8 @@ from synapse_git.history import line_matching, line_order, line_touch_ups
 from synapse_git.history.line_matching import Hunk, fingerprint, is_significant, unwrapped, without_end
 from synapse_git.history.line_touch_ups import Swap, TouchUp
 from synapse_git.history.writers import NOBODY, Writer, Writers
+
+_DECLARATION = re.compile(rb"^\s*(?:%b)\s" % b"|".join(sorted(line_matching.DECLARATIONS)))
 
 FRESH: Writers = frozenset({Writer(("\0",))})
 
@@ -116,6 +119,8 @@ def write(
     lines = line_order.interleaved(lines, hunks, frozenset({writer}))
     bounds = _live_bounds(lines)
     segments = [_Segment(lines, bounds[start] + 1, bounds[end + 1], new) for start, end, new in hunks]
+    for segment in segments:
+        segment.follow_in_place(writer)
     _follow_moves(segments, writer)
     has_foreign_lines = any(segment.foreign(writer) for segment in segments)
     repeated = line_touch_ups.repeated_swaps(_in_step(segments)) if has_foreign_lines else set()
@@ -347,6 +352,20 @@ class _Segment:
             earlier = tuple(line.touch_up for line in old)
             self._touch_ups[indexes[0]] = TouchUp(frozenset({writer}), before, after, earlier)
 
+    def follow_in_place(self, writer: Writer) -> None:
+        """Where lines of HEAD and of others only get another layout, their order tells equal ones apart."""
+        leaving, arriving = list(self.leaving), list(self.arriving)
+        if not self.foreign(writer) or all(self.old[index].added_by for index in leaving):
+            return
+        old_texts, new_texts = (self.old[at].text for at in leaving), (self.new[at] for at in arriving)
+        if [*map(fingerprint, old_texts)] != [*map(fingerprint, new_texts)]:
+            return
+        for at_old, at_new in zip(leaving, arriving, strict=True):
+            self.inherit(at_new, self.old[at_old].added_by or FRESH)
+            if self.old[at_old].added_by:
+                self.note_touch_up(writer, [self.old[at_old]], [at_new])
+                del self.leaving[at_old]
+
     def follow_formatting(self, writer: Writer, renamed: Sequence[bytes] | None = None) -> None:
         """Lines that were wrapped or joined keep their owners. ``renamed``: the leaving lines with their new names."""
         leaving, arriving = list(self.leaving), list(self.arriving)
@@ -395,17 +414,14 @@ class _Segment:
                 del self.leaving[leaving[at_old]]
 
     def follow_merges(self, writer: Writer) -> None:
-        """A line that joins several, as a tool does with imports from one module, belongs to the owners of all."""
+        """Lines that are joined into one, as a tool does with imports from one module, were edited and not undone."""
         if not self.foreign(writer):
             return
         leaving, arriving = list(self.leaving), list(self.arriving)
         old_texts, new_texts = [self.old[at].text for at in leaving], [self.new[at] for at in arriving]
         for at_new, parts in line_matching.merges(old_texts, new_texts):
-            merged = [leaving[at] for at in parts]
-            if any(_is_foreign(self.old[index], writer) for index in merged):
-                self.inherit(arriving[at_new], NOBODY.union(*(self.old[index].added_by or FRESH for index in merged)))
-                for index in merged:
-                    del self.leaving[index]
+            self._edited.update(leaving[at] for at in parts)
+            self.inherit(arriving[at_new], FRESH)
 
     def follow_edits(self, writer: Writer, *, exact: bool) -> None:
         """A line with a similar one in its place was edited, not undone. A guess takes over no line."""
@@ -519,11 +535,13 @@ def _without_final_newline_change(old: Sequence[Line], new: Sequence[bytes]) -> 
 
 
 def _follow_moves(segments: Sequence[_Segment], writer: Writer) -> None:
-    """An uncommitted line that is indented anew, or moves within the file, keeps its owners."""
+    """An uncommitted line keeps its owners if it is indented anew or moves within the file. `var` may become `const`."""
     leaving = defaultdict[object, list[tuple[_Segment, int]]](list)
 
     def key(segment: _Segment, text: bytes) -> object:
-        return fingerprint(text) if is_significant(text) else (segment.low, fingerprint(text))
+        return (
+            fingerprint(_DECLARATION.sub(b"var ", text)) if is_significant(text) else (segment.low, fingerprint(text))
+        )
 
     for segment in reversed(segments):
         for index in reversed(segment.leaving):

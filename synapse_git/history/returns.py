@@ -148,7 +148,8 @@ class Returns:
         is_one_line, was_deleted = _is_one_line(back), not entry.after.mode
         if was_deleted and draft.reading.base:  # nobody types a committed file again
             return False
-        is_spelled_out = draft.cause.exact or (draft.cause.quoted and not was_deleted)
+        is_repair = was_deleted or bool(entry.victims and entry.writer.agents)
+        is_spelled_out = draft.cause.exact or (draft.cause.quoted and not is_repair)
         if not entry.victims:  # its owner has discarded it
             return is_spelled_out or is_one_line or not (writer.agents or was_deleted)
         # The person's commit hooks put back what they have set aside before that is reported.

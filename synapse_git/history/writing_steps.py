@@ -40,6 +40,7 @@ class WritingStep(msgspec.Struct, frozen=True, omit_defaults=True):
 
     ``mentions``: the hashes of the paths in its text, each relative to any directory.
     ``self_contained``: it writes no words but those of its text and of the file itself.
+    ``is_patch``: it applies a patch, which somebody else may have written.
     """
 
     kind: Kind
@@ -48,6 +49,7 @@ class WritingStep(msgspec.Struct, frozen=True, omit_defaults=True):
     targets: tuple[bytes, ...] = ()
     mentions: bytes = b""
     self_contained: bool = False
+    is_patch: bool = False
 
     def has_target(self, path: str) -> bool:
         return any(repo_paths.covers(os.fsdecode(target), path) for target in self.targets)

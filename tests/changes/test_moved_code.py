@@ -125,3 +125,46 @@ def test_a_line_above_dedented_code_and_one_in_reformatted_code_are_independent(
     repo.write("bob", "n.py", repo.read("n.py").replace("    ", "\t"))
     repo.synapse("commit", "-m", "x", "--of", "ana")
     assert repo.git("show", "HEAD:m.py") == NESTED.replace("        if", "        log(item)\n        if")
+
+
+def test_unrelated_equal_lines_and_a_sibling_at_the_top_level_build_on_nothing(box):
+    code = (
+        "def find(x):\n    if x:\n        return None\n    stop()\n\n\ndef get(x):\n    check(x)\n    raise KeyError\n"
+    )
+    repo = Recorded(box, {"m.py": code, "list.md": "- one\n  - two\n"})
+    repo.write(
+        "ana", "m.py", code.replace("        return None", "        pass").replace("raise KeyError", "return None")
+    )
+    repo.edit("bob", "m.py", "    return None", "    log(x)\n    return None")
+    repo.write("ana", "list.md", "- one\n- two\n")
+    repo.write("bob", "list.md", "- one\n- two\n- three\n")
+    repo.synapse("commit", "-m", "x", "--of", "bob")
+
+
+@pytest.mark.parametrize(
+    "versions",
+    [
+        ("list = [\n  a\n]\n", "list = [\n  a,\n  b\n]\n", "list = [\n  a,\n  b,\n  c\n]\n"),
+        ("app\n  .use(a);\n", "app\n  .use(a)\n  .use(b);\n", "app\n  .use(a)\n  .use(b)\n  .use(c);\n"),
+    ],
+)
+def test_an_entry_builds_on_whoever_has_continued_its_list(box, versions):
+    repo = Recorded(box, {"m.js": versions[0]})
+    repo.write("ana", "m.js", versions[1])
+    repo.write("bob", "m.js", versions[2])
+    assert "build on uncommitted ones of ana" in box.synapse("commit", "-m", "x", "--of", "bob").err
+    assert repo.undo("ana").left
+    for name in ("ana", "bob"):
+        repo.synapse("commit", "-m", "x", "--of", name)
+    assert repo.git("show", "HEAD:m.js") == versions[2]
+
+
+def test_documented_functions_at_the_same_place_are_independent(box):
+    old, first, second = (
+        f"/**\n * The {name}.\n */\nfunction {name}() {{\n  run()\n}}\n\n" for name in ("old", "a", "b")
+    )
+    repo = Recorded(box, {"m.js": old})
+    repo.write("ana", "m.js", first + old)
+    repo.write("bob", "m.js", first + second + old)
+    repo.synapse("commit", "-m", "x", "--of", "bob")
+    assert repo.git("show", "HEAD:m.js") == second + old

@@ -149,3 +149,29 @@ def test_undo_leaves_the_touch_ups_of_a_committed_rename(box):
     repo.write("ben", "c.py", "later\n")
     repo.undo("ben")
     assert (repo.status(), repo.read("b.py")) == ([" M b.py"], "top\nx = new()\n")
+
+
+def test_semicolons_leave_equal_closing_brackets_with_their_owners(box):
+    committed, added = "describe(() => {\n  it(() => {\n    one()\n  })\n", "  it(() => {\n    two()\n  })\n"
+    repo = Recorded(box, {"m.js": committed + "})\n"})
+    repo.write("ana", "m.js", committed + added + "})\n")
+    repo.write("ben", "m.js", repo.read("m.js").replace(")\n", ");\n"))
+    repo.synapse("commit", "-m", "x", "--of", "ana")
+    assert repo.git("show", "HEAD:m.js") == committed + added.replace(")\n", ");\n") + "})\n"
+
+
+def test_a_line_that_is_sorted_and_gets_another_declaration_keeps_its_owner(box):
+    lines = [f"var {name} = require('{name}')\n" for name in ("path", "send", "etag", "fresh")]
+    repo = Recorded(box, {"m.js": "".join(lines[:-1])})
+    repo.write("ana", "m.js", "".join(lines))
+    repo.write("ben", "m.js", "".join(sorted(lines)).replace("var", "const"))
+    assert not repo.undo("ana").left
+    assert repo.read("m.js") == "".join(sorted(lines[:-1])).replace("var", "const")
+
+
+def test_diff_shows_a_replaced_refactored_line_as_commit_takes_it(box):
+    repo = Recorded(box, {"m.js": "var a = 1\nvar parsed = parse(type)\n"})
+    repo.write("ana", "m.js", repo.read("m.js").replace("var", "const"))
+    repo.edit("ben", "m.js", "(type)", "(type.trim())")
+    assert "-var parsed = parse(type)\n+const parsed = parse(type.trim())\n" in repo.synapse("diff", "ben")
+    assert "const parsed" not in repo.synapse("diff", "ana")

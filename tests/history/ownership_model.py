@@ -80,7 +80,8 @@ class Model:
 
         def owner_of(mark):
             earlier = self.owners.get(mark) or returning.get(mark)
-            if kind == "cut" and earlier == writer and mark.sign == ADDED:  # it may have copied the line before
+            # It may have copied the lines before. A single equal line is no copy.
+            if kind == "cut" and earlier == writer and mark.sign == ADDED and len(moved) > 1:
                 return moved.get(mark.text, writer)
             return earlier or (mark.sign == ADDED and moved.get(mark.text)) or writer
 

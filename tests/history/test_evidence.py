@@ -50,7 +50,7 @@ class Scene:
 def scene(tmp_path):
     for name, text in {"app.py": BEFORE, "other.py": "", "edit.py": f"open('app.py', 'a').write({LINE!r})"}.items():
         (tmp_path / name).write_text(text)
-    (tmp_path / "probe.py").write_text("import app\nprint(app.main())\n")
+    (tmp_path / "probe.py").write_text("import app\nprint(app.price(3))\n")
     return lambda *commands: Scene(tmp_path, *commands)
 
 
@@ -96,9 +96,9 @@ def test_a_line_is_of_the_call_that_has_it_in_a_step_that_writes(scene, command)
         python(f"print({LINE!r} in open('app.py').read())"),
         "python -c 'import app; print(app.__file__)'; pytest",
         "node --check app.py && npm test",
-        "python -c 'import app; print(app.main())'; pytest",
-        python("import app\nresult = app.main()\nassert result is None\nfor n in range(3): print(n, result)"),
-        """node -e "const app = require('./app'); console.log(app.main())" """,
+        "python -c 'import app; print(app.price(3))'; pytest",
+        python("import app\nresult = app.price(3)\nassert result is None\nfor n in range(3): print(n, result)"),
+        """node -e "const app = require('./app'); console.log(app.price(3))" """,
         "python -m json.tool other.py",
         "python probe.py",
         python("ast.parse(open('app.py').read())"),
@@ -122,6 +122,7 @@ def test_a_step_that_cannot_write_the_file_is_no_evidence(scene, command):
         python("import generate\nif True: generate.main()\nprint('done')"),
         python("import subprocess\nprint(subprocess.run('make'))"),
         "python -c 'import generate'",
+        "python -c 'import pages; count = pages.build(); print(count)'",
         "python -m json.tool other.py app.py",
     ],
 )
@@ -144,6 +145,13 @@ def test_a_script_that_searches_for_files_is_over_soon_after_its_text_has_arrive
         text.replace("const", "var") * (text != LINE),
     )
     assert renaming.save(text, later_s=later_s) == {writer: [text]}
+
+
+def test_a_script_that_also_starts_programs_is_not_over_when_its_text_has_arrived(scene):
+    codemod = scene(python("for f in glob('*.py'): write(f, read(f).replace('var', 'const'))\nsubprocess.run('make')"))
+    codemod.save(BEFORE.replace("var", "const"))
+    codemod.path, codemod.text = codemod.path.replace("app.py", "notes.txt"), ""
+    assert codemod.save(LINE, later_s=5) == {"a": [LINE]}
 
 
 def test_the_blank_lines_before_an_appended_function_are_its_writers(scene):

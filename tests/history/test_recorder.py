@@ -169,9 +169,19 @@ def test_the_same_line_of_its_owner_in_another_file_hides_no_loss(here, written,
 def test_what_was_copied_before_it_was_cut_is_not_lost(here):
     here.by("ana", "echo 'debug = True' >>a; echo 'level = 3' >c")
     here.by("ben", "tail -n 1 a >>b; cp c d")
-    assert (here.owners("b"), here.owners("d")) == (["ben"], ["ben"])
     here.by("ben", "git checkout -q a; rm c")
-    assert (here.lost(), here.owners("b"), here.owners("d")) == ([], ["ana"], ["ana"])
+    assert here.lost() == []
+
+
+@pytest.mark.parametrize(
+    ("lines", "owner"), [("debug = True\\nlevel = 3", "ana"), ("debug = True", "ben"), ("import os\\nimport re", "ben")]
+)
+def test_a_copy_goes_to_the_owner_of_the_cut_original_unless_it_may_be_chance(here, lines, owner):
+    here.by("ana", f"printf '{lines}\\n' >>a")
+    here.by("ben", f"printf '{lines}\\n' >>b")
+    assert here.owners("b") == ["ben"]
+    here.by("ben", "git checkout -q a")
+    assert here.owners("b") == [owner]
 
 
 def test_of_equal_lines_in_a_copy_the_one_in_the_same_surroundings_goes_to_its_owner(here):

@@ -58,6 +58,8 @@ class _StepReader:
             text = self._hashed("\n".join(_strings(tool_input)))
             kind, reach = (Kind.SCRIPT, Reach.SEARCHED) if is_other_tool else (Kind.EDIT, Reach.NAMED)
             yield WritingStep(kind, reach, text, _targets(intent.edits))
+        if is_other_tool:
+            yield WritingStep(Kind.PROGRAM, Reach.UNKNOWN)
 
     def of_commands(self, commands: Sequence[Command]) -> Iterator[WritingStep]:
         writing = [command for command in commands if not programs.only_reads(command)]
@@ -108,7 +110,7 @@ class _StepReader:
         # Otherwise the headers may not be the paths: Git quotes unusual names, and `-p` strips directories.
         is_plain = bool(paths) and all(os.path.isfile(joined(command.directory, path)) for path in paths[:_MAX_STEPS])
         reach = Reach.NAMED if is_plain else Reach.SEARCHED
-        yield WritingStep(Kind.SCRIPT, reach, self._hashed(patch), mentions=_mentions([*paths, *given]))
+        yield WritingStep(Kind.SCRIPT, reach, self._hashed(patch), mentions=_mentions([*paths, *given]), is_patch=True)
 
     def _of_script(self, script: str, command: Command, *, is_inline: bool) -> Iterator[WritingStep]:
         text = self._hashed(script)
@@ -132,6 +134,8 @@ class _StepReader:
             reach = Reach.NAMED
         is_whole = reach is Reach.NAMED and len(named | read) == 1 and not given[1:]
         yield WritingStep(Kind.SCRIPT, reach, text if can_write else b"", (), _mentions(paths), is_whole)
+        if reach is Reach.SEARCHED and script_text.starts_programs(code):
+            yield WritingStep(Kind.PROGRAM, Reach.UNKNOWN)
 
     def _input(self, command: Command) -> str:
         """Its standard input, with the text of the files that are piped in."""

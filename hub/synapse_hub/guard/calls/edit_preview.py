@@ -37,14 +37,13 @@ Step = Replace | Overwrite
 class Touched(NamedTuple):
     """An uncommitted line that the edit changes or removes; or, if ``removed``, a removed line that it brings back.
 
-    ``rewritten``: other text takes its place. ``edited``: that text is a new version of the line.
+    ``rewritten``: other text takes its place.
     """
 
     owners: Writers
     text: bytes
     removed: bool = False
     rewritten: bool = False
-    edited: bool = False
 
 
 def steps(arguments: object, is_this_file: Callable[[str], bool]) -> list[Step] | None:
@@ -66,20 +65,19 @@ def steps(arguments: object, is_this_file: Callable[[str], bool]) -> list[Step] 
     return found if len(found) == len(own) else None
 
 
-def touched(lines: Sequence[Line], writer: Writer, edit: Sequence[Step]) -> list[Touched]:
-    """The uncommitted lines that ``edit`` undoes or changes, without those that it only moves or touches up."""
+def result(lines: Sequence[Line], edit: Sequence[Step]) -> bytes:
+    """The file's content after ``edit``."""
     content = b"".join(line_owners.current(lines))
     for step in edit:
         content = _applied(step, content)
-    return touched_by_content(lines, writer, content)
+    return content
 
 
-def touched_by_content(lines: Sequence[Line], writer: Writer, content: bytes) -> list[Touched]:
-    """The same, if the file becomes ``content``."""
+def touched(lines: Sequence[Line], writer: Writer, content: bytes) -> list[Touched]:
+    """The uncommitted lines that ``content`` undoes or changes, without those that it only moves or touches up."""
     written = line_owners.write(lines, writer, line_matching.split(content))
     texts = {fingerprint(line.text): line.text for line in lines}
-    built_on = (line for line in written.lines if line.added_by and line.removed_by == FRESH)
-    found = [Touched(line.added_by, line.text, edited=True) for line in built_on]
+    found = [Touched(line.added_by, line.text) for line in written.lines if line.added_by and line.removed_by == FRESH]
     for hunk in written.undone:
         found += [Touched(hunk.owners, texts[text]) for text in hunk.added]
         found += [Touched(hunk.owners, texts[text], removed=True) for text in hunk.removed]

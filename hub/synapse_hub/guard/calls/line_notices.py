@@ -50,8 +50,7 @@ class LineNotices:
                 if not touch_up.committed and any(writer.may_be(agent) for writer in touch_up.by):
                     for owner in other_live_agents(self._sessions, agent, line.added_by):
                         touched_up[owner].setdefault(path, []).extend(touch_up.swaps())
-            foreign = [line for line in lines if not any(writer.may_be(agent) for writer in line.added_by)]
-            rewritten = [*_replaced_by(agent, lines), *_rewritten_by_a_guess(recorder, entries, foreign)]
+            rewritten = [*_replaced_by(agent, lines), *_rewritten_by_a_guess(recorder, entries, lines)]
             # An edit of an exclusive file is reported as one against its claim.
             if rewritten and sharing.read(here).of(here, path) is not Shared.NOTHING:
                 self._tell_rewritten(agent, here, path, rewritten, by_edit=entries[0].reason == EDIT)

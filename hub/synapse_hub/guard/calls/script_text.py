@@ -35,6 +35,7 @@ _ONLY_READ = re.compile(
 _CALL = re.compile(r"(\w{1,40})\s{0,2}\(")
 _CALL_STATEMENT = re.compile(r"(?:^|[;:{]|=>|\bawait\b)[ \t]{0,80}([\w.]{1,80})\(", re.MULTILINE)
 _OUTPUT = re.compile(r"p?print|console\.\w+|(sys|process)\.std(out|err)\.write|assert(\.\w+)?|sys\.path\.\w+|if|for")
+_GENERATING = re.compile(r"(?:\b|_)(re)?(build|gen|update|fix|main|run|make|create|sync|migrate|export)\w{0,40}\(")
 _SHOWING = re.compile(r"\b(p?print|console\.|stdout\.write|assert)")
 _PRINTING = frozenset({"print", "log"})
 _CONVERTING = frozenset({"repr", "str", "len", "dir", "type", "list", "sorted", "dumps", "stringify", "loads", "parse"})
@@ -78,7 +79,9 @@ def is_probe(script: str) -> bool:
     code = _LITERAL.sub("''", script)
     for_effect = (name for name in _CALL_STATEMENT.findall(code) if not _OUTPUT.fullmatch(name))
     shows_something = bool(_SHOWING.search(code))
-    return shows_something and not (any(for_effect) or can_write(script) or starts_programs(script))
+    return shows_something and not (
+        any(for_effect) or _GENERATING.search(code) or can_write(script) or starts_programs(script)
+    )
 
 
 def searches(script: str) -> bool:

@@ -14,10 +14,9 @@ from msgspec.structs import replace
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
-from synapse_git.history import line_owners, sharing
+from synapse_git.history import copied_lines, line_matching, line_owners, sharing
 from synapse_git.history.attribution import EDIT, Call
-from synapse_git.history.line_matching import fingerprint
-from synapse_git.history.line_owners import Line, Undone
+from synapse_git.history.line_owners import Line
 from synapse_git.history.other_files import OtherFiles
 from synapse_git.history.sharing import Shared
 from synapse_git.history.writers import Writer
@@ -117,24 +116,22 @@ class SharedFiles:
             why = f"{others[0]} has uncommitted changes in {repo_paths.show(file.path)}, and this call may replace them"
             way = ["Use an edit that quotes the text which it replaces."] if lines else []
             raise self._objection(agent, file, others, why, way)
-        touched = edit_preview.touched(lines, Writer((agent,)), edit)
+        content = edit_preview.result(lines, edit)
+        touched = edit_preview.touched(lines, Writer((agent,)), content)
         quotes = all(isinstance(step, Replace) for step in edit)
         if quotes and touched:
-            touched = self._not_moved(agent, file, touched)
+            moved = self._copied(agent, file, lines, content)
+            touched = [line for line in touched if line.removed or line.text not in moved]
         idle = [other for other in others if quotes and holders.is_idle(self._sessions.env, other)]
         refused = [line for line in touched if not (line.rewritten and _agents([line], others) <= {*idle})]
         self._deny(agent, file, refused, others, quote=quote)
 
-    def _not_moved(self, agent: str, file: SharedFile, touched: Sequence[Touched]) -> list[Touched]:
-        """Lines that the agent has copied to another file only move if it cuts them here."""
+    def _copied(self, agent: str, file: SharedFile, lines: Sequence[Line], content: bytes) -> set[bytes]:
+        """The lines of others that ``content`` lacks, but that the agent has copied to another file."""
         recorder = self._work.checkout(file.here).recorder
-        cut = [line for line in touched if not (line.removed or line.edited)]
-        hunks = [
-            Undone(owners, tuple(fingerprint(line.text) for line in cut if line.owners == owners))
-            for owners in {line.owners for line in cut}
-        ]
-        is_copied = not OtherFiles(recorder.store, recorder.id).not_copied(file.path, hunks, Writer((agent,)))
-        return [line for line in touched if not (is_copied and line in cut)]
+        others = OtherFiles(recorder.store, recorder.id)
+        copies = copied_lines.find(others, file.path, lines, line_matching.split(content), Writer((agent,)))
+        return {copy.original.text for copy in copies}
 
     def _check_commands(self, agent: str, file: SharedFile, commands: Sequence[Command]) -> None:
         """The same for shell commands whose result can be foreseen. `LineNotices` covers the others."""
@@ -142,7 +139,7 @@ class SharedFiles:
         if others and lines is not None:
             content = sed_preview.result(commands, file.full, b"".join(line_owners.current(lines)))
             if content is not None:
-                touched = edit_preview.touched_by_content(lines, Writer((agent,)), content)
+                touched = edit_preview.touched(lines, Writer((agent,)), content)
                 self._deny(agent, file, touched, others, quote=False)
 
     def _protected(self, agent: str, file: SharedFile) -> tuple[Sequence[Line] | None, list[str]]:

@@ -4,15 +4,17 @@ from __future__ import annotations
 
 import os
 import stat
+from collections.abc import Sequence
+from itertools import takewhile
 
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.base.files import open_file
 from synapse_git.history import line_matching, line_owners
-from synapse_git.history.line_owners import FRESH
+from synapse_git.history.line_owners import Line
 from synapse_git.history.records import FileState
-from synapse_git.history.writers import NOBODY, Writer
+from synapse_git.history.writers import NOBODY, Writers
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.rules.facts import File
+from synapse_hub.guard.rules.facts import OWN, File
 from synapse_hub.guard.rules.scene import Scene
 from synapse_hub.guard.shell.effects import Writes
 
@@ -22,21 +24,32 @@ def narrowed(scene: Scene, here: Checkout, effect: Writes, file: File, state: Fi
     earlier = (one.path for step in scene.earlier for one in step.effects if isinstance(one, Writes))
     if not effect.source or effect.source in earlier or state.stored or state.ownership.whole:
         return file
-    lines, content = scene.work.checkout(here).recorder.owned(state).lines, _text_of(effect.source)
-    if lines is None or content is None:
+    recorder = scene.work.checkout(here).recorder
+    lines, (content, made_at) = recorder.owned(state).lines, _read(effect.source)
+    # A line that its own writer has taken out since leaves no trace among the lines.
+    since = takewhile(lambda stored: stored.entry.at > made_at, recorder.store.entries_of(recorder.id, file.path))
+    if lines is None or content is None or scene.owners(stored.entry.writer for stored in since) - {OWN}:
         return file
-    written = line_owners.write(lines, Writer((scene.agent,)), line_matching.split(content))
-    rewritten = (line.added_by for line in written.lines if line.removed_by == FRESH)
-    return file._replace(owners=scene.owners(NOBODY.union(*rewritten, *(hunk.owners for hunk in written.undone))))
+    return file._replace(owners=scene.owners(_writers_undone(lines, line_matching.split(content))))
 
 
-def _text_of(path: str) -> bytes | None:
-    """None unless it is a regular text file of moderate size."""
+def _writers_undone(lines: Sequence[Line], texts: Sequence[bytes]) -> Writers:
+    """Those whose lines ``texts`` lacks or has in another form, or whose removed lines it has again."""
+    live = [line for line in lines if not line.removed_by]
+    hunks = line_matching.hunks(line_owners.current(lines), texts)
+    gone = [line for hunk in hunks for line in live[hunk.start : hunk.end]]
+    new = {text for hunk in hunks for text in hunk.new}
+    return NOBODY.union(*(line.added_by for line in gone), *(line.removed_by for line in lines if line.text in new))
+
+
+def _read(path: str) -> tuple[bytes | None, float]:
+    """The content and the time of its last change. No content unless it is a regular text file of moderate size."""
     try:
-        if not stat.S_ISREG(os.lstat(path).st_mode):
-            return None
+        status = os.lstat(path)
+        if not stat.S_ISREG(status.st_mode) or status.st_size > HISTORY_MAX_FILE_BYTES:
+            return None, 0.0
         with open_file(path) as file:
-            content = file.read(HISTORY_MAX_FILE_BYTES + 1)
+            content = file.read(HISTORY_MAX_FILE_BYTES)
     except OSError:
-        return None
-    return None if len(content) > HISTORY_MAX_FILE_BYTES or b"\0" in content else content
+        return None, 0.0
+    return None if b"\0" in content else content, status.st_ctime

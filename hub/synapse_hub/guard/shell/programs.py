@@ -133,9 +133,8 @@ def _writes_only_changes(command: Command) -> bool:
     if program in ("source", "."):
         return bool(words) and bool(_PROFILE.fullmatch(os.path.basename(words[0] or "")))
     if program.startswith("python"):
-        prints_json = (
-            words[:2] == ["-m", "json.tool"] and len(words) < 4 and None not in words
-        )  # a second file is written
+        # A second file would be written.
+        prints_json = words[:2] == ["-m", "json.tool"] and len(words) < 4 and None not in words
         return prints_json or words == ["-V"] or words[:2] == ["-m", "http.server"]
     if program in SHELLS:
         script = script_of(command.words)

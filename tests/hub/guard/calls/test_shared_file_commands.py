@@ -84,6 +84,11 @@ def test_a_backup_may_be_put_back_while_it_has_all_lines_of_the_others(box, repo
 
     one.edit("CHANGELOG.md", "page\n", "page\n- Send reminders by mail\n")
     assert "(claude-1)" in two.run(f"cp {backup} CHANGELOG.md", check=False).refusal
+    two.run(f"cp CHANGELOG.md {backup}")
+    one.edit("CHANGELOG.md", "- Send reminders by mail\n", "")
+    assert "(claude-1)" in two.run(f"cp {backup} CHANGELOG.md", check=False).refusal
+    two.run(f"sed 's/^- Add a login/  &/' CHANGELOG.md >{backup}")
+    assert "(claude-1)" in two.run(f"cp {backup} CHANGELOG.md", check=False).refusal
 
 
 def test_refusals_in_a_file_of_two_agents_name_a_command_that_works(box, repo, pair):
@@ -103,17 +108,17 @@ def test_refusals_in_a_file_of_two_agents_name_a_command_that_works(box, repo, p
     assert (repo / "CHANGELOG.md").read_text() == saved
 
 
-def test_imports_that_a_tool_merges_are_not_lost_and_belong_to_both(box, repo, pair):
+def test_imports_that_a_tool_merges_are_rewritten_and_not_lost(box, repo, pair):
     one, two = pair
     one.edit("src/a.py", "a", "from typing import List\na")
     two.edit("src/a.py", "from", "from typing import Any\nfrom")
-    box.write("sort-imports", "printf 'from typing import Any, List\\na\\n' >src/a.py", cwd=box.home)
+    box.write("sort-imports", "printf 'from typing import Any, List\\na = 1\\n' >src/a.py", cwd=box.home)
 
-    assert not two.run(f"sh {box.home}/sort-imports").told
+    assert "took away" not in two.run(f"sh {box.home}/sort-imports").told
 
-    assert "taken away" not in one.run("true").told
-    for name in ("claude-1", "claude-2"):
-        assert "+from typing import Any, List" in box.done("synapse-git", "diff", name)
+    assert "has rewritten uncommitted lines of yours" in one.run("true").told
+    box.done("synapse-git", "undo", "claude-2")
+    assert (repo / "src/a.py").read_text() == "from typing import List\na = 1\n"
 
 
 @pytest.mark.parametrize("discard", ["synapse-git undo claude-1", "git checkout -q ."])

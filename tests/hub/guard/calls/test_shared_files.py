@@ -99,7 +99,11 @@ def test_the_arguments_tell_which_lines_an_edit_would_change(arguments, touched,
     written = line_owners.write(head, ANA, split('first\n"ana": 1\nmiddle\nlast\n'))
     lines = line_owners.settle(written.lines, frozenset({ANA}))
     steps = edit_preview.steps(arguments, "log".__eq__)
-    found = None if steps is None else [one.text.decode().strip() for one in edit_preview.touched(lines, BEN, steps)]
+    found = (
+        None
+        if steps is None
+        else [one.text.decode().strip() for one in edit_preview.touched(lines, BEN, edit_preview.result(lines, steps))]
+    )
     assert found == touched
 
 
