@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from itertools import groupby
 from typing import NamedTuple
 
@@ -16,6 +16,7 @@ from synapse_git.history.file_owners import Owned, Ownership
 from synapse_git.history.line_matching import fingerprint, is_significant
 from synapse_git.history.line_owners import FRESH, Line
 from synapse_git.history.other_files import OtherFiles
+from synapse_git.history.records import FileState
 from synapse_git.history.store import Store
 from synapse_git.history.writers import Writer, Writers
 
@@ -51,9 +52,12 @@ def find(
 
 
 class CopiedLines:
-    """For one pass over a worktree."""
+    """For one pass over a worktree. ``lines_of``: `Recorder.lines_to_protect`."""
 
-    def __init__(self, store: Store, worktree: int, others: OtherFiles) -> None:
+    def __init__(
+        self, store: Store, worktree: int, others: OtherFiles, lines_of: Callable[[str, FileState], list[Line] | None]
+    ) -> None:
+        self._lines_of = lines_of
         self._store = store
         self._worktree = worktree
         self._others = others
@@ -66,7 +70,7 @@ class CopiedLines:
         losers = [*(hunk.owners for hunk in draft.undone), *(line.added_by for line in lines if _is_rewritten(line))]
         if old is None or not any(_is_foreign(owners, writer) for owners in losers):
             return
-        before = old.ownership.with_text(draft.old.texts).lines or []
+        before = self._lines_of(draft.path, old) or []
         found = find(self._others, draft.path, before, draft.new.texts or (), writer)
         self._found += found
         if lines and (moved := {copy.original.text for copy in found}):

@@ -535,7 +535,7 @@ def _without_final_newline_change(old: Sequence[Line], new: Sequence[bytes]) -> 
 
 
 def _follow_moves(segments: Sequence[_Segment], writer: Writer) -> None:
-    """An uncommitted line keeps its owners if it is indented anew or moves within the file. `var` may become `const`."""
+    """An uncommitted line keeps its owners if it is indented anew or moves in the file. `var` may become `const`."""
     leaving = defaultdict[object, list[tuple[_Segment, int]]](list)
 
     def key(segment: _Segment, text: bytes) -> object:

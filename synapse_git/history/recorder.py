@@ -212,7 +212,7 @@ class Recorder:
         for one in drafts:
             git_returns.follow(one)
         others = OtherFiles(self.store, self.id, {one.path for one in drafts if one.changed or one.reading.clean})
-        copied = CopiedLines(self.store, self.id, others)
+        copied = CopiedLines(self.store, self.id, others, self.lines_to_protect)
         for one in changed:
             copied.follow(one)
         states = self._copier.states(drafts)

@@ -78,10 +78,12 @@ class Model:
         if kind == "paste":
             moved = {mark.text: owner for mark, owner in returning.items() if mark.sign == ADDED}
 
+        removed_count = sum(map(len, before.values())) - sum(map(len, files.values()))
+
         def owner_of(mark):
             earlier = self.owners.get(mark) or returning.get(mark)
             # It may have copied the lines before. A single equal line is no copy.
-            if kind == "cut" and earlier == writer and mark.sign == ADDED and len(moved) > 1:
+            if kind == "cut" and earlier == writer and mark.sign == ADDED and removed_count > 1:
                 return moved.get(mark.text, writer)
             return earlier or (mark.sign == ADDED and moved.get(mark.text)) or writer
 
