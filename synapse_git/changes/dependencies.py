@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
+from functools import cache
 from itertools import accumulate
 from typing import NamedTuple
 
@@ -56,11 +57,15 @@ def displacements(block: Sequence[Line]) -> Iterator[Dependency]:
         return
     adders = NOBODY.union(*{line.added_by for line in block})
 
+    @cache
+    def is_edited(parent: Line) -> bool:
+        return any(_is_edit_of(parent, other) for other in block)
+
     def is_replaced(parent: Line, line: Line) -> bool:
-        """Does ``line`` still have a parent here? The import that a moved function leaves behind is none."""
+        """Does ``line`` have a new parent here? An import in the place of a moved function is no parent."""
         if not line_order.overlap(parent.removed_by, adders):
             return False
-        return line_order.overlap(line.removed_by, adders) or any(_is_edit_of(parent, other) for other in block)
+        return line_order.overlap(line.removed_by, adders) or is_edited(parent)
 
     originals = [line for line in block if not line.added_by and is_significant(line.text)]
     parents: list[Line] = []
@@ -91,7 +96,10 @@ def by_line(lines: Sequence[Line]) -> dict[int, set[Dependency]]:
 
 
 def _in_continued_lists(lines: Sequence[Line]) -> Iterator[tuple[int, Writers]]:
-    """The lines that follow a line of HEAD which had ended a list or a chain of calls, and who has continued that."""
+    """Later entries of a list or a chain of calls, each with the writer who made HEAD's last entry go on.
+
+    That writer has added a comma to it, or taken its semicolon away.
+    """
     originals, continued = set[bytes](), None
     for index, line in enumerate(lines):
         text = line.text.rstrip()
@@ -177,7 +185,7 @@ def _nestings(block: Sequence[Line]) -> Iterator[Dependency]:
             if is_significant(line.text):
                 yield Dependency(line.added_by, opener.added_by)
             still_open += _open_brackets(line.text)
-        if index in refactored or not (is_significant(line.text) or _CLOSING.fullmatch(line.text)):
+        if index in refactored or not (is_significant(line.text) or _ends_block(block, index)):
             continue
         while parents and indentation(parents[-1].text) >= indentation(line.text):
             parents.pop()
@@ -191,6 +199,12 @@ def _nestings(block: Sequence[Line]) -> Iterator[Dependency]:
                 opener, still_open = line, _open_brackets(line.text) - _open_brackets(block[index - 1].text)
         else:
             parents.append(line)
+
+
+def _ends_block(block: Sequence[Line], index: int) -> bool:
+    """Is it a closing bracket above a blank line? Without the blank line, the statement may go on."""
+    is_above_blank = index + 1 < len(block) and not block[index + 1].text.strip()
+    return is_above_blank and bool(_CLOSING.fullmatch(block[index].text))
 
 
 def _open_brackets(text: bytes) -> int:

@@ -31,15 +31,11 @@ def code_in(texts: Iterable[bytes]) -> list[bytes]:
     return [fingerprint(text) for text in texts if is_significant(text)]
 
 
-def is_mostly_in(code: Sequence[bytes], other: Collection[bytes]) -> bool:
-    return bool(code) and 2 * sum(text in other for text in code) >= len(code)
-
-
 def _destinations(source: FileWork, files: Sequence[FileWork]) -> Iterator[str]:
     for block in separation.blocks(source.owned.lines or ()):
         movers = NOBODY.union(*(one.builders for one in dependencies.displacements(block)))
         cut = code_in(line.text for line in block if not line.added_by and overlap(line.removed_by, movers))
         for file in (file for file in files if cut and overlap(file.owners, movers)):
-            pasted = code_in(line.text for line in file.owned.lines or () if overlap(line.added_by, movers))
-            if is_mostly_in(cut, set(pasted)):
+            pasted = {*code_in(line.text for line in file.owned.lines or () if overlap(line.added_by, movers))}
+            if 2 * sum(text in pasted for text in cut) >= len(cut):
                 yield file.path

@@ -58,9 +58,9 @@ def to_commit(lines: Iterable[Line], chosen: Chosen) -> list[bool]:
     return kept
 
 
-def with_only(lines: Iterable[Line], chosen: Chosen) -> list[bytes]:
-    """HEAD with the chosen writers' changes. A refactored line that another has replaced is that writer's."""
-    return line_owners.with_only((line for block in _blocks_to_commit(lines) for line in block), chosen)
+def as_committed(lines: Iterable[Line]) -> list[Line]:
+    """``lines`` with the owners that a commit goes by: a refactored line that another has replaced is that writer's."""
+    return [line for block in _blocks_to_commit(lines) for line in block]
 
 
 def rewriters(lines: Sequence[Line], chosen: Chosen) -> Writers:

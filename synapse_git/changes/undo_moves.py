@@ -9,16 +9,17 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from synapse_git.base import repo_paths
 from synapse_git.changes import dependencies
-from synapse_git.changes.moves import code_in, is_mostly_in
+from synapse_git.changes.moves import code_in
 from synapse_git.changes.undo_steps import Left, Plan, Step
 from synapse_git.changes.work import Work
 from synapse_git.history import line_matching, line_owners
 from synapse_git.history.line_owners import Line
 from synapse_git.history.writers import Chosen
 
-# A single equal line in two places may be chance.
-_MIN_MOVED_LINES = 2
+# Fewer equal lines in two places may be chance.
+_MIN_MOVED_LINES = 3
 
 
 class _Undone(NamedTuple):
@@ -41,7 +42,12 @@ def without_halves(work: Work, plan: Plan, chosen: Chosen) -> Plan:
         if others := _other_halves(path, lines[path], undone, chosen):
             staying |= dict.fromkeys((path, *others), place)
     left = [place for place in plan.left if not (place.why == "built_on" and place.path in staying)]
-    left += [replace(place, path=path, line=_first_change(lines[path], chosen)) for path, place in staying.items()]
+    for path, place in staying.items():
+        if path in stuck:
+            left.append(replace(stuck[path], line=_first_change(lines[path], chosen)))
+        else:
+            detail = f"its code was moved to or from {repo_paths.show(place.path)}, which stays"
+            left.append(Left(path, "moved", place.writers, detail=detail))
     return Plan([step for step in plan.steps if step.path not in staying], left)
 
 
@@ -65,7 +71,8 @@ def _other_halves(path: str, lines: Sequence[Line], undone: dict[str, list[_Undo
 
     def is_half(hunk: _Undone) -> bool:
         sides = (hunk.put_back, added), (hunk.taken_out, removed)
-        return any(len(code) >= _MIN_MOVED_LINES and is_mostly_in(code, stays) for code, stays in sides)
+        counts = ((sum(text in stays for text in code), len(code)) for code, stays in sides)
+        return any(equal >= _MIN_MOVED_LINES and 2 * equal > total for equal, total in counts)
 
     halves = [other for other, hunks in undone.items() if any(map(is_half, hunks))]
     # Code that is nested at another level falls into several hunks wherever it has a blank line.

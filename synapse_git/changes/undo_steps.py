@@ -31,6 +31,7 @@ Why = Literal[
     "unverified",
     "committed",
     "written_again",
+    "moved",
 ]
 
 ONE_PIECE = "Git converts it with a filter, so it cannot be divided. Undo the writers who changed it later first"

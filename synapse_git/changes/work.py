@@ -17,7 +17,7 @@ from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes import filters, json_commas, renames, separation
 from synapse_git.history import line_matching, line_owners
-from synapse_git.history.file_owners import EXISTS, Owned
+from synapse_git.history.file_owners import EXISTS, Owned, Ownership, Run
 from synapse_git.history.git_objects import GITLINK, TreeEntry
 from synapse_git.history.line_owners import Line
 from synapse_git.history.records import FileState
@@ -188,6 +188,14 @@ class FileWork:
         return ownership.with_text(None if content is None else line_matching.split(content))
 
     @cached_property
+    def runs(self) -> Sequence[Run]:
+        """Its line owners as `only` shows them. The content is read only if one writer has replaced another's line."""
+        runs = self.state.ownership.runs or ()
+        if any(run.added_by and run.removed_by for run in runs) and (lines := self._recorded.lines):
+            return Ownership.of(Owned(separation.as_committed(lines))).runs or ()
+        return runs
+
+    @cached_property
     def owners(self) -> Writers:
         """A deletion is its writer's alone, also if others had removed lines before."""
         ownership = self.state.ownership
@@ -208,7 +216,7 @@ class FileWork:
         """HEAD's version with the chosen writers' changes, or the whole file if it is one piece."""
         if not self.others(chosen) or (lines := self.divisible_lines) is None:
             return Blob(self.mode, self.content)
-        return self.part(chosen, separation.with_only(lines, chosen))
+        return self.part(chosen, line_owners.with_only(separation.as_committed(lines), chosen))
 
     def part(self, chosen: Chosen, texts: Sequence[bytes]) -> Blob:
         """A version that has the lines ``texts``, and a new mode if that is a change of the chosen writers."""
@@ -291,7 +299,7 @@ class Work:
         return paths
 
     def counts(self, files: Iterable[FileWork] | None = None) -> dict[str, Counts]:
-        """By writer's name, in all files or in these. It reads no content but that of deleted files."""
+        """By writer's name, in all files or in these. It reads the content of few files: see `FileWork.runs`."""
         files = self.files() if files is None else list(files)
         found = {name: Counts() for name in names_of({owner for file in files for owner in file.owners})}
         for file in files:
@@ -306,7 +314,7 @@ class Work:
         if not file.mode:
             return 0, len(self._lines_in_head(file))
         added = removed = 0
-        for run in file.state.ownership.runs or ():
+        for run in file.runs:
             if any(map(chosen, run.removed_by)):
                 removed += 0 if run.added_by else run.count
             elif any(map(chosen, run.added_by)):

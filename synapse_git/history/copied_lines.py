@@ -20,8 +20,8 @@ from synapse_git.history.records import FileState
 from synapse_git.history.store import Store
 from synapse_git.history.writers import Writer, Writers
 
-# Two files have single lines and imports in common by chance. A copy has this many other lines in a row.
-_MIN_COPIED_LINES = 2
+# Two files have imports and short idioms in common by chance. A copy has this many lines in a row besides imports.
+_MIN_COPIED_LINES = 3
 _IMPORT = re.compile(rb"\s*(import|from|use|using|#include)\b|.*\brequire\(")
 # The copy may have the blocks in another order. Each round of matching finds at least one more.
 _MAX_ROUNDS = 10
@@ -68,7 +68,8 @@ class CopiedLines:
         writer, old, lines = draft.cause.writer, draft.reading.old, draft.owned.lines or ()
         # The history has every line that an edit tool takes out as rewritten, and not as undone.
         losers = [*(hunk.owners for hunk in draft.undone), *(line.added_by for line in lines if _is_rewritten(line))]
-        if old is None or not any(_is_foreign(owners, writer) for owners in losers):
+        # The person's lines never go to an agent on such evidence, since undoing the agent would take them.
+        if old is None or not writer.agents or not any(_is_foreign(owners, writer) for owners in losers):
             return
         before = self._lines_of(draft.path, old) or []
         found = find(self._others, draft.path, before, draft.new.texts or (), writer)

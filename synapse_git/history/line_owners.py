@@ -20,7 +20,7 @@ from synapse_git.history.line_matching import Hunk, fingerprint, is_significant,
 from synapse_git.history.line_touch_ups import Swap, TouchUp
 from synapse_git.history.writers import NOBODY, Writer, Writers
 
-_DECLARATION = re.compile(rb"^\s*(?:%b)\s" % b"|".join(sorted(line_matching.DECLARATIONS)))
+_DECLARATION = re.compile(rb"\s*(?:%b)\s" % b"|".join(sorted(line_matching.DECLARATIONS)))
 
 FRESH: Writers = frozenset({Writer(("\0",))})
 
@@ -123,6 +123,8 @@ def write(
         segment.follow_in_place(writer)
     _follow_moves(segments, writer)
     has_foreign_lines = any(segment.foreign(writer) for segment in segments)
+    if has_foreign_lines:
+        _follow_redeclarations(segments, writer)
     repeated = line_touch_ups.repeated_swaps(_in_step(segments)) if has_foreign_lines else set()
     result: list[Line] = []
     undone: list[Undone] = []
@@ -333,6 +335,12 @@ class _Segment:
         self._inherited[index] = marks
         del self.arriving[index]
 
+    def take_over(self, index: int, source: _Segment, at: int, writer: Writer) -> None:
+        """The new line at ``index`` is the one that leaves ``source`` at ``at``."""
+        self.inherit(index, source.old[at].added_by)
+        self.note_touch_up(writer, [source.old[at]], [index])
+        del source.leaving[at]
+
     def foreign(self, writer: Writer) -> bool:
         """Is somebody else's line among those that are not accounted for yet?"""
         return any(_is_foreign(self.old[index], writer) for index in self.leaving)
@@ -361,10 +369,10 @@ class _Segment:
         if [*map(fingerprint, old_texts)] != [*map(fingerprint, new_texts)]:
             return
         for at_old, at_new in zip(leaving, arriving, strict=True):
-            self.inherit(at_new, self.old[at_old].added_by or FRESH)
             if self.old[at_old].added_by:
-                self.note_touch_up(writer, [self.old[at_old]], [at_new])
-                del self.leaving[at_old]
+                self.take_over(at_new, self, at_old, writer)
+            else:
+                self.inherit(at_new, FRESH)
 
     def follow_formatting(self, writer: Writer, renamed: Sequence[bytes] | None = None) -> None:
         """Lines that were wrapped or joined keep their owners. ``renamed``: the leaving lines with their new names."""
@@ -535,13 +543,11 @@ def _without_final_newline_change(old: Sequence[Line], new: Sequence[bytes]) -> 
 
 
 def _follow_moves(segments: Sequence[_Segment], writer: Writer) -> None:
-    """An uncommitted line keeps its owners if it is indented anew or moves in the file. `var` may become `const`."""
+    """An uncommitted line that is indented anew, or moves within the file, keeps its owners."""
     leaving = defaultdict[object, list[tuple[_Segment, int]]](list)
 
     def key(segment: _Segment, text: bytes) -> object:
-        return (
-            fingerprint(_DECLARATION.sub(b"var ", text)) if is_significant(text) else (segment.low, fingerprint(text))
-        )
+        return fingerprint(text) if is_significant(text) else (segment.low, fingerprint(text))
 
     for segment in reversed(segments):
         for index in reversed(segment.leaving):
@@ -550,10 +556,26 @@ def _follow_moves(segments: Sequence[_Segment], writer: Writer) -> None:
     for segment in segments if leaving else ():
         for index in list(segment.arriving):
             if sources := leaving.get(key(segment, segment.new[index])):
-                source, at = sources.pop()
-                segment.inherit(index, source.old[at].added_by)
-                segment.note_touch_up(writer, [source.old[at]], [index])
-                del source.leaving[at]
+                segment.take_over(index, *sources.pop(), writer)
+
+
+def _follow_redeclarations(segments: Sequence[_Segment], writer: Writer) -> None:
+    """Another's declaration that gets a new keyword, as from `var` to `const`, keeps its owners wherever it moves.
+
+    Equal declarations are left to `_Segment.follow_renames`, which pairs them by their places.
+    """
+    sides = defaultdict[bytes, tuple[list[tuple[_Segment, int]], list[tuple[_Segment, int]]]](lambda: ([], []))
+    for segment in segments:
+        leaving = ((at, segment.old[at].text) for at in segment.leaving)
+        arriving = ((at, segment.new[at]) for at in segment.arriving)
+        for side, texts in enumerate((leaving, arriving)):
+            for at, text in texts:
+                if keyword := _DECLARATION.match(text):
+                    sides[fingerprint(text[keyword.end() :])][side].append((segment, at))
+    for pair in sides.values():
+        match pair:
+            case [(source, at)], [(target, index)] if _is_foreign(source.old[at], writer):
+                target.take_over(index, source, at, writer)
 
 
 def _grouped(added: Iterable[tuple[Writers, bytes]], removed: Iterable[tuple[Writers, bytes]]) -> list[Undone]:

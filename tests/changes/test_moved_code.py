@@ -168,3 +168,10 @@ def test_documented_functions_at_the_same_place_are_independent(box):
     repo.write("bob", "m.js", first + second + old)
     repo.synapse("commit", "-m", "x", "--of", "bob")
     assert repo.git("show", "HEAD:m.js") == second + old
+
+
+def test_a_call_in_a_new_chain_builds_on_it_after_a_closing_bracket_too(box):
+    repo = Recorded(box, {"m.js": "start()\n"})
+    repo.write("ana", "m.js", "start()\nfetch(url, {\n  method: 'GET',\n})\n  .then(check)\n")
+    repo.edit("bob", "m.js", "  .then", "  .then(refresh)\n  .then")
+    assert "build on uncommitted ones of ana" in box.synapse("commit", "-m", "x", "--of", "bob").err

@@ -175,3 +175,15 @@ def test_diff_shows_a_replaced_refactored_line_as_commit_takes_it(box):
     repo.edit("ben", "m.js", "(type)", "(type.trim())")
     assert "-var parsed = parse(type)\n+const parsed = parse(type.trim())\n" in repo.synapse("diff", "ben")
     assert "const parsed" not in repo.synapse("diff", "ana")
+    assert repo.synapse("diff").count("+1 -1") == 2
+
+
+def test_equal_declarations_keep_their_owners_and_the_persons_keyword_is_the_persons(box):
+    old, new = (f"function {name}() {{\n  var result = []\n  return result\n}}\n" for name in ("old", "added"))
+    repo = Recorded(box, {"m.js": old})
+    repo.write("ana", "m.js", old + new)
+    repo.write("ben", "m.js", (old + new).replace("var", "const"))
+    repo.synapse("commit", "-m", "x", "--of", "ana")
+    assert repo.git("show", "HEAD:m.js") == old + new.replace("var", "const")
+    repo.edit("you", "m.js", "const", "let")
+    assert "+  let result" in repo.synapse("diff", "you")

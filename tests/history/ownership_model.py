@@ -82,8 +82,8 @@ class Model:
 
         def owner_of(mark):
             earlier = self.owners.get(mark) or returning.get(mark)
-            # It may have copied the lines before. A single equal line is no copy.
-            if kind == "cut" and earlier == writer and mark.sign == ADDED and removed_count > 1:
+            # It may have copied the lines before. Two equal lines are no copy, and the person keeps a copy.
+            if kind == "cut" and earlier == writer != "you" and mark.sign == ADDED and removed_count > 2:
                 return moved.get(mark.text, writer)
             return earlier or (mark.sign == ADDED and moved.get(mark.text)) or writer
 

@@ -174,7 +174,12 @@ def test_what_was_copied_before_it_was_cut_is_not_lost(here):
 
 
 @pytest.mark.parametrize(
-    ("lines", "owner"), [("debug = True\\nlevel = 3", "ana"), ("debug = True", "ben"), ("import os\\nimport re", "ben")]
+    ("lines", "owner"),
+    [
+        ("debug = True\\nlevel = 3\\nport = 80", "ana"),
+        ("if err:\\n  return err", "ben"),
+        ("import os\\nimport re\\nimport sys", "ben"),
+    ],
 )
 def test_a_copy_goes_to_the_owner_of_the_cut_original_unless_it_may_be_chance(here, lines, owner):
     here.by("ana", f"printf '{lines}\\n' >>a")
