@@ -15,6 +15,7 @@ from synapse_git.changes.work import Counts, FileWork, Work, by, names_of
 from synapse_git.cli.common import output, pager, turn_access, work_access
 from synapse_git.cli.common.command import complete_files, text
 from synapse_git.cli.common.context import Context
+from synapse_git.history.writers import NOBODY
 
 
 @click.command(cls=work_access.WriterCommand)
@@ -81,9 +82,19 @@ def _show_uncommitted(context: Context, work: Work, writer: str | None, paths: S
         work_access.mention_uncertain(work, [writer], pathspecs)
     if writer and (shown or sys.stdout.isatty()) and any(file.has_touch_ups_by(by(writer)) for file in everybodys):
         output.message("Left out: renames and reformatting in lines that others have added. They go with those lines.")
+    if writer:
+        _mention_prerequisites(context, files, writer)
     work_access.mention_submodules(work, [writer] if writer else [], typed)
     if writer or not shown:
         work_access.mention_worktrees(work, [writer] if writer else [], typed)
+
+
+def _mention_prerequisites(context: Context, files: Sequence[FileWork], writer: str) -> None:
+    chosen = by(writer)
+    needed = {file.path: others for file in files if file.others(chosen) and (others := file.prerequisites(chosen))}
+    if needed:
+        whose = " and ".join(work_access.called(context, name) for name in names_of(NOBODY.union(*needed.values())))
+        output.message(f"In {output.listed([*needed])}, these changes build on those of {whose}, which are left out.")
 
 
 def _is_path(context: Context, work: Work, word: str) -> bool:

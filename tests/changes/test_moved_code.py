@@ -153,6 +153,8 @@ def test_an_entry_builds_on_whoever_has_continued_its_list(box, versions):
     repo.write("ana", "m.js", versions[1])
     repo.write("bob", "m.js", versions[2])
     assert "build on uncommitted ones of ana" in box.synapse("commit", "-m", "x", "--of", "bob").err
+    assert "build on those of ana" in box.synapse("diff", "bob").err
+    assert not box.synapse("diff", "ana").err.startswith("In ")
     assert repo.undo("ana").left
     for name in ("ana", "bob"):
         repo.synapse("commit", "-m", "x", "--of", name)

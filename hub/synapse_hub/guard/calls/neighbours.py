@@ -23,6 +23,8 @@ _MAX_ENTRIES = 200
 _MAX_READERS = 1000
 # An agent hears of this many others by name.
 _MAX_NAMED = 3
+# A typical task has this many: two of code, a test and the changelog.
+_MAX_FILES = 4
 
 _OWN_LINES = """\
 You may edit the same files, and rename or reformat across their lines, but not remove those. Plain git and test runs \
@@ -115,7 +117,8 @@ class Neighbours:
         # Subagents of one session have the same task.
         known = agent_tasks.of(self._sessions.env, other) if top(other) != top(agent) else None
         task = f' (its task: "{known.task}")' if known and known.task else ""
-        return f"{texts.said(other)}{task} has uncommitted changes in {texts.few([*map(repo_paths.show, paths)])}"
+        files = texts.few([*map(repo_paths.show, paths)], _MAX_FILES)
+        return f"{texts.said(other)}{task} has uncommitted changes in {files}"
 
 
 def _files_of_others(agent: str, recorder: Recorder) -> dict[str, list[str]]:

@@ -91,6 +91,16 @@ def test_an_agent_hears_once_a_turn_where_others_change_its_file(box, repo):
     assert told.startswith("synapse-git: claude-2 and the user changed NEWS (lines 28, 33). ")
 
 
+def test_an_agent_hears_of_a_change_that_was_committed_before_its_next_call(box, repo):
+    commit_text(box, "NEWS")
+    first, second = SimulatedAgent.started(box), SimulatedAgent.started(box)
+    first.edit("NEWS", "line 2\n", "line 2\nfirst\n")
+    second.edit("NEWS", "line 20\n", "twenty\n")
+    second.run("synapse-git commit -m twenty")
+    assert first.run("true").told.startswith("synapse-git: claude-2 changed NEWS (committed by now). ")
+    assert first.run("true").told == ""
+
+
 @pytest.mark.parametrize(
     ("earlier", "now", "ranges"),
     [
