@@ -152,7 +152,9 @@ def test_the_sessions_in_a_page_run_as_printed(page: Path, box: Box) -> None:
     else:
         box.done("synapse-git", "hub", "start")  # forked, which is far quicker than from the shell
     script = "exec 2>&1 </dev/null\n" + "".join(f"{command}\nprintf '\\0'\n" for command, _ in steps)
-    printed = box.run("bash", "-c", script, env={"TMPDIR": str(box.home)}, timeout_s=120).out.split("\0")
+    # With `bash -c`, every subshell would have the page's commands in its arguments, and look as if it ran them.
+    typed = box.write("typed.sh", script, cwd=box.home)
+    printed = box.run("bash", typed, env={"TMPDIR": str(box.home)}, timeout_s=120).out.split("\0")
     assert len(printed) == len(steps) + 1
     for (command, expected), actual in zip(steps, printed, strict=False):
         assert _matches(expected, actual), f"$ {command}\n{actual}\nis not what the page shows:\n" + "\n".join(expected)
