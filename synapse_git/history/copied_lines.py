@@ -41,8 +41,10 @@ def find(
     """The lines of other writers that go if ``writer`` makes the file ``after``, and that it has copied elsewhere."""
     undone = line_owners.write(before, writer, after).undone
     cut = [hunk for hunk in undone if _is_foreign(hunk.owners, writer)]
-    leaving, found = _leaving(before, after) if cut else [], []
-    for other, hunks in others.copies(path, cut, writer) if cut else ():
+    if not cut:
+        return []
+    leaving, found = _leaving(before, after), []
+    for other, hunks in others.copies(path, cut, writer):
         wanted = Counter(text for hunk in hunks for text in hunk.added)
         for original, at in _matches(leaving, others.lines(other), writer):
             if _is_foreign(original.added_by, writer) and wanted[fingerprint(original.text)] > 0:
@@ -66,10 +68,10 @@ class CopiedLines:
     def follow(self, draft: Draft) -> None:
         """Look for the lines of other writers that ``draft`` takes out."""
         writer, old, lines = draft.cause.writer, draft.reading.old, draft.owned.lines or ()
-        # The history has every line that an edit tool takes out as rewritten, and not as undone.
-        losers = [*(hunk.owners for hunk in draft.undone), *(line.added_by for line in lines if _is_rewritten(line))]
-        # The person's lines never go to an agent on such evidence, since undoing the agent would take them.
-        if old is None or not writer.agents or not any(_is_foreign(owners, writer) for owners in losers):
+        # Lines that an edit tool removes are recorded as rewritten, not as undone.
+        affected = [*(hunk.owners for hunk in draft.undone), *(line.added_by for line in lines if _is_rewritten(line))]
+        # The person keeps a copy. If it went to an agent by mistake, undoing that agent would delete it.
+        if old is None or not writer.agents or not any(_is_foreign(owners, writer) for owners in affected):
             return
         before = self._lines_of(draft.path, old) or []
         found = find(self._others, draft.path, before, draft.new.texts or (), writer)
@@ -84,9 +86,11 @@ class CopiedLines:
         for original, path, at in self._found:
             changed[path][at] = changed[path][at]._replace(added_by=original.added_by)
         for path, lines in changed.items():
-            state = self._others.recent[path]
-            ownership = Ownership.of(Owned(lines, state.ownership.whole))
-            self._store.put_file(self._worktree, path, replace(state, ownership=ownership))
+            state = self._store.file(self._worktree, path)
+            # If a part of the file was committed in this pass, the lines are outdated. The copier keeps them then.
+            if state and state.base == self._others.recent[path].base:
+                ownership = Ownership.of(Owned(lines, state.ownership.whole))
+                self._store.put_file(self._worktree, path, replace(state, ownership=ownership))
 
 
 def _is_foreign(owners: Writers, writer: Writer) -> bool:
@@ -115,7 +119,7 @@ def _matches(cut: Sequence[Line], lines: Sequence[Line], copier: Writer) -> Iter
         equal = line_matching.equal_pairs([*left.values()], [*right.values()])
         pairs = ((at_left[one], at_right[other]) for one, other in equal)
         blocks = [[*block] for _, block in groupby(pairs, lambda pair: pair[0] - pair[1])]
-        copied = [pair for block in blocks if _is_telling([cut[at].text for at, _ in block]) for pair in block]
+        copied = [pair for block in blocks if _is_long_enough([cut[at].text for at, _ in block]) for pair in block]
         if not copied:
             return
         for at, position in copied:
@@ -123,5 +127,5 @@ def _matches(cut: Sequence[Line], lines: Sequence[Line], copier: Writer) -> Iter
             yield cut[at], live[position]
 
 
-def _is_telling(texts: Sequence[bytes]) -> bool:
+def _is_long_enough(texts: Sequence[bytes]) -> bool:
     return sum(is_significant(text) and not _IMPORT.match(text) for text in texts) >= _MIN_COPIED_LINES

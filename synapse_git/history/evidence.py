@@ -42,7 +42,7 @@ class Evidence(IntEnum):
 class Earlier(IntEnum):
     """What a step has done to the file in an earlier change: nothing, written it, or written its own text there.
 
-    ``WROTE_OTHERS``: it searches for its files, and wrote its text to others so long ago that it has probably ended.
+    ``WROTE_OTHERS``: it searches for files, and has probably ended, since its last write to one was a while ago.
     """
 
     NOTHING = 0
@@ -189,9 +189,10 @@ class _Change:
             findings[index] = best if best.evidence is Evidence.QUOTE else None
         current = findings[telling[0]] if telling else None
         by_line = [current := findings.get(index, current) for index in range(len(lines))]
-        is_blank = [not line.strip() for line in hunk.new]
-        for index in reversed(range(len(lines) - 1)) if lines and is_blank[0] else ():
-            by_line[index] = by_line[index + is_blank[index]]
+        if hunk.new and not hunk.new[0].strip():
+            for index in reversed(range(len(lines) - 1)):
+                if not hunk.new[index].strip():
+                    by_line[index] = by_line[index + 1]
         return by_line
 
     def _unquoted(self, hunk: Hunk, at_work: Collection[Suspect] = ()) -> Finding:

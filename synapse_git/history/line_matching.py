@@ -137,7 +137,10 @@ def rewrapped(old: Sequence[bytes], new: Sequence[bytes]) -> dict[int, list[int]
 
 
 def merges(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[int, list[int]]]:
-    """The index of each new line whose words are just those of several old lines that begin alike, with theirs."""
+    """Each new line that merges several old ones: its index and theirs.
+
+    It has exactly their words, and all of them start with the same word.
+    """
     if len(old) * len(new) > _MAX_ALIGNED_PAIRS:
         return
     free = {index: words for index, line in enumerate(old) if (words := _FIRST_WORD.findall(line))}

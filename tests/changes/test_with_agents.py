@@ -28,6 +28,18 @@ def one(box, repo):
     return agent
 
 
+def test_the_reversal_of_a_turns_undo_is_told_although_earlier_lines_stayed(box, one):
+    one.event("UserPromptSubmit", prompt="More")
+    one.edit("long.txt", "line 5", "later")
+    told = box.done("synapse-git", "undo", "claude-1", "--last")
+    heard = one.run("true").told
+    assert "has undone" in heard and "are back" not in heard
+
+    box.done(*shlex.split(told.partition("Reverse it: ")[2]))
+
+    assert "your changes in long.txt are back" in one.run("true").told
+
+
 def test_an_undo_is_told_ends_claims_is_no_loss_and_can_be_reversed(box, repo, one):
     two = SimulatedAgent(box, repo, "s2")
     two.edit("src/b.py", "b", "two")

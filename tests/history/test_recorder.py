@@ -189,6 +189,15 @@ def test_a_copy_goes_to_the_owner_of_the_cut_original_unless_it_may_be_chance(he
     assert here.owners("b") == [owner]
 
 
+def test_a_cut_does_not_put_back_the_record_of_a_copy_that_is_partly_committed_meanwhile(here):
+    lines = "debug = True\\nlevel = 3\\nport = 80\\n"
+    here.by("ana", f"printf '{lines}' >>a")
+    here.by("ben", f"printf '{lines}last = 1\\n' >>b")
+    stage = "git update-index --cacheinfo 100644,$(head -n 4 b | git hash-object -w --stdin),b"
+    here.by("ben", f"git checkout -q a; {stage}; git commit -qm part")
+    assert here.owners("b") == ["ben"]
+
+
 def test_of_equal_lines_in_a_copy_the_one_in_the_same_surroundings_goes_to_its_owner(here):
     here.by("cy", "printf 'def one():\\n  run()\\n\\ndef two():\\n  stop()\\n' >a; git commit -qam two")
     here.by("ana", "printf '\\n  run()\\n' >>a")

@@ -189,7 +189,7 @@ class Hooks:
 
     def _follow_changes(self, here: Checkout, recorder: Recorder, changes: Sequence[Change]) -> None:
         discarded_work.end_claims(self._claim_ends, here, recorder, changes)
-        self._after_undo.follow_reversals(here, recorder, changes)
+        self._after_undo.follow_reversals(here, changes)
 
     def _answer_by_pipe(self, raw: bytes) -> str:
         if not raw.startswith(f"{hook_protocol.PROTOCOL}\0".encode()):

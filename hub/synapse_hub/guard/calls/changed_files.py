@@ -75,7 +75,7 @@ def _describe(recorder: Recorder, path: str, changes: Sequence[Entry]) -> str:
     ranges = list(_ranges(owned.lines or (), writers, earlier or b""))
     who = " and ".join(sorted({" or ".join(writer.agents) or "the user" for writer in writers}))
     if not ranges and owned.whole.isdisjoint(writers):
-        is_committed = state.base != changes[0].at_head  # during one long call of the agent
+        is_committed = state.base != changes[0].at_head
         return f"{texts.said(who)} changed {repo_paths.show(path)} (committed by now)" if is_committed else ""
     spans = [f"{first}-{last}" if last > first else str(first) for first, last in ranges]
     is_one_line = len(ranges) == 1 and ranges[0][0] == ranges[0][1]

@@ -88,7 +88,8 @@ class LineNotices:
             self._log(agent, owner, here, path)
             if by_edit and not self._notices.first(owner, f"{agent} built on {path}"):
                 continue
-            is_joined = any(line.removed_by for line in own)  # after a guess, the line is still its owner's
+            # A writer that is only a guess takes over no line, so the two can still commit separately.
+            is_joined = any(line.removed_by for line in own)
             together = "The changes of both of you in that file can only be committed together." if is_joined else ""
             to_owner = f"synapse-git: {agent} has rewritten uncommitted lines of yours in {shown}. "
             to_agent = f"synapse-git: done. This call rewrote uncommitted lines of {owner} in {shown}. "

@@ -23,7 +23,7 @@ _MAX_ENTRIES = 200
 _MAX_READERS = 1000
 # An agent hears of this many others by name.
 _MAX_NAMED = 3
-# A typical task has this many: two of code, a test and the changelog.
+# Maximum number of files named for each of them.
 _MAX_FILES = 4
 
 _OWN_LINES = """\

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.bounded import trim
 from synapse_git.changes.undo import Outcome, Request
-from synapse_git.history.recorder import Change, Recorder
+from synapse_git.history.recorder import Change
 from synapse_git.history.writers import YOU, names
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.changed_paths import in_tree
@@ -29,8 +29,8 @@ class AfterUndo:
         self._sessions = sessions
         self._work = work
         self._claim_ends = claim_ends
-        # The undos that agents were told of: the root of the checkout, the path and the agent.
-        self._told: dict[tuple[str, str, str], None] = {}
+        # Whom we told of an undo, by the checkout's root, the path, and the blob that the file had before the undo.
+        self._told: dict[tuple[str, str, str], str] = {}
 
     def follow(self, here: Checkout, request: Request, outcome: Outcome, began: float) -> None:
         """``began``: the Unix time before the undo. Raises: CheckoutError."""
@@ -44,16 +44,14 @@ class AfterUndo:
         ending = Ending(Occasion.UNDO, request.writer, began, in_tree(undone, here), [*writers], writers)
         self._claim_ends.end(here, ending)
 
-    def follow_reversals(self, here: Checkout, recorder: Recorder, changes: Sequence[Change]) -> None:
-        """Tell the agents whose undone changes `recover` has brought back. Raises: CheckoutError."""
+    def follow_reversals(self, here: Checkout, changes: Sequence[Change]) -> None:
+        """Tell the agents whose undone changes `recover` has brought back."""
         back = defaultdict[str, list[str]](list)
-        for change in (change for change in changes if change.entry.restored):
-            state = recorder.store.file(recorder.id, change.path)
-            for agent in names(state.ownership.owners) if state else ():
-                if (key := (here.root, change.path, agent)) in self._told:
-                    self._told.pop(key, None)
-                    if not change.entry.writer.may_be(agent):
-                        back[agent].append(change.path)
+        for change in changes:
+            key = here.root, change.path, change.entry.after.blob
+            agent = self._told.pop(key, "") if change.entry.restored else ""
+            if agent and not change.entry.writer.may_be(agent):
+                back[agent].append(change.path)
         for agent, paths in back.items():
             files = texts.few([*map(repo_paths.show, paths)], _MAX_NAMED_FILES)
             text = f"synapse-git: The undo was reversed: your changes in {files} are back."
@@ -62,7 +60,11 @@ class AfterUndo:
     def _tell(self, here: Checkout, request: Request, undone: list[str], turns: Sequence[int]) -> None:
         if request.actor == request.writer or not self._sessions.is_live(request.writer):
             return
-        self._told.update(dict.fromkeys((here.root, path, request.writer) for path in undone))
+        recorder = self._work.checkout(here).recorder
+        for path in undone:
+            for stored in recorder.store.latest_entries_of(recorder.id, path, limit=1):
+                if state := stored.entry.undone:
+                    self._told[here.root, path, state.copy.blob] = request.writer
         trim(self._told, _MAX_REMEMBERED)
         files = texts.few([*map(repo_paths.show, undone)], _MAX_NAMED_FILES)
         what = "your uncommitted changes"

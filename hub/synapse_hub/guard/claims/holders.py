@@ -43,7 +43,7 @@ def with_states(text: str, sessions: Sessions) -> str:
 
 
 def as_holder(text: str, state_env: Mapping[str, str], holder: str) -> str:
-    """The claims core knows no turns, and says of every holder that it is working on its files."""
+    """Reword "is working on" for an idle ``holder``. The claims core wrote that, and knows nothing of turns."""
     if not is_idle(state_env, holder):
         return text
     return re.sub(rf"(?<!\S)({re.escape(texts.said(holder))}) is working on ", r"\1 holds ", text)

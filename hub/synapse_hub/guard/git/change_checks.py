@@ -139,9 +139,8 @@ def _refused(
 ) -> Refused:
     """What the text of a refusal needs to know, to name a command that works."""
     here, env = change.here, hook.git_env()
-    shared = any(file.shared for file in staged.work.files if file.path in others)
     is_staged = os.path.basename(staged.index_file) == "index" and not staged.work.persons_index
-    mixed = [file.path for file in staged.work.files if is_staged and file.shared and PERSON not in file.owners]
+    mixed = [file for file in staged.work.files if file.path in others and file.shared]
     return Refused(
         operation,
         change.changed.paths,
@@ -154,8 +153,8 @@ def _refused(
         others=others,
         objection="" if isinstance(verdict, Allow) else verdict.text,
         giving_way=staged.giving_way,
-        mixed=[path for path in mixed if path in others],
-        nameable=isinstance(verdict, Ask) and not shared,
+        mixed=[file.path for file in mixed if is_staged and PERSON not in file.owners],
+        nameable=isinstance(verdict, Ask) and not mixed,
         new=set(git.output(here.root, "ls-files", "-z", "--others", "--exclude-standard").split("\0")),
         unstaged=set(git.output(here.root, "ls-files", "-z", "--modified").split("\0")),
         conflicted=changed_paths.conflicted(here.root) if others else (),
