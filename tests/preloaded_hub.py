@@ -126,7 +126,8 @@ def _warm_up() -> None:
     import msgspec
 
     from synapse_git.base import shared_mounts
-    from synapse_git.history import selection, sharing
+    from synapse_git.history import sharing
+    from synapse_git.history.storage import selection
     from synapse_hub.api.app import add_host_routes, make_app
 
     for module in _LOADED_LATE:

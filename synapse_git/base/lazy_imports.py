@@ -21,8 +21,12 @@ DEFERRED = (
     *("synapse_git.base.trusted_programs", "synapse_git.base.watchdog"),
     *("synapse_git.changes.index_lock", "synapse_git.changes.renames", "synapse_git.changes.turn_review"),
     *("synapse_git.changes.json_commas", "synapse_git.changes.separation", "synapse_git.changes.whereabouts"),
-    *("synapse_git.cli.common.path_display", "synapse_git.history.damage", "synapse_git.history.line_order"),
-    *("synapse_git.history.moved_repository", "synapse_git.history.turns"),
+    *(
+        "synapse_git.cli.common.path_display",
+        "synapse_git.history.storage.damage",
+        "synapse_git.history.lines.line_order",
+    ),
+    *("synapse_git.history.storage.moved_repository", "synapse_git.history.storage.turns"),
     *("synapse_git.repo.git_confinement", "synapse_git.repo.guard_settings", "synapse_git.repo.refs"),
     "synapse_git.repo.uncommitted",
 )

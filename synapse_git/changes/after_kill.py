@@ -7,8 +7,8 @@ import time
 from contextlib import closing
 
 from synapse_git.changes import index, index_lock
-from synapse_git.history.git_objects import GitObjects
-from synapse_git.history.working_tree import WorkingTree
+from synapse_git.history.recording.git_objects import GitObjects
+from synapse_git.history.recording.working_tree import WorkingTree
 from synapse_git.repo import checkout
 
 _COMMIT_POLL_S = 0.1

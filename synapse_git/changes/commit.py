@@ -21,11 +21,11 @@ from synapse_git.changes.index import Index
 from synapse_git.changes.scratch import scratch_directory
 from synapse_git.changes.work import Blob, FileWork, Work
 from synapse_git.changes.worktree_files import file_at
-from synapse_git.history import line_matching
-from synapse_git.history.git_objects import TreeEntry
-from synapse_git.history.reading import has_content
-from synapse_git.history.working_tree import WorkingTree
-from synapse_git.history.writers import PERSON, Chosen
+from synapse_git.history.lines import line_matching
+from synapse_git.history.lines.writers import PERSON, Chosen
+from synapse_git.history.recording.git_objects import TreeEntry
+from synapse_git.history.recording.reading import has_content
+from synapse_git.history.recording.working_tree import WorkingTree
 from synapse_git.repo import git, refs
 
 # What Git keeps in the git dir during each command. A rebase may pick or merge, so it comes first.

@@ -9,11 +9,11 @@ from typing import NamedTuple
 
 from synapse_git.changes import json_commas
 from synapse_git.changes.scratch import scratch_directory
-from synapse_git.history import line_matching
-from synapse_git.history.git_objects import TreeEntry
-from synapse_git.history.line_owners import Line
-from synapse_git.history.reading import has_content
-from synapse_git.history.working_tree import WorkingTree
+from synapse_git.history.lines import line_matching
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.recording.git_objects import TreeEntry
+from synapse_git.history.recording.reading import has_content
+from synapse_git.history.recording.working_tree import WorkingTree
 from synapse_git.repo import git
 
 

@@ -13,11 +13,11 @@ from itertools import accumulate
 from typing import NamedTuple
 
 from synapse_git.changes import json_commas
-from synapse_git.history import line_matching, line_order, line_owners, line_refactorings
-from synapse_git.history.line_matching import fingerprint, is_significant
-from synapse_git.history.line_owners import Line
-from synapse_git.history.line_refactorings import indentation
-from synapse_git.history.writers import NOBODY, Writers
+from synapse_git.history.lines import line_matching, line_order, line_owners, line_refactorings
+from synapse_git.history.lines.line_matching import fingerprint, is_significant
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.line_refactorings import indentation
+from synapse_git.history.lines.writers import NOBODY, Writers
 
 _CLOSING = re.compile(rb"\s*[)\]}]+[;,]?\s*")
 

@@ -18,9 +18,9 @@ import msgspec
 from synapse_git.base import files, hub_process
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.base.versioned_files import Format, NewerFormat
-from synapse_git.history.git_objects import GITLINK, GitObjects, TreeEntry
-from synapse_git.history.line_matching import is_significant
-from synapse_git.history.working_tree import WorkingTree
+from synapse_git.history.lines.line_matching import is_significant
+from synapse_git.history.recording.git_objects import GITLINK, GitObjects, TreeEntry
+from synapse_git.history.recording.working_tree import WorkingTree
 from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
 

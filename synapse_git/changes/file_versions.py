@@ -9,13 +9,13 @@ from typing import NamedTuple
 
 from synapse_git.changes import index
 from synapse_git.changes.work import Blob
-from synapse_git.history import line_matching, line_owners
-from synapse_git.history.git_objects import GITLINK, TreeEntry
-from synapse_git.history.line_owners import Line
-from synapse_git.history.records import Copy
-from synapse_git.history.store import Store, Stored
-from synapse_git.history.working_tree import WorkingTree, git_mode
-from synapse_git.history.writers import Writer
+from synapse_git.history.lines import line_matching, line_owners
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.writers import Writer
+from synapse_git.history.recording.git_objects import GITLINK, TreeEntry
+from synapse_git.history.recording.working_tree import WorkingTree, git_mode
+from synapse_git.history.storage.records import Copy
+from synapse_git.history.storage.store import Store, Stored
 from synapse_git.repo import refs
 
 MISSING = Blob(0, b"")

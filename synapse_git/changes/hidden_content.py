@@ -6,7 +6,7 @@ from collections.abc import Collection
 
 from synapse_git.base.files import open_file
 from synapse_git.changes import filters, index, worktree_files
-from synapse_git.history.working_tree import WorkingTree
+from synapse_git.history.recording.working_tree import WorkingTree
 
 
 def among(tree: WorkingTree, paths: Collection[str]) -> set[str]:

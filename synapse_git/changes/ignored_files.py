@@ -12,8 +12,8 @@ import msgspec
 from synapse_git.changes.undo_steps import Left, Step, load
 from synapse_git.changes.undo_turns import ChosenTurns
 from synapse_git.changes.work import Work, matches
-from synapse_git.history.records import Entry
-from synapse_git.history.store import Stored
+from synapse_git.history.storage.records import Entry
+from synapse_git.history.storage.store import Stored
 
 
 class Updated(msgspec.Struct, frozen=True):

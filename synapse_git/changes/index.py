@@ -14,9 +14,9 @@ from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES, PRIVATE_INDEX
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes import index_lock, scratch
 from synapse_git.changes.scratch import process_token, scratch_directory
-from synapse_git.history.blobs import blob_id
-from synapse_git.history.git_objects import TreeEntry
-from synapse_git.history.working_tree import WorkingTree
+from synapse_git.history.recording.git_objects import TreeEntry
+from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.storage.blobs import blob_id
 from synapse_git.repo import git, refs, uncommitted
 
 # Filters may have large files to convert.

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from synapse_git.history import line_matching
+from synapse_git.history.lines import line_matching
 
 _LF, _CRLF = b"\n", b"\r\n"
 

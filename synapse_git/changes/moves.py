@@ -6,9 +6,9 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from synapse_git.changes import dependencies, separation
 from synapse_git.changes.work import FileWork
-from synapse_git.history.line_matching import fingerprint, is_significant
-from synapse_git.history.line_order import overlap
-from synapse_git.history.writers import NOBODY, Chosen, Writers
+from synapse_git.history.lines.line_matching import fingerprint, is_significant
+from synapse_git.history.lines.line_order import overlap
+from synapse_git.history.lines.writers import NOBODY, Chosen, Writers
 
 
 def joined_files(files: Sequence[FileWork], chosen: Chosen, wanted: Collection[str] = ()) -> dict[str, Writers]:

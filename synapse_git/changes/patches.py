@@ -16,9 +16,9 @@ from synapse_git.changes import index
 from synapse_git.changes.pack import Pack
 from synapse_git.changes.scratch import scratch_directory
 from synapse_git.changes.work import Blob, FileWork, Work
-from synapse_git.history.git_objects import GITLINK, TreeEntry
-from synapse_git.history.working_tree import WorkingTree
-from synapse_git.history.writers import Chosen
+from synapse_git.history.lines.writers import Chosen
+from synapse_git.history.recording.git_objects import GITLINK, TreeEntry
+from synapse_git.history.recording.working_tree import WorkingTree
 from synapse_git.repo import checkout, git, refs
 
 TO_APPLY = ("--patch", "--binary")

@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from itertools import groupby
 
-from synapse_git.history import line_owners
-from synapse_git.history.line_matching import is_significant
-from synapse_git.history.line_owners import Line, Undone
-from synapse_git.history.writers import Writers
+from synapse_git.history.lines import line_owners
+from synapse_git.history.lines.line_matching import is_significant
+from synapse_git.history.lines.line_owners import Line, Undone
+from synapse_git.history.lines.writers import Writers
 
 
 def kept_share(lines: Iterable[Line], head: Sequence[bytes], movers: Writers) -> float:

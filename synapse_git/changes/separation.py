@@ -7,10 +7,10 @@ from itertools import compress, groupby
 from typing import NamedTuple
 
 from synapse_git.changes import dependencies, json_commas
-from synapse_git.history import line_matching, line_owners, line_refactorings
-from synapse_git.history.line_matching import Hunk, is_significant, without_end
-from synapse_git.history.line_owners import Line
-from synapse_git.history.writers import NOBODY, Chosen, Writers
+from synapse_git.history.lines import line_matching, line_owners, line_refactorings
+from synapse_git.history.lines.line_matching import Hunk, is_significant, without_end
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.writers import NOBODY, Chosen, Writers
 
 
 class Place(NamedTuple):

@@ -5,10 +5,10 @@ from __future__ import annotations
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes import worktree_files
 from synapse_git.changes.work import FileWork, Work
-from synapse_git.history import line_matching
-from synapse_git.history.git_objects import GITLINK, TreeEntry
-from synapse_git.history.reading import has_content
-from synapse_git.history.writers import Writer
+from synapse_git.history.lines import line_matching
+from synapse_git.history.lines.writers import Writer
+from synapse_git.history.recording.git_objects import GITLINK, TreeEntry
+from synapse_git.history.recording.reading import has_content
 
 
 def writers_of(work: Work, path: str, staged: TreeEntry) -> set[Writer]:

@@ -17,13 +17,14 @@ from synapse_git.changes import file_versions, filters, patches, separation
 from synapse_git.changes.file_versions import MISSING, Change, FileVersions, Write
 from synapse_git.changes.patches import FileStat, Sides
 from synapse_git.changes.work import Blob, is_called
-from synapse_git.history import line_owners, thinning, turns
-from synapse_git.history.git_objects import GitObjects
-from synapse_git.history.records import Entry
-from synapse_git.history.store import Store, Stored
-from synapse_git.history.turns import Turn
-from synapse_git.history.working_tree import WorkingTree
-from synapse_git.history.writers import PERSON, Writer
+from synapse_git.history.lines import line_owners
+from synapse_git.history.lines.writers import PERSON, Writer
+from synapse_git.history.recording.git_objects import GitObjects
+from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.storage import thinning, turns
+from synapse_git.history.storage.records import Entry
+from synapse_git.history.storage.store import Store, Stored
+from synapse_git.history.storage.turns import Turn
 from synapse_git.repo import checkout
 
 Wanted = Callable[[str, str], bool]

@@ -29,15 +29,18 @@ from synapse_git.changes.undo_steps import Left, Plan, Step
 from synapse_git.changes.undo_turns import ChosenTurns
 from synapse_git.changes.unstaging import Unstaging
 from synapse_git.changes.work import Blob, FileWork, Work, by, names_of
-from synapse_git.history import line_owners, relabel, replacing, safe_copies
-from synapse_git.history.file_owners import Ownership
-from synapse_git.history.git_objects import GITLINK, TreeEntry
-from synapse_git.history.reading import Reading, has_content
-from synapse_git.history.recorder import CauseOf, Recorder
-from synapse_git.history.records import Copy, Entry, FileState, Stamp
-from synapse_git.history.replacing import Changed, Replacer, Snapshot
-from synapse_git.history.working_tree import git_mode
-from synapse_git.history.writers import PERSON, YOU, Cause, Writer
+from synapse_git.history.lines import line_owners
+from synapse_git.history.lines.writers import PERSON, YOU, Cause, Writer
+from synapse_git.history.recording import relabel
+from synapse_git.history.recording.git_objects import GITLINK, TreeEntry
+from synapse_git.history.recording.reading import Reading, has_content
+from synapse_git.history.recording.recorder import CauseOf, Recorder
+from synapse_git.history.recording.working_tree import git_mode
+from synapse_git.history.recovery import backups
+from synapse_git.history.storage import replacing
+from synapse_git.history.storage.file_owners import Ownership
+from synapse_git.history.storage.records import Copy, Entry, FileState, Stamp
+from synapse_git.history.storage.replacing import Changed, Replacer, Snapshot
 from synapse_git.repo import refs
 
 _LOCK_PATIENCE_S = 3.0
@@ -220,7 +223,7 @@ def _repair_copies(work: Work, request: Request) -> None:
         if state.pending or state.copy.mode == GITLINK or all(map(blobs.is_intact, wanted)):
             continue
         with suppress(OSError):  # `_prepare` then leaves the file
-            safe_copies.keep(blobs, full, replacing.snapshot(full))
+            backups.keep(blobs, full, replacing.snapshot(full))
             if state.stored and (content := blobs.get(state.copy.blob)):
                 blobs.put(work.tree.as_stored({file.path: content}).get(file.path, content))
 
@@ -323,7 +326,7 @@ def _copy(work: Work, step: Step) -> tuple[Snapshot, Copy]:
     if not work.is_as_recorded(step.path, state) or (_is_kept(copy) and copy.blob != standing.blob):
         raise Changed
     if copy.mode and _is_kept(copy):
-        safe_copies.keep(work.store.blobs, full, standing)
+        backups.keep(work.store.blobs, full, standing)
     return standing, copy
 
 

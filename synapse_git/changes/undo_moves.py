@@ -14,9 +14,9 @@ from synapse_git.changes import dependencies
 from synapse_git.changes.moves import code_in
 from synapse_git.changes.undo_steps import Left, Plan, Step
 from synapse_git.changes.work import Work
-from synapse_git.history import line_matching, line_owners
-from synapse_git.history.line_owners import Line
-from synapse_git.history.writers import Chosen
+from synapse_git.history.lines import line_matching, line_owners
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.writers import Chosen
 
 # Fewer equal lines in two places may be chance.
 _MIN_MOVED_LINES = 3

@@ -10,13 +10,13 @@ from msgspec.structs import replace
 
 from synapse_git.changes import cross_check, filters, hidden_content, renames, separation
 from synapse_git.changes.work import Blob, FileWork, Work, by, is_called, names_of
-from synapse_git.history import line_owners
-from synapse_git.history.file_owners import Owned
-from synapse_git.history.git_objects import GITLINK
-from synapse_git.history.line_owners import Line
-from synapse_git.history.records import Copy, Entry, FileState
-from synapse_git.history.working_tree import git_mode
-from synapse_git.history.writers import NOBODY, Writer, Writers
+from synapse_git.history.lines import line_owners
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.writers import NOBODY, Writer, Writers
+from synapse_git.history.recording.git_objects import GITLINK
+from synapse_git.history.recording.working_tree import git_mode
+from synapse_git.history.storage.file_owners import Owned
+from synapse_git.history.storage.records import Copy, Entry, FileState
 
 Strip = Callable[[Writers], Writers]
 Why = Literal[

@@ -18,12 +18,13 @@ from synapse_git.changes.undo_steps import (
     unverified,
 )
 from synapse_git.changes.work import Blob, Work, is_called, matches, names_of
-from synapse_git.history import line_matching, line_owners, turns
-from synapse_git.history.line_matching import fingerprint
-from synapse_git.history.line_owners import Line
-from synapse_git.history.store import Store, Stored
-from synapse_git.history.turns import Turn
-from synapse_git.history.writers import NOBODY, PERSON, Writer, Writers
+from synapse_git.history.lines import line_matching, line_owners
+from synapse_git.history.lines.line_matching import fingerprint
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.writers import NOBODY, PERSON, Writer, Writers
+from synapse_git.history.storage import turns
+from synapse_git.history.storage.store import Store, Stored
+from synapse_git.history.storage.turns import Turn
 from synapse_git.repo import refs
 
 # An undo in a replay. It has no agents, so it counts as the person's.

@@ -10,11 +10,12 @@ from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes import index, separation, staged_versions, worktree_files
 from synapse_git.changes.undo_steps import Step, Strip
 from synapse_git.changes.work import Blob, FileWork, Work
-from synapse_git.history import line_matching, safe_copies
-from synapse_git.history.git_objects import TreeEntry
-from synapse_git.history.line_owners import Line
-from synapse_git.history.reading import has_content
-from synapse_git.history.writers import Writer, Writers
+from synapse_git.history.lines import line_matching
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.writers import Writer, Writers
+from synapse_git.history.recording.git_objects import TreeEntry
+from synapse_git.history.recording.reading import has_content
+from synapse_git.history.recovery import backups
 from synapse_git.repo import uncommitted
 
 
@@ -108,7 +109,7 @@ class Unstaging:
             form = worktree_files.checked_out(self._work.tree, {step.path: Blob(entry.mode, content)})[step.path]
             mode = file.state.copy.mode if file.mode == entry.mode else entry.mode
             store, worktree = self._work.store, self._work.worktree
-            at = safe_copies.keep_staged(store, worktree, step.path, mode, form.content or b"", self._actor)
+            at = backups.keep_staged(store, worktree, step.path, mode, form.content or b"", self._actor)
             self.kept_at[step.path] = at
         return rest
 

@@ -9,9 +9,9 @@ from typing import NamedTuple
 
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes import turn_review
-from synapse_git.history import turns
-from synapse_git.history.store import FileSet, Store
-from synapse_git.history.writers import Chosen
+from synapse_git.history.lines.writers import Chosen
+from synapse_git.history.storage import turns
+from synapse_git.history.storage.store import FileSet, Store
 from synapse_git.repo import checkout
 
 

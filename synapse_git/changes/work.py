@@ -16,18 +16,18 @@ from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes import filters, json_commas, renames, separation
-from synapse_git.history import line_matching, line_owners
-from synapse_git.history.file_owners import EXISTS, Owned, Ownership, Run
-from synapse_git.history.git_objects import GITLINK, TreeEntry
-from synapse_git.history.line_owners import Line
-from synapse_git.history.records import FileState
-from synapse_git.history.store import FileSet, Store
-from synapse_git.history.working_tree import WorkingTree, git_mode
-from synapse_git.history.writers import NOBODY, YOU, Chosen, Writer, Writers, sessions_of
+from synapse_git.history.lines import line_matching, line_owners
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.writers import NOBODY, YOU, Chosen, Writer, Writers, sessions_of
+from synapse_git.history.recording.git_objects import GITLINK, TreeEntry
+from synapse_git.history.recording.working_tree import WorkingTree, git_mode
+from synapse_git.history.storage.file_owners import EXISTS, Owned, Ownership, Run
+from synapse_git.history.storage.records import FileState
+from synapse_git.history.storage.store import FileSet, Store
 from synapse_git.repo import git
 
 if TYPE_CHECKING:
-    from synapse_git.history.recorder import Recorder
+    from synapse_git.history.recording.recorder import Recorder
 
 GIT = "git"
 """The name for the untouched result of a merge, pick or rebase in progress."""

@@ -10,11 +10,11 @@ from typing import Any, NamedTuple
 from synapse_git.base import repo_paths
 from synapse_git.changes import patches
 from synapse_git.changes.work import FileWork, Origin, Work, by, names_of
-from synapse_git.history.git_objects import GitObjects
-from synapse_git.history.line_owners import Line
-from synapse_git.history.store import Store
-from synapse_git.history.working_tree import WorkingTree
-from synapse_git.history.writers import Chosen
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.writers import Chosen
+from synapse_git.history.recording.git_objects import GitObjects
+from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.storage.store import Store
 from synapse_git.repo import checkout
 
 _MAX_COMPARISONS = 200

@@ -14,10 +14,10 @@ from synapse_git.changes import index, line_ends
 from synapse_git.changes.index import file_at
 from synapse_git.changes.scratch import scratch_directory
 from synapse_git.changes.work import EXECUTABLE, Blob
-from synapse_git.history.git_objects import GITLINK, TreeEntry
-from synapse_git.history.records import Copy
-from synapse_git.history.replacing import NewFile, Replacer, Snapshot
-from synapse_git.history.working_tree import WorkingTree, git_mode
+from synapse_git.history.recording.git_objects import GITLINK, TreeEntry
+from synapse_git.history.recording.working_tree import WorkingTree, git_mode
+from synapse_git.history.storage.records import Copy
+from synapse_git.history.storage.replacing import NewFile, Replacer, Snapshot
 from synapse_git.repo import git
 
 __all__ = ["checked_out", "delete", "file_at", "write"]

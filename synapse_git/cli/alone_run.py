@@ -16,7 +16,7 @@ from synapse_git.changes.work import Work, by, names_of
 from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.own_writer import own_writer
-from synapse_git.history.writers import YOU
+from synapse_git.history.lines.writers import YOU
 from synapse_git.isolation import launch, places, private_copy, running
 from synapse_git.isolation.private_copy import Layer, PrivateCopy
 from synapse_git.repo import git

@@ -19,8 +19,8 @@ from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.command import command, complete_files
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.own_writer import own_writer, writers_option
-from synapse_git.history import line_owners
-from synapse_git.history.writers import NOBODY, YOU, Chosen, Writers
+from synapse_git.history.lines import line_owners
+from synapse_git.history.lines.writers import NOBODY, YOU, Chosen, Writers
 from synapse_git.repo import refs
 
 _LOCK_PATIENCE_S = 15.0

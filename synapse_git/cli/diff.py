@@ -15,7 +15,7 @@ from synapse_git.changes.work import Counts, FileWork, Work, by, names_of
 from synapse_git.cli.common import output, pager, turn_access, work_access
 from synapse_git.cli.common.command import complete_files, text
 from synapse_git.cli.common.context import Context
-from synapse_git.history.writers import NOBODY
+from synapse_git.history.lines.writers import NOBODY
 
 
 @click.command(cls=work_access.WriterCommand)

@@ -11,8 +11,8 @@ from synapse_git.changes import patches, whereabouts
 from synapse_git.changes.work import Work
 from synapse_git.cli.common import output, pager, work_access
 from synapse_git.cli.common.context import Context
-from synapse_git.history import turns
-from synapse_git.history.writers import YOU
+from synapse_git.history.lines.writers import YOU
+from synapse_git.history.storage import turns
 from synapse_git.landing import branch_review
 from synapse_git.landing.branch_review import Comparison
 

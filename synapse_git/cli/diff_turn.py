@@ -13,7 +13,7 @@ from synapse_git.changes.turn_review import TurnReview, TurnSummary
 from synapse_git.changes.work import Work
 from synapse_git.cli.common import output, pager, turn_access, work_access
 from synapse_git.cli.common.context import Context
-from synapse_git.history import turns
+from synapse_git.history.storage import turns
 from synapse_git.repo import guard_settings
 
 

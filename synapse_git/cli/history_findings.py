@@ -9,8 +9,8 @@ from contextlib import closing
 from synapse_git.base import texts
 from synapse_git.base.constants import HISTORY_MAX_TOTAL_BYTES
 from synapse_git.cli.finding import Finding
-from synapse_git.history import damage, disk_use, location
-from synapse_git.history.store import HistoryDamaged, HistoryError, Store
+from synapse_git.history.storage import damage, disk_use, location
+from synapse_git.history.storage.store import HistoryDamaged, HistoryError, Store
 from synapse_git.repo.checkout import Checkout
 
 

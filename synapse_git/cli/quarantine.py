@@ -16,8 +16,8 @@ from synapse_git.cli.common import output
 from synapse_git.cli.common.command import Group, text
 from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
-from synapse_git.history import quarantine as store
-from synapse_git.history.quarantine import Entry
+from synapse_git.history.storage import quarantine as store
+from synapse_git.history.storage.quarantine import Entry
 
 quarantine = Group("quarantine", "Files that an earlier release set aside. `recover` shows them too.", hidden=True)
 

@@ -18,11 +18,11 @@ from synapse_git.cli.common import output, patterns
 from synapse_git.cli.common.command import command
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.history_access import Opened, OpenHistories, current_directory, history_at
-from synapse_git.history import activity, old_copies, periods, selection, upkeep
-from synapse_git.history.git_objects import GITLINK
-from synapse_git.history.recover import Archive, Outcome, Recovered
-from synapse_git.history.store import FileSet
-from synapse_git.history.versions import Version
+from synapse_git.history.recording.git_objects import GITLINK
+from synapse_git.history.recovery.recover import Archive, Outcome, Recovered
+from synapse_git.history.storage import activity, legacy_versions, periods, selection, upkeep
+from synapse_git.history.storage.store import FileSet
+from synapse_git.history.storage.versions import Version
 
 _TIMES = ("%H:%M", "%H:%M:%S", "%Y-%m-%dT%H:%M:%S", "%Y-%m-%d %H:%M:%S", "%Y-%m-%d %H:%M", "%Y-%m-%d")
 _SHOWN = 30
@@ -257,7 +257,7 @@ def _forget(context: Context, paths: Sequence[str]) -> None:
 
 
 def _earlier_copies_note(common_dir: str) -> str:
-    copies = old_copies.folder(common_dir)
+    copies = legacy_versions.folder(common_dir)
     folders = filter(os.path.isdir, (copies, f"{os.path.dirname(copies)}/quarantine"))
     return f"An earlier release has kept copies too. Erase all of those: rm -rf {' '.join(map(texts.shell, folders))}"
 

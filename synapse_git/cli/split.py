@@ -18,7 +18,7 @@ from synapse_git.cli.common import output, work_access, worktree_setup
 from synapse_git.cli.common.command import command, text
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.own_writer import own_writer
-from synapse_git.history import replacing
+from synapse_git.history.storage import replacing
 from synapse_git.isolation import ignored_files, leads_back, moving, pnpm, poetry
 from synapse_git.isolation.moving import Obstacle
 from synapse_git.isolation.new_worktree import NewWorktree

@@ -15,7 +15,7 @@ from synapse_git.cli.common import output
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.status_worktrees import Worktree
 from synapse_git.client import hub_client
-from synapse_git.history import location
+from synapse_git.history.storage import location
 from synapse_git.repo import uncommitted
 from synapse_git.views import side_by_side, worktree_rows
 
@@ -95,8 +95,8 @@ def _from_history(context: Context, folder: str, worktrees: Sequence[Worktree]) 
     """Empty if the history is behind, and has no agent's work that would be worth catching up for."""
     # These take long to import, and a repository without a history does not need them.
     from synapse_git.changes import work_summary
-    from synapse_git.history import upkeep
-    from synapse_git.history.store import Store
+    from synapse_git.history.storage import upkeep
+    from synapse_git.history.storage.store import Store
 
     def count(root: str) -> Lines | None:
         if not os.path.lexists(f"{root}/.git"):
@@ -112,7 +112,7 @@ def _from_history(context: Context, folder: str, worktrees: Sequence[Worktree]) 
         if not _is_recorded(context, worktrees) and not is_occupied:
             if not any(writer.agents for writer in upkeep.owners(store)):
                 return {}
-            from synapse_git.history.recover import Archive
+            from synapse_git.history.recovery.recover import Archive
 
             Archive(store, worktrees[0].repository).catch_up()
         return side_by_side.read_each([worktree.root for worktree in worktrees], count)

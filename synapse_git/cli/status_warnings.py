@@ -11,7 +11,7 @@ from typing import NamedTuple
 from synapse_git.agents import agent_tasks, pending_calls, running_calls, unchecked_calls
 from synapse_git.base import repo_paths, texts
 from synapse_git.cli.common.context import Context
-from synapse_git.history import location
+from synapse_git.history.storage import location
 from synapse_git.landing import state as landing_state
 from synapse_git.repo import checkout, guard_settings
 from synapse_git.repo.checkout import Checkout
@@ -49,8 +49,9 @@ def _of_history(here: Checkout, env: Mapping[str, str], reader: Reader) -> Warni
     folder = location.folder(env, here.outer.common_dir)
     if not location.exists(folder):
         return Warnings([])
-    from synapse_git.history import damage, losses, upkeep
-    from synapse_git.history.store import FileSet, HistoryError, Store
+    from synapse_git.history.recovery import losses
+    from synapse_git.history.storage import damage, upkeep
+    from synapse_git.history.storage.store import FileSet, HistoryError, Store
 
     try:
         with closing(Store(folder)) as store:

@@ -14,9 +14,9 @@ from synapse_git.changes.turn_review import TurnReview, TurnSummary
 from synapse_git.cli.common import output, turn_access, work_access
 from synapse_git.cli.common.command import command, text
 from synapse_git.cli.common.context import Context
-from synapse_git.history import activity
-from synapse_git.history import turns as records
-from synapse_git.history.writers import YOU
+from synapse_git.history.lines.writers import YOU
+from synapse_git.history.storage import activity
+from synapse_git.history.storage import turns as records
 from synapse_git.repo import guard_settings
 
 _LISTED = 20

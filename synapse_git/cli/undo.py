@@ -19,7 +19,7 @@ from synapse_git.cli import undo_report
 from synapse_git.cli.common import output, pager, turn_access, work_access
 from synapse_git.cli.common.command import complete_files, text
 from synapse_git.cli.common.context import Context
-from synapse_git.history import replacing
+from synapse_git.history.storage import replacing
 
 _PATIENCE_S = 600.0
 _CLEAN_UP_PATIENCE_S = 10.0

@@ -10,7 +10,7 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.changes.work import Work
 from synapse_git.cli.common import turn_access, work_access
 from synapse_git.cli.common.context import Context
-from synapse_git.history.writers import YOU
+from synapse_git.history.lines.writers import YOU
 
 Row = Mapping[str, Any]
 """One file or place in the hub's answer."""

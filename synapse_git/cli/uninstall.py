@@ -17,7 +17,7 @@ from synapse_git.cli.common.command import command
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.install import in_submodules_too, places
 from synapse_git.client import hub_client
-from synapse_git.history import location
+from synapse_git.history.storage import location
 from synapse_git.isolation import places as private_copies
 from synapse_git.landing import state as landing_state
 from synapse_git.repo import checkout, checkout_ids, setup_scope

@@ -10,10 +10,10 @@ from urllib.parse import quote
 from synapse_git.base.errors import CheckoutError, HubUnreachable, Refused
 from synapse_git.client import hub_client
 from synapse_git.client.caller import Caller
-from synapse_git.history import location, moved_repository, old_copies, quarantine
-from synapse_git.history.recover import Archive
-from synapse_git.history.sandbox_check import check_not_hidden
-from synapse_git.history.store import Store
+from synapse_git.history.recovery.recover import Archive
+from synapse_git.history.storage import legacy_versions, location, moved_repository, quarantine
+from synapse_git.history.storage.sandbox_check import check_not_hidden
+from synapse_git.history.storage.store import Store
 from synapse_git.repo import checkout, checkout_ids
 from synapse_git.repo.checkout import Checkout
 
@@ -24,7 +24,7 @@ def open_store(env: Mapping[str, str], here: Checkout) -> Store | None:
     if here.outer.installed():
         check_not_hidden(env, common_dir)
     kept = here.outer.installed() or location.exists(location.folder(env, common_dir))
-    if kept or os.path.isdir(old_copies.folder(here.common_dir)) or quarantine.with_content(here.common_dir):
+    if kept or os.path.isdir(legacy_versions.folder(here.common_dir)) or quarantine.with_content(here.common_dir):
         return moved_repository.open_store(env, common_dir, checkout_ids.lookup(common_dir, "repository"))
     return None
 

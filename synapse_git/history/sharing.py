@@ -8,7 +8,7 @@ from enum import IntEnum
 from functools import cache
 from typing import NamedTuple
 
-from synapse_git.history.selection import Patterns
+from synapse_git.history.storage.selection import Patterns
 from synapse_git.repo import git, guard_settings
 from synapse_git.repo.checkout import Checkout
 

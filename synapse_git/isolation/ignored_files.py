@@ -9,8 +9,8 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from synapse_git.base import files, repo_paths
-from synapse_git.history import selection
-from synapse_git.history.selection import Patterns, Selection
+from synapse_git.history.storage import selection
+from synapse_git.history.storage.selection import Patterns, Selection
 from synapse_git.isolation import poetry, virtualenvs
 from synapse_git.repo import git
 

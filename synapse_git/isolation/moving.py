@@ -16,12 +16,13 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.changes import commit, index, separation, undo, undo_steps, worktree_files
 from synapse_git.changes.commit import Part
 from synapse_git.changes.work import Blob, FileWork, Work, by, names_of
-from synapse_git.history import relabel, replacing
-from synapse_git.history.blobs import blob_id
-from synapse_git.history.recorder import CauseOf, Recorder
-from synapse_git.history.replacing import Replacer, Snapshot
-from synapse_git.history.working_tree import git_mode
-from synapse_git.history.writers import PERSON, YOU, Cause, Writer
+from synapse_git.history.lines.writers import PERSON, YOU, Cause, Writer
+from synapse_git.history.recording import relabel
+from synapse_git.history.recording.recorder import CauseOf, Recorder
+from synapse_git.history.recording.working_tree import git_mode
+from synapse_git.history.storage import replacing
+from synapse_git.history.storage.blobs import blob_id
+from synapse_git.history.storage.replacing import Replacer, Snapshot
 from synapse_git.isolation import mirror, own_changes
 from synapse_git.repo import refs
 

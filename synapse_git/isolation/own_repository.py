@@ -9,7 +9,7 @@ import os
 from contextlib import suppress
 
 from synapse_git.changes import index
-from synapse_git.history.working_tree import WorkingTree
+from synapse_git.history.recording.working_tree import WorkingTree
 from synapse_git.isolation import mirror
 from synapse_git.repo import git, refs
 from synapse_git.repo.guard_settings import SETUP_EXCLUDE

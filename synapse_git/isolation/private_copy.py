@@ -16,9 +16,9 @@ from synapse_git.base.read_access import ReadAccess
 from synapse_git.changes import commit, index
 from synapse_git.changes.commit import Part
 from synapse_git.changes.work import Work, by
-from synapse_git.history.git_objects import GITLINK, GitObjects
-from synapse_git.history.working_tree import WorkingTree
-from synapse_git.history.writers import Chosen
+from synapse_git.history.lines.writers import Chosen
+from synapse_git.history.recording.git_objects import GITLINK, GitObjects
+from synapse_git.history.recording.working_tree import WorkingTree
 from synapse_git.isolation import ignored_files, mirror, own_changes, places, pnpm, relocation
 from synapse_git.isolation.copied_tree import CopiedTree
 from synapse_git.isolation.environment import Carrier

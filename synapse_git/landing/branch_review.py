@@ -12,9 +12,9 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.changes import index, patches, whereabouts
 from synapse_git.changes.whereabouts import LastPlace
 from synapse_git.changes.work import Work, by
-from synapse_git.history.git_objects import GitObjects, TreeEntry
-from synapse_git.history.store import Store
-from synapse_git.history.working_tree import WorkingTree
+from synapse_git.history.recording.git_objects import GitObjects, TreeEntry
+from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.storage.store import Store
 from synapse_git.landing import branches
 from synapse_git.landing.branches import Branch
 from synapse_git.repo import checkout, git, refs

@@ -42,8 +42,9 @@ def with_owners(invocation: Invocation, root: str, paths: Sequence[str]) -> str:
 def _owners(invocation: Invocation, root: str, paths: Sequence[str]) -> Iterator[tuple[str, Sequence[str]]]:
     """Each path with the agents that changed it, '' for the person. Raises: SynapseError."""
     # Slow to load, and only needed when a branch cannot land.
-    from synapse_git.history import opening, writers
-    from synapse_git.history.recover import Archive
+    from synapse_git.history import opening
+    from synapse_git.history.lines import writers
+    from synapse_git.history.recovery.recover import Archive
 
     root = os.path.realpath(root)
     there = checkout.find(root, invocation.caller.env)

@@ -11,7 +11,7 @@ from contextlib import suppress
 import psutil
 
 from synapse_git.base import files, process_table, processes, repo_paths, texts
-from synapse_git.history import selection
+from synapse_git.history.storage import selection
 from synapse_git.landing import branches, uncommitted_files
 from synapse_git.landing.branches import Branch
 from synapse_git.landing.steps import Steps

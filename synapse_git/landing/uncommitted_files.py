@@ -31,7 +31,7 @@ def work(root: str, leftovers: Mapping[str, int]) -> list[str]:
     """Changed and untracked files, except compiled ones, and ``leftovers`` of tests that nobody has changed since."""
 
     def is_work(path: str) -> bool:
-        from synapse_git.history import selection  # most worktrees have no untracked file
+        from synapse_git.history.storage import selection  # most worktrees have no untracked file
 
         return not selection.is_compiled(path) and leftovers.get(path) != _written(root, path)
 

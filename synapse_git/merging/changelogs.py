@@ -6,7 +6,7 @@ import re
 from collections.abc import Sequence
 from itertools import takewhile
 
-from synapse_git.history import line_matching
+from synapse_git.history.lines import line_matching
 from synapse_git.merging import hunks
 from synapse_git.merging.hunks import Hunk
 

@@ -10,9 +10,9 @@ from functools import lru_cache
 from typing import NamedTuple
 
 from synapse_git.base import files, texts
-from synapse_git.history import activity, location, turns
-from synapse_git.history.activity import Action
-from synapse_git.history.store import Store
+from synapse_git.history.storage import activity, location, turns
+from synapse_git.history.storage.activity import Action
+from synapse_git.history.storage.store import Store
 from synapse_git.landing import results
 from synapse_git.repo import git
 from synapse_git.views.reader import Reader

@@ -9,7 +9,7 @@ import time
 import pytest
 
 from synapse_git.base.read_access import ReadAccess
-from synapse_git.history import location
+from synapse_git.history.storage import location
 from tests.hooks.git.test_sandbox import _sandbox, needs_namespaces
 
 SECRET = "made-up-secret"

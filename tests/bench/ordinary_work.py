@@ -16,9 +16,9 @@ from contextlib import closing
 from difflib import SequenceMatcher
 from pathlib import Path
 
-from synapse_git.history import location
-from synapse_git.history.store import Store
-from synapse_git.history.writers import names
+from synapse_git.history.lines.writers import names
+from synapse_git.history.storage import location
+from synapse_git.history.storage.store import Store
 from tests.box import Box
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import InstalledHooks

@@ -5,11 +5,11 @@ import time
 from contextlib import closing, contextmanager
 
 from synapse_git.changes import undo
-from synapse_git.history import moved_repository, turns
-from synapse_git.history.git_objects import GitObjects
-from synapse_git.history.recorder import Recorder
-from synapse_git.history.working_tree import WorkingTree
-from synapse_git.history.writers import PERSON, YOU, Cause, Writer
+from synapse_git.history.lines.writers import PERSON, YOU, Cause, Writer
+from synapse_git.history.recording.git_objects import GitObjects
+from synapse_git.history.recording.recorder import Recorder
+from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.storage import moved_repository, turns
 from tests.box import called
 
 

@@ -4,9 +4,9 @@ import pytest
 from msgspec.structs import replace
 
 from synapse_git.changes import cross_check
-from synapse_git.history.file_owners import Run
-from synapse_git.history.line_owners import Line
-from synapse_git.history.writers import PERSON, Writer
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.writers import PERSON, Writer
+from synapse_git.history.storage.file_owners import Run
 from tests.changes.recorded import Recorded, numbered
 
 ANA, YOU = frozenset({Writer(("ana",))}), frozenset({PERSON})

@@ -10,8 +10,8 @@ import pytest
 
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes import index
-from synapse_git.history.git_objects import GitObjects
-from synapse_git.history.working_tree import WorkingTree
+from synapse_git.history.recording.git_objects import GitObjects
+from synapse_git.history.recording.working_tree import WorkingTree
 from tests.changes.recorded import Recorded, numbered
 from tests.waiting import until
 
@@ -20,10 +20,11 @@ UNDO_AND_DIE = """
 import contextlib, os, sys
 from synapse_git.base import watchdog
 from synapse_git.changes import undo
-from synapse_git.history import moved_repository, replacing
-from synapse_git.history.git_objects import GitObjects
-from synapse_git.history.recorder import Cause, Recorder
-from synapse_git.history.working_tree import WorkingTree
+from synapse_git.history.storage import moved_repository
+from synapse_git.history.storage import replacing
+from synapse_git.history.recording.git_objects import GitObjects
+from synapse_git.history.recording.recorder import Cause, Recorder
+from synapse_git.history.recording.working_tree import WorkingTree
 
 if sys.argv[1] == "alone":
     watchdog.if_killed = lambda *_: contextlib.nullcontext()

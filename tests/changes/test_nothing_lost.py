@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from synapse_git.base import file_system
-from synapse_git.history import replacing
-from synapse_git.history.blobs import Blobs, blob_id
+from synapse_git.history.storage import replacing
+from synapse_git.history.storage.blobs import Blobs, blob_id
 from tests.changes.recorded import Recorded, numbered
 from tests.faults.scale import LONG
 from tests.waiting import until

@@ -8,9 +8,9 @@ import pytest
 
 from synapse_git.changes import separation
 from synapse_git.changes.work import by
-from synapse_git.history import line_matching, line_owners, line_touch_ups
-from synapse_git.history.file_owners import Owned, Ownership
-from synapse_git.history.writers import Writer
+from synapse_git.history.lines import line_matching, line_owners, line_touch_ups
+from synapse_git.history.lines.writers import Writer
+from synapse_git.history.storage.file_owners import Owned, Ownership
 from tests.changes.recorded import Recorded
 
 

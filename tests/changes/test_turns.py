@@ -6,7 +6,8 @@ import time
 import pytest
 from msgspec.structs import replace
 
-from synapse_git.history import handover, turns, upkeep
+from synapse_git.history.recording import handover
+from synapse_git.history.storage import turns, upkeep
 from tests.changes.recorded import Recorded, numbered
 from tests.history.in_process import store_of
 from tests.simulated_agent.agent import SimulatedAgent

@@ -4,7 +4,7 @@ from contextlib import closing
 
 import pytest
 
-from synapse_git.history import moved_repository
+from synapse_git.history.storage import moved_repository
 from tests.history.recorded_checkout import RecordedCheckout
 
 

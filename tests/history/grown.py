@@ -2,11 +2,12 @@
 
 import time
 
-from synapse_git.history import handover, turns
-from synapse_git.history.line_owners import Undone
-from synapse_git.history.records import Copy, Entry
-from synapse_git.history.store import Status
-from synapse_git.history.writers import Writer
+from synapse_git.history.lines.line_owners import Undone
+from synapse_git.history.lines.writers import Writer
+from synapse_git.history.recording import handover
+from synapse_git.history.storage import turns
+from synapse_git.history.storage.records import Copy, Entry
+from synapse_git.history.storage.store import Status
 
 DAY_S = 86_400.0
 EARLIER = Writer(("earlier",))

@@ -2,8 +2,8 @@
 
 from contextlib import closing
 
-from synapse_git.history import location
-from synapse_git.history.store import Store
+from synapse_git.history.storage import location
+from synapse_git.history.storage.store import Store
 
 
 def store_of(env, root):

@@ -1,7 +1,7 @@
 """A repository whose changes are recorded in the test's own process, each with the writer that the test names."""
 
-from synapse_git.history import line_owners
-from synapse_git.history.writers import Cause, Writer, names
+from synapse_git.history.lines import line_owners
+from synapse_git.history.lines.writers import Cause, Writer, names
 from tests.history.drivers import InProcess
 
 

@@ -6,12 +6,14 @@ from contextlib import closing
 
 import pytest
 
-from synapse_git.history import handover, losses, turns, upkeep
-from synapse_git.history.attribution import EDIT, Call
-from synapse_git.history.calls import Calls
-from synapse_git.history.records import Entry
-from synapse_git.history.recover import Archive
-from synapse_git.history.store import Store
+from synapse_git.history.attribution.file_writers import EDIT, Call
+from synapse_git.history.recording import handover
+from synapse_git.history.recording.calls import Calls
+from synapse_git.history.recovery import losses
+from synapse_git.history.recovery.recover import Archive
+from synapse_git.history.storage import turns, upkeep
+from synapse_git.history.storage.records import Entry
+from synapse_git.history.storage.store import Store
 from tests.history.grown import grow
 from tests.history.in_process import store_of
 
@@ -135,7 +137,7 @@ def test_a_subagents_commits_go_to_its_session(tmp_path):
 
 
 def test_a_history_that_cannot_get_its_new_indexes_now_is_still_read(tmp_path, monkeypatch):
-    monkeypatch.setattr("synapse_git.history.database._LOCK_TIMEOUT_S", 0.0)
+    monkeypatch.setattr("synapse_git.history.storage.database._LOCK_TIMEOUT_S", 0.0)
     with closing(Store(str(tmp_path / "history"))) as store:
         grow(store, store.worktree("/repo").id, 10, "a")
         keep_only_the_first_indexes(store)

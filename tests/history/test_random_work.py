@@ -6,7 +6,8 @@ from contextlib import closing
 
 import pytest
 
-from synapse_git.history import line_owners, returns, survival
+from synapse_git.history.lines import line_owners
+from synapse_git.history.recording import returned_lines, survival
 from tests.faults.scale import long_only, times
 from tests.history.drivers import InProcess, RealHub
 from tests.history.random_work import Work
@@ -39,7 +40,7 @@ def test_the_model_agrees_with_a_hub_that_overflows_and_is_killed(box, seed):
 @pytest.mark.parametrize(
     ("target", "name", "broken"),
     [
-        pytest.param(returns, "follow_moves", lambda _: None, id="moves-change-owners"),
+        pytest.param(returned_lines, "follow_moves", lambda _: None, id="moves-change-owners"),
         pytest.param(survival.Survival, "_stashes", [], id="a-stash-is-a-loss"),
         pytest.param(survival.Survival, "not_committed", lambda *_: [], id="nothing-is-lost"),
         pytest.param(line_owners, "rebase", lambda lines, _: list(lines), id="commits-are-not-noticed"),

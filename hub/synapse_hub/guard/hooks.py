@@ -13,7 +13,7 @@ from synapse_git.base import hub_process
 from synapse_git.base.constants import AGENT_CHECK_DEADLINE_SECONDS, CLIENT_DEADLINE_SECONDS, MAX_HOOK_PAYLOAD_BYTES
 from synapse_git.changes.undo import Outcome, Request
 from synapse_git.client import hook_protocol
-from synapse_git.history.recorder import Change, Recorder
+from synapse_git.history.recording.recorder import Change, Recorder
 from synapse_git.isolation import moving
 from synapse_git.repo import checkout, git
 from synapse_git.repo.checkout import Checkout

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes import undo
 from synapse_git.changes.undo import Outcome, Request
-from synapse_git.history import activity
+from synapse_git.history.storage import activity
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.watch.histories import Histories
 

@@ -12,9 +12,9 @@ from contextlib import closing, suppress
 from functools import partial
 
 from synapse_git.base.errors import CheckoutError, SynapseError
-from synapse_git.history import damage, disk_use, location, moved_repository, selection, upkeep
-from synapse_git.history.store import HistoryDamaged, Store
-from synapse_git.history.writers import names
+from synapse_git.history.lines.writers import names
+from synapse_git.history.storage import damage, disk_use, location, moved_repository, selection, upkeep
+from synapse_git.history.storage.store import HistoryDamaged, Store
 from synapse_git.isolation import places as private_copies
 from synapse_git.repo import checkout, checkout_ids
 from synapse_git.repo.checkout import Checkout

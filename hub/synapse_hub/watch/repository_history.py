@@ -11,14 +11,16 @@ from functools import partial
 
 from synapse_git.base import files
 from synapse_git.base.errors import CheckoutError
-from synapse_git.history import losses, selection, uncovered
-from synapse_git.history.calls import Calls
-from synapse_git.history.git_objects import GitObjects
-from synapse_git.history.reading import Reading
-from synapse_git.history.recorder import Cause, Recorder
-from synapse_git.history.store import Store
-from synapse_git.history.working_tree import WorkingTree
-from synapse_git.history.writers import Writer
+from synapse_git.history.lines.writers import Writer
+from synapse_git.history.recording import revealed_files
+from synapse_git.history.recording.calls import Calls
+from synapse_git.history.recording.git_objects import GitObjects
+from synapse_git.history.recording.reading import Reading
+from synapse_git.history.recording.recorder import Cause, Recorder
+from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.recovery import losses
+from synapse_git.history.storage import selection
+from synapse_git.history.storage.store import Store
 from synapse_git.repo import checkout, checkout_ids, git, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.threads import in_thread
@@ -143,7 +145,7 @@ class RepositoryHistory:
             return Cause(Writer((agent,)))
         cause = self.calls.cause_of(full, reading, checkout.complete_at)
         is_old = reading.changed_at < checkout.synced_at
-        if is_old and (writer := uncovered.earlier_writer(checkout.recorder, reading, checkout.synced_at)):
+        if is_old and (writer := revealed_files.earlier_writer(checkout.recorder, reading, checkout.synced_at)):
             cause = self.calls.cause_of(full, reading, 0.0)
             return cause if cause.writer.agents else Cause(writer)
         return cause

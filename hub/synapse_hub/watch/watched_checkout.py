@@ -13,10 +13,10 @@ from synapse_git.base import files, shared_mounts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes import index
 from synapse_git.changes.work import Work
-from synapse_git.history import replacing
-from synapse_git.history.reading import Reading
-from synapse_git.history.recorder import Cause, Change, Recorder
-from synapse_git.history.store import FileSet
+from synapse_git.history.recording.reading import Reading
+from synapse_git.history.recording.recorder import Cause, Change, Recorder
+from synapse_git.history.storage import replacing
+from synapse_git.history.storage.store import FileSet
 from synapse_git.repo import git, refs
 from synapse_hub.watch import file_events
 

@@ -12,10 +12,12 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.base.read_access import ReadAccess
 from synapse_git.cli.common import output
 from synapse_git.cli.common.context import Context
-from synapse_git.history import location, opening, recoveries
-from synapse_git.history.readable_archive import ReadableArchive
-from synapse_git.history.recover import Archive
-from synapse_git.history.store import Store
+from synapse_git.history import opening
+from synapse_git.history.recording import pending_recoveries
+from synapse_git.history.recovery.readable_archive import ReadableArchive
+from synapse_git.history.recovery.recover import Archive
+from synapse_git.history.storage import location
+from synapse_git.history.storage.store import Store
 from synapse_git.repo import checkout
 
 
@@ -64,7 +66,7 @@ class OpenHistories(ExitStack):
             opening.bring_up_to_date(self._context, archive, root, output.message)
         for archive, _ in self._open.values():
             with suppress(CheckoutError):
-                recoveries.withdraw(archive.store)
+                pending_recoveries.withdraw(archive.store)
 
 
 @contextmanager

@@ -13,8 +13,8 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.cli.common import work_access
 from synapse_git.cli.common.context import Context
 from synapse_git.history import sharing
+from synapse_git.history.lines.writers import names
 from synapse_git.history.sharing import Shared
-from synapse_git.history.writers import names
 
 
 class Holders(NamedTuple):

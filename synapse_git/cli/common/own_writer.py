@@ -8,7 +8,7 @@ from synapse_git.changes.work import Work, by
 from synapse_git.cli.common import work_access
 from synapse_git.cli.common.command import text
 from synapse_git.cli.common.context import Context
-from synapse_git.history.writers import YOU
+from synapse_git.history.lines.writers import YOU
 
 writers_option = click.option(
     "--of",

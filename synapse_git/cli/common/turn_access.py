@@ -8,7 +8,7 @@ import click
 
 from synapse_git.base import texts
 from synapse_git.base.errors import UsageError
-from synapse_git.history.writers import YOU
+from synapse_git.history.lines.writers import YOU
 
 NUMBER = click.IntRange(1, 999_999_999)
 

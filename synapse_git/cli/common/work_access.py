@@ -19,12 +19,12 @@ from synapse_git.cli.common import output
 from synapse_git.cli.common.command import Command
 from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
-from synapse_git.history import location, moved_repository, turns
-from synapse_git.history.git_objects import GitObjects
-from synapse_git.history.sandbox_check import check_not_hidden
-from synapse_git.history.store import HistoryError, Store
-from synapse_git.history.working_tree import WorkingTree
-from synapse_git.history.writers import YOU
+from synapse_git.history.lines.writers import YOU
+from synapse_git.history.recording.git_objects import GitObjects
+from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.storage import location, moved_repository, turns
+from synapse_git.history.storage.sandbox_check import check_not_hidden
+from synapse_git.history.storage.store import HistoryError, Store
 from synapse_git.repo import checkout, checkout_ids, refs
 from synapse_git.repo.checkout import Checkout
 
@@ -303,7 +303,7 @@ def refresh(context: Context, store: Store, root: str) -> None:
         return
     if not store.writable:
         raise _read_only(store.folder)
-    from synapse_git.history.recover import Archive  # slow to load, and not needed while a hub records
+    from synapse_git.history.recovery.recover import Archive  # slow to load, and not needed while a hub records
 
     is_here = root == os.path.realpath(context.checkout.root)
     identity = checkout_ids.lookup(context.checkout.git_dir if is_here else checkout.at(root), "worktree")

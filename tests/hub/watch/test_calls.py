@@ -9,7 +9,7 @@ import time
 import pytest
 
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES, HISTORY_MAX_NAMED_FILE_BYTES
-from synapse_git.history import location
+from synapse_git.history.storage import location
 from tests.history.in_process import store_of
 from tests.hub.watch.watching import lost, owners, recorded
 from tests.simulated_agent.agent import SimulatedAgent

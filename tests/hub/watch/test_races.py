@@ -8,10 +8,11 @@ import pytest
 from msgspec.structs import replace
 
 from synapse_git.base import processes
-from synapse_git.history import line_owners, reading
-from synapse_git.history.attribution import EDIT, Call
-from synapse_git.history.recover import Archive
-from synapse_git.history.writers import names
+from synapse_git.history.attribution.file_writers import EDIT, Call
+from synapse_git.history.lines import line_owners
+from synapse_git.history.lines.writers import names
+from synapse_git.history.recording import reading
+from synapse_git.history.recovery.recover import Archive
 from synapse_git.repo import checkout
 from synapse_hub.watch.earlier_owners import EarlierOwners
 from synapse_hub.watch.repository_history import RepositoryHistory

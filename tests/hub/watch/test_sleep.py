@@ -4,7 +4,7 @@ import time
 
 import pytest
 
-from synapse_git.history.attribution import Call
+from synapse_git.history.attribution.file_writers import Call
 from synapse_git.repo import checkout
 from synapse_hub.watch.histories import Histories
 from synapse_hub.watch.sleep import AWAKE_S, TEND_ASLEEP_EVERY_S, Sleep

@@ -6,7 +6,7 @@ import time
 
 import psutil
 
-from synapse_git.history import location
+from synapse_git.history.storage import location
 from tests.history.in_process import copies
 from tests.hooking import claim
 from tests.hub.watch.watching import conflict_finders, foreign_edits, is_live, worktree

@@ -8,7 +8,7 @@ from collections.abc import Collection, Sequence
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import AUTOMATIC
-from synapse_git.history import upkeep
+from synapse_git.history.storage import upkeep
 from synapse_git.repo import checkout, guard_settings
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling

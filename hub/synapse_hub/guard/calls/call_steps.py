@@ -9,8 +9,8 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from synapse_git.base import layout
 from synapse_git.base.files import open_file
-from synapse_git.history import words
-from synapse_git.history.writing_steps import Kind, Reach, WritingStep
+from synapse_git.history.attribution import words
+from synapse_git.history.attribution.writing_steps import Kind, Reach, WritingStep
 from synapse_hub.guard.calls import script_text
 from synapse_hub.guard.calls.intent import Intent
 from synapse_hub.guard.shell import programs

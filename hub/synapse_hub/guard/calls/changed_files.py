@@ -8,11 +8,11 @@ from collections.abc import Iterable, Iterator, Sequence
 from synapse_git.agents import agent_names, agent_tasks
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import NOTICE_COALESCE_SECONDS
-from synapse_git.history.line_owners import Line
-from synapse_git.history.recorder import Recorder
-from synapse_git.history.records import Entry
-from synapse_git.history.store import Stored
-from synapse_git.history.writers import Writer, Writers, names
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.writers import Writer, Writers, names
+from synapse_git.history.recording.recorder import Recorder
+from synapse_git.history.storage.records import Entry
+from synapse_git.history.storage.store import Stored
 from synapse_hub.guard.sessions.registry import Sessions
 
 # In one period an agent hears of each file once, and of this many files.

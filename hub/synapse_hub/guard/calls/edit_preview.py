@@ -7,10 +7,10 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-from synapse_git.history import line_matching, line_owners, line_refactorings
-from synapse_git.history.line_matching import fingerprint, is_significant
-from synapse_git.history.line_owners import FRESH, Line
-from synapse_git.history.writers import Writer, Writers
+from synapse_git.history.lines import line_matching, line_owners, line_refactorings
+from synapse_git.history.lines.line_matching import fingerprint, is_significant
+from synapse_git.history.lines.line_owners import FRESH, Line
+from synapse_git.history.lines.writers import Writer, Writers
 from synapse_hub.guard.dialects.agent_event import PATCH, Malformed, decode
 
 _OLD = ("old_string", "oldString", "old_str", "oldText")

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
 
-from synapse_git.history.attribution import EDIT, Call
+from synapse_git.history.attribution.file_writers import EDIT, Call
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.call_steps import steps_of
 from synapse_hub.guard.calls.intent import Intent

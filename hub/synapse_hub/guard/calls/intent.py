@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from synapse_git.base import texts
-from synapse_git.history.attribution import EDIT
+from synapse_git.history.attribution.file_writers import EDIT
 from synapse_hub.guard.dialects.agent_event import AgentEvent
 from synapse_hub.guard.rules import resolve, table
 from synapse_hub.guard.shell import file_commands

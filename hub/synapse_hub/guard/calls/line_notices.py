@@ -7,14 +7,15 @@ from collections import defaultdict
 from collections.abc import Collection, Sequence
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.history import line_matching, line_owners, line_refactorings, sharing
-from synapse_git.history.attribution import EDIT
-from synapse_git.history.line_matching import fingerprint, is_significant, unwrapped
-from synapse_git.history.line_owners import Line
-from synapse_git.history.line_touch_ups import Swap
-from synapse_git.history.recorder import Recorder
-from synapse_git.history.records import Entry
+from synapse_git.history import sharing
+from synapse_git.history.attribution.file_writers import EDIT
+from synapse_git.history.lines import line_matching, line_owners, line_refactorings
+from synapse_git.history.lines.line_matching import fingerprint, is_significant, unwrapped
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.line_touch_ups import Swap
+from synapse_git.history.recording.recorder import Recorder
 from synapse_git.history.sharing import Shared
+from synapse_git.history.storage.records import Entry
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.events import ForeignEditSeen, Holder

@@ -10,9 +10,9 @@ from dataclasses import dataclass, field
 from synapse_git.agents import agent_names, agent_tasks
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.bounded import trim
-from synapse_git.history.recorder import Recorder
-from synapse_git.history.store import FileSet, Stored
-from synapse_git.history.writers import Writer, names
+from synapse_git.history.lines.writers import Writer, names
+from synapse_git.history.recording.recorder import Recorder
+from synapse_git.history.storage.store import FileSet, Stored
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.changed_files import ChangedFiles
 from synapse_hub.guard.rules.scene import Guard

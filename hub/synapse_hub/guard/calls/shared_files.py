@@ -14,12 +14,14 @@ from msgspec.structs import replace
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
-from synapse_git.history import copied_lines, line_matching, line_owners, sharing
-from synapse_git.history.attribution import EDIT, Call
-from synapse_git.history.line_owners import Line
-from synapse_git.history.other_files import OtherFiles
+from synapse_git.history import sharing
+from synapse_git.history.attribution.file_writers import EDIT, Call
+from synapse_git.history.lines import line_matching, line_owners
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.writers import Writer
+from synapse_git.history.recording import copy_then_cut
+from synapse_git.history.recording.other_files import OtherFiles
 from synapse_git.history.sharing import Shared
-from synapse_git.history.writers import Writer
 from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls import edit_preview, sed_preview
@@ -130,7 +132,7 @@ class SharedFiles:
         """The lines of others that ``content`` lacks, but that the agent has copied to another file."""
         recorder = self._work.checkout(file.here).recorder
         others = OtherFiles(recorder.store, recorder.id)
-        copies = copied_lines.find(others, file.path, lines, line_matching.split(content), Writer((agent,)))
+        copies = copy_then_cut.find(others, file.path, lines, line_matching.split(content), Writer((agent,)))
         return {copy.original.text for copy in copies}
 
     def _check_commands(self, agent: str, file: SharedFile, commands: Sequence[Command]) -> None:

@@ -7,9 +7,10 @@ from collections.abc import Sequence
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.repo_paths import from_wire
-from synapse_git.history import line_owners, sharing
-from synapse_git.history.recorder import Recorder
-from synapse_git.history.records import FileState
+from synapse_git.history import sharing
+from synapse_git.history.lines import line_owners
+from synapse_git.history.recording.recorder import Recorder
+from synapse_git.history.storage.records import FileState
 from synapse_git.merging import changelogs, hunks
 from synapse_git.repo import checkout, guard_settings
 from synapse_git.repo.checkout import Checkout

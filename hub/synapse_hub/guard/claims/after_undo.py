@@ -11,8 +11,8 @@ from collections.abc import Sequence
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.bounded import trim
 from synapse_git.changes.undo import Outcome, Request
-from synapse_git.history.recorder import Change
-from synapse_git.history.writers import YOU, names
+from synapse_git.history.lines.writers import YOU, names
+from synapse_git.history.recording.recorder import Change
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.changed_paths import in_tree
 from synapse_hub.guard.claims.claim_ends import ClaimEnds

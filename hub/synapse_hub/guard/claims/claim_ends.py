@@ -7,7 +7,7 @@ import time
 from collections.abc import Collection
 
 from synapse_git.base.constants import AUTOMATIC
-from synapse_git.history.writers import names
+from synapse_git.history.lines.writers import names
 from synapse_git.repo import git, guard_settings
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling

@@ -16,9 +16,9 @@ from synapse_git.base.constants import AUTOMATIC
 from synapse_git.base.errors import SynapseError
 from synapse_git.base.repo_paths import covers, from_wire
 from synapse_git.history import sharing
-from synapse_git.history.recorder import Recorder
+from synapse_git.history.recording.recorder import Recorder
 from synapse_git.history.sharing import Shared
-from synapse_git.history.store import FileSet
+from synapse_git.history.storage.store import FileSet
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.changed_paths import Paths, in_tree
 from synapse_hub.core.claim import Claim, comparable

@@ -6,9 +6,9 @@ import time
 from collections.abc import Sequence
 
 from synapse_git.base.constants import AUTOMATIC
-from synapse_git.history.recorder import Change, Recorder
-from synapse_git.history.rewinds import REWIND
-from synapse_git.history.writers import names
+from synapse_git.history.lines.writers import names
+from synapse_git.history.recording.recorder import Change, Recorder
+from synapse_git.history.recording.rewinds import REWIND
 from synapse_git.repo import guard_settings
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.changed_paths import in_tree

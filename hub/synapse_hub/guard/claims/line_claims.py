@@ -10,9 +10,9 @@ from synapse_git.agents import agent_names
 from synapse_git.base.constants import AUTOMATIC
 from synapse_git.changes.work import Work
 from synapse_git.history import sharing
-from synapse_git.history.recorder import Recorder
+from synapse_git.history.lines.writers import Writers
+from synapse_git.history.recording.recorder import Recorder
 from synapse_git.history.sharing import Shared
-from synapse_git.history.writers import Writers
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.core.claim import Claim
 from synapse_hub.core.foreign_edits import claims_at

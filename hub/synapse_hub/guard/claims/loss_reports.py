@@ -11,12 +11,13 @@ from collections.abc import Callable, Collection, Sequence
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import MAX_NAMED_CONFLICTS
 from synapse_git.base.errors import CheckoutError, SynapseError
-from synapse_git.history import losses, versions
-from synapse_git.history.attribution import EDIT
-from synapse_git.history.losses import Loss
-from synapse_git.history.rewinds import REWIND
-from synapse_git.history.store import Status, Stored
-from synapse_git.history.write_back import replacer_for, write_back
+from synapse_git.history.attribution.file_writers import EDIT
+from synapse_git.history.recording.rewinds import REWIND
+from synapse_git.history.recovery import losses
+from synapse_git.history.recovery.losses import Loss
+from synapse_git.history.recovery.write_back import replacer_for, write_back
+from synapse_git.history.storage import versions
+from synapse_git.history.storage.store import Status, Stored
 from synapse_git.repo import checkout, guard_settings
 from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.events import WorkLost

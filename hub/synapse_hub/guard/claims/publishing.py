@@ -6,10 +6,10 @@ import time
 from collections.abc import Callable, Sequence
 from weakref import WeakKeyDictionary
 
-from synapse_git.history import losses
-from synapse_git.history.git_objects import GITLINK
-from synapse_git.history.line_matching import unwrapped
-from synapse_git.history.recorder import Change, Recorder
+from synapse_git.history.lines.line_matching import unwrapped
+from synapse_git.history.recording.git_objects import GITLINK
+from synapse_git.history.recording.recorder import Change, Recorder
+from synapse_git.history.recovery import losses
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.core.foreign_edits import Seen
 from synapse_hub.guard.claims.line_claims import LineClaims

@@ -10,7 +10,7 @@ from synapse_git.base import files, repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES, PRIVATE_INDEX
 from synapse_git.changes import moves
 from synapse_git.changes.work import Work
-from synapse_git.history.writers import NOBODY, Writer, Writers
+from synapse_git.history.lines.writers import NOBODY, Writer, Writers
 from synapse_git.repo import git, refs, uncommitted
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any, Literal, NamedTuple, TypeAlias
 
 from synapse_git.agents import agent_names
-from synapse_git.history.writers import Writer
+from synapse_git.history.lines.writers import Writer
 from synapse_hub.guard.shell.effects import (
     Administers,
     Cleans,

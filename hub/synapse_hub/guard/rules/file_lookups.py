@@ -9,10 +9,10 @@ from itertools import takewhile
 
 from synapse_git.base import repo_paths
 from synapse_git.base.repo_paths import from_wire
-from synapse_git.history import selection
-from synapse_git.history.git_objects import GITLINK
-from synapse_git.history.other_files import OtherFiles
-from synapse_git.history.records import FileState
+from synapse_git.history.recording.git_objects import GITLINK
+from synapse_git.history.recording.other_files import OtherFiles
+from synapse_git.history.storage import selection
+from synapse_git.history.storage.records import FileState
 from synapse_git.repo import git, refs, uncommitted
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths

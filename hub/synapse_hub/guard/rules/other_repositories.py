@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
 from synapse_git.base import layout, repo_paths
-from synapse_git.history import selection
+from synapse_git.history.storage import selection
 from synapse_hub.guard.rules import git_dir_lookups
 from synapse_hub.guard.rules.facts import RemovedRepositories
 from synapse_hub.guard.rules.scene import Scene

@@ -9,10 +9,10 @@ from itertools import takewhile
 
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.base.files import open_file
-from synapse_git.history import line_matching, line_owners
-from synapse_git.history.line_owners import Line
-from synapse_git.history.records import FileState
-from synapse_git.history.writers import NOBODY, Writers
+from synapse_git.history.lines import line_matching, line_owners
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.writers import NOBODY, Writers
+from synapse_git.history.storage.records import FileState
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.facts import OWN, File
 from synapse_hub.guard.rules.scene import Scene

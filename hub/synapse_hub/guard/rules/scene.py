@@ -9,10 +9,10 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 
 from synapse_git.agents import agent_names
-from synapse_git.history.git_objects import GITLINK
-from synapse_git.history.records import FileState
-from synapse_git.history.store import FileSet
-from synapse_git.history.writers import Writer
+from synapse_git.history.lines.writers import Writer
+from synapse_git.history.recording.git_objects import GITLINK
+from synapse_git.history.storage.records import FileState
+from synapse_git.history.storage.store import FileSet
 from synapse_git.repo import git, uncommitted
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths

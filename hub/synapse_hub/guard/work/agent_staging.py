@@ -7,7 +7,7 @@ from collections.abc import Collection, Mapping
 import msgspec
 
 from synapse_git.base import repo_paths
-from synapse_git.history.records import FileState
+from synapse_git.history.storage.records import FileState
 from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.watch.histories import Histories

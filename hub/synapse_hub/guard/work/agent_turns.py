@@ -13,7 +13,7 @@ from synapse_git.agents import agent_tasks
 from synapse_git.agents.agent_tasks import AgentTask
 from synapse_git.base import files
 from synapse_git.base.errors import CheckoutError
-from synapse_git.history import turns
+from synapse_git.history.storage import turns
 from synapse_git.repo import guard_settings
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.dialects.agent_event import AgentEvent

@@ -13,10 +13,10 @@ from synapse_git.agents import agent_names, agent_tasks, pending_calls
 from synapse_git.agents.agent_names import OVER, AgentSession
 from synapse_git.base import processes
 from synapse_git.base.errors import CheckoutError
-from synapse_git.history import handover
-from synapse_git.history.relabel import Relabel
-from synapse_git.history.store import FileSet, Store
-from synapse_git.history.writers import Writer
+from synapse_git.history.lines.writers import Writer
+from synapse_git.history.recording import handover
+from synapse_git.history.recording.relabel import Relabel
+from synapse_git.history.storage.store import FileSet, Store
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.dialects.agent_event import AgentEvent
 from synapse_hub.guard.sessions.registry import Sessions, top

@@ -10,10 +10,10 @@ from contextlib import suppress
 
 from synapse_git.base import repo_paths
 from synapse_git.base.files import written_at
-from synapse_git.history.recorder import Recorder
-from synapse_git.history.records import FileState
-from synapse_git.history.store import FileSet
-from synapse_git.history.writers import NOBODY, PERSON, Writers
+from synapse_git.history.lines.writers import NOBODY, PERSON, Writers
+from synapse_git.history.recording.recorder import Recorder
+from synapse_git.history.storage.records import FileState
+from synapse_git.history.storage.store import FileSet
 from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.work.agent_staging import AgentStaging

@@ -17,9 +17,10 @@ from synapse_git.base import layout, repo_paths
 from synapse_git.base.errors import SynapseError
 from synapse_git.changes import work_summary
 from synapse_git.changes.work_summary import Summary
-from synapse_git.history import location, losses
-from synapse_git.history.store import Store
-from synapse_git.history.writers import YOU
+from synapse_git.history.lines.writers import YOU
+from synapse_git.history.recovery import losses
+from synapse_git.history.storage import location
+from synapse_git.history.storage.store import Store
 from synapse_git.views import branch_states, happenings
 from synapse_git.views.branch_states import BranchState
 from synapse_git.views.happenings import Happening

@@ -6,8 +6,8 @@ import shlex
 
 import pytest
 
-from synapse_git.history import line_owners
-from synapse_git.history.writers import Writer
+from synapse_git.history.lines import line_owners
+from synapse_git.history.lines.writers import Writer
 from synapse_hub.guard.calls import changed_files
 from synapse_hub.guard.sessions import tokens
 from synapse_hub.guard.sessions.notices import Notices

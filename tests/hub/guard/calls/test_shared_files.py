@@ -7,9 +7,10 @@ import threading
 
 import pytest
 
-from synapse_git.history import line_matching, line_owners, sharing
+from synapse_git.history import sharing
+from synapse_git.history.lines import line_matching, line_owners
+from synapse_git.history.lines.writers import Writer
 from synapse_git.history.sharing import Shared
-from synapse_git.history.writers import Writer
 from synapse_git.repo import checkout, guard_settings
 from synapse_hub.guard.calls import edit_preview
 from tests.simulated_agent.agent import SimulatedAgent
@@ -57,7 +58,7 @@ def test_a_wrong_value_in_the_tracked_file_is_reported(box):
     assert "guard.share is neither false nor a list of patterns" in error
 
 
-@pytest.mark.parametrize("path", ["changelog.py", "history/store.py", "src/news.ts", "package.json.in"])
+@pytest.mark.parametrize("path", ["changelog.py", "history/storage/store.py", "src/news.ts", "package.json.in"])
 def test_the_default_covers_no_source_file(path):
     assert not sharing.Rule(None).applies_to(path)
 

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from synapse_git.history import location
+from synapse_git.history.storage import location
 from tests.hub.watch.watching import lost, recorded
 from tests.simulated_agent.agent import SimulatedAgent
 

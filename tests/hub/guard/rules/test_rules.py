@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from synapse_git.history.writers import Writer
+from synapse_git.history.lines.writers import Writer
 from synapse_hub.guard.rules import facts as f
 from synapse_hub.guard.rules import table
 from synapse_hub.guard.rules.decision import Allow, Ask, Deny, decide

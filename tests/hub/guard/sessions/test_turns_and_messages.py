@@ -6,8 +6,8 @@ import json
 from contextlib import closing
 
 from synapse_git.agents import agent_tasks
-from synapse_git.history import location, turns
-from synapse_git.history.store import Store
+from synapse_git.history.storage import location, turns
+from synapse_git.history.storage.store import Store
 from synapse_hub.guard.dialects import DIALECTS
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import InstalledHooks

@@ -1,0 +1,1 @@
+"""Who wrote a change, judged from the steps of the agents' open calls."""

@@ -1,0 +1,194 @@
+"""Who wrote a file, given the agents' calls and background jobs at the time. Pure; instants are wall-clock seconds."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Collection, Iterable, Sequence
+from typing import Literal, NamedTuple
+
+import msgspec
+from msgspec.structs import replace
+
+from synapse_git.base import repo_paths
+from synapse_git.history.attribution import evidence
+from synapse_git.history.attribution.evidence import Earlier, Evidence, Finding, Suspect
+from synapse_git.history.attribution.writing_steps import Kind, Reach, WritingStep
+from synapse_git.history.lines.writers import PERSON, Cause, Writer
+
+# The reason of a call of an edit tool.
+EDIT = "an edit"
+# File systems stamp files with a clock that is a little behind.
+CLOCK_STEP_S = 0.02
+# A background job is the writer for this long after its start, and after each edit of its agent.
+JOB_WINDOW_S = 10.0
+# And for this long before its end is noticed, which takes up to two seconds.
+_JOB_END_S = 3.0
+
+
+class Call(msgspec.Struct, frozen=True, omit_defaults=True):
+    """A tool call that can write, announced at ``began``. ``named``: the absolute paths that it says it changes.
+
+    ``writes``: what else it may change. ``exact``: it replaces text that it quotes.
+    ``running_since``: None until it is known to have run, since it may still wait for permission.
+    ``follow_up``: the tool has ended, and the user's own hooks may be formatting its files.
+    ``synced``: when the sync point before it began. ``steps``: those that can write; None if they are not known.
+    """
+
+    id: str
+    agent: str
+    began: float
+    reason: str
+    named: tuple[bytes, ...] = ()
+    writes: Literal["nothing", "untracked", "anything"] = "nothing"
+    exact: bool = False
+    running_since: float | None = None
+    follow_up: bool = False
+    synced: float = 0.0
+    steps: tuple[WritingStep, ...] | None = None
+
+
+class Job(NamedTuple):
+    """What ``call`` has left running. ``windows``: when it may react; ``ended``: when its end was noticed, else 0."""
+
+    call: Call
+    windows: tuple[float, ...]
+    ended: float = 0.0
+
+    def wrote(self, changed: Changed) -> bool:
+        at = changed.at
+        if at < self.call.began - CLOCK_STEP_S or (self.ended and at > self.ended):
+            return False
+        if _names(self.call, changed.path):
+            return True
+        if self.call.writes == "nothing" or (self.call.writes == "untracked" and changed.tracked):
+            return False
+        as_it_ends = bool(self.ended) and at > self.ended - _JOB_END_S
+        return as_it_ends or any(start - CLOCK_STEP_S <= at <= start + JOB_WINDOW_S for start in self.windows)
+
+
+class Changed(NamedTuple):
+    """A file that changed at ``at`` by its own stamp, and is seen at ``now``. ``synced``: the last sync point.
+
+    ``clean``: it is as HEAD has it now.
+    """
+
+    path: str
+    tracked: bool
+    at: float
+    now: float
+    synced: float
+    ignored: bool = False
+    clean: bool = False
+
+
+class Inquiry:
+    """Who made one change of one file. ``earlier``: what a step, given by its call and its number, did there before."""
+
+    def __init__(
+        self, changed: Changed, calls: Iterable[Call], jobs: Sequence[Job], earlier: Callable[[Call, int], Earlier]
+    ) -> None:
+        self._changed = changed
+        self._jobs = jobs
+        possible = [call for call in calls if _time_within(changed, call)]
+        edits = [call for call in possible if call.reason == EDIT and _names(call, changed.path)]
+        # Edits take turns, so an earlier one was declined.
+        last_edit = max(edits, key=lambda call: (not call.follow_up, call.began), default=None)
+        self._calls = {(call.agent, call.id): call for call in possible if call.reason != EDIT or call is last_edit}
+        self._suspects = [
+            Suspect(call.agent, call.id, number, step, standing, earlier(call, number))
+            for call in self._calls.values()
+            for number, step in enumerate(_steps(call, changed.path))
+            if (standing := evidence.standing_of(step, changed.path, tracked=changed.tracked))
+        ]
+
+    @property
+    def needs_text(self) -> bool:
+        """Can the changed lines tell more than `whole`?"""
+        only_an_edit = len(self._suspects) == 1 and self._suspects[0].step.kind is Kind.EDIT
+        return not only_an_edit and any(suspect.has_text for suspect in self._suspects)
+
+    def whole(self) -> Finding:
+        return evidence.without_text(self._suspects)
+
+    def shares(self, old: Sequence[bytes], new: Sequence[bytes]) -> list[tuple[Finding, Sequence[bytes]]]:
+        """For each writer its strongest finding, and the file after its lines and those of the writers before it."""
+        suspects = self._suspects
+        if self._changed.clean:  # a script quotes the lines that it wrote, but somebody else has discarded them
+            suspects = [suspect for suspect in suspects if not suspect.is_done]
+        pieces = evidence.pieces(old, new, suspects)
+        strongest: dict[tuple[str, ...], Finding] = {}
+        for piece in sorted(pieces, key=lambda piece: piece.finding.evidence):
+            strongest[piece.finding.agents] = piece.finding
+        if len(strongest) < 2:
+            return [(next(iter(strongest.values()), self.whole()), new)]
+        order = sorted(strongest)
+        steps = (
+            evidence.applied(old, (piece.hunk for piece in pieces if piece.finding.agents <= agents))
+            for agents in order[:-1]
+        )
+        return [*zip(map(strongest.__getitem__, order), [*steps, new], strict=True)]
+
+    def cause(self, finding: Finding) -> Cause:
+        if finding.suspects:
+            return self._by_calls(finding)
+        if running := [job for job in self._jobs if job.wrote(self._changed)]:
+            agents = tuple(sorted({job.call.agent for job in running}))
+            return Cause(Writer(agents, "background"), reason=running[0].call.reason)
+        return Cause()
+
+    def _by_calls(self, finding: Finding) -> Cause:
+        calls = [self._calls[suspect.agent, suspect.call] for suspect in finding.suspects]
+        last = max(calls, key=lambda call: call.began)
+        kinds = {suspect.step.kind for suspect in finding.suspects}
+        is_named = any(_names(call, self._changed.path) for call in calls) and finding.evidence >= Evidence.TARGET
+        # A script that replaces an ignored file such as `.env` has to stay a guess, or it would lose nothing.
+        is_in_text = finding.evidence >= Evidence.WORDS and Kind.SCRIPT in kinds and not self._changed.ignored
+        is_sure = len(finding.agents) == 1 and (is_named or is_in_text)
+        confirmed = {call.agent for call in calls if call.running_since is not None}
+        has_run = confirmed.issuperset(finding.agents) or (
+            is_sure and is_in_text and finding.evidence is Evidence.QUOTE
+        )
+        seen = 0.0 if has_run else _time_within(self._changed, last)
+        writer = Writer(finding.agents, "sure" if is_sure else "probably", seen)
+        exact = is_named and all(call.exact for call in calls)
+        quoted = finding.evidence is Evidence.QUOTE and not any(suspect.step.is_patch for suspect in finding.suspects)
+        generates = finding.evidence is Evidence.TEST_OUTPUT
+        return Cause(writer, last.id, last.reason, exact, generates, quoted=quoted)
+
+
+def settled(writer: Writer, call: Call, still_open: Collection[Call]) -> Writer:
+    """``writer`` once it is known since when ``call`` ran. If it never did, ``running_since`` is None."""
+    if call.agent not in writer.agents or writer.seen < call.began - CLOCK_STEP_S:
+        return writer
+    ran = call.running_since is not None and writer.seen >= call.running_since - CLOCK_STEP_S
+    undecided = {
+        one.agent for one in still_open if one.running_since is None and one.began - CLOCK_STEP_S <= writer.seen
+    }
+    if ran:
+        undecided.discard(call.agent)
+    agents = tuple(agent for agent in writer.agents if ran or agent != call.agent or agent in undecided)
+    if not agents:
+        return Writer(how="git") if writer.how == "git" else PERSON
+    return replace(writer, agents=agents, seen=writer.seen if undecided.intersection(agents) else 0.0)
+
+
+def _names(call: Call, path: str) -> bool:
+    return any(repo_paths.covers(os.fsdecode(one), path) for one in call.named)
+
+
+def _time_within(changed: Changed, call: Call) -> float:
+    """When the change happened, if that can be during ``call``; else 0."""
+    # An old stamp on a file that was unchanged when the call began: it was moved, or HEAD was.
+    at = changed.now if changed.at < call.began - CLOCK_STEP_S and changed.synced >= call.synced > 0 else changed.at
+    return at if at >= max(call.began, call.running_since or 0.0) - CLOCK_STEP_S else 0.0
+
+
+def _steps(call: Call, path: str) -> tuple[WritingStep, ...]:
+    """Its steps, and one without text for what else it says it writes."""
+    steps = call.steps
+    if steps is None:
+        reach = {"nothing": Reach.NAMED, "untracked": Reach.UNTRACKED, "anything": Reach.UNKNOWN}[call.writes]
+        steps = (WritingStep(Kind.PROGRAM, reach),)
+    if _names(call, path) and not any(step.has_target(path) for step in steps):
+        return (*steps, WritingStep(Kind.EDIT if call.reason == EDIT else Kind.PROGRAM, targets=call.named))
+    return steps

@@ -1,0 +1,78 @@
+"""Which files the steps of the open calls have written so far. It is kept in memory only."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from synapse_git.history.attribution.evidence import Earlier, Evidence, Finding
+from synapse_git.history.attribution.file_writers import Call, Changed
+from synapse_git.history.attribution.writing_steps import Kind, Reach
+
+# A script that searches for its files has reached the next one by this time.
+_NEXT_FILE_S = 1.0
+
+
+class _Write(NamedTuple):
+    """``at``: the file's change time."""
+
+    what: Earlier
+    at: float
+
+
+@dataclass
+class _CallWrites:
+    """``by_file``: by absolute path and the step's number. ``last_text_at``: when each step's text last arrived."""
+
+    by_file: dict[tuple[str, int], _Write] = field(default_factory=dict)
+    last_text_at: dict[int, float] = field(default_factory=dict)
+
+
+class StepWrites:
+    """Safe for several threads."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        # By agent and call.
+        self._writes: dict[tuple[str, str], _CallWrites] = {}
+
+    def note(self, changed: Changed, finding: Finding) -> None:
+        """An edit tool is left out: it may be seen in the middle of its write."""
+        has_written_text = finding.is_whole_edit or finding.evidence > Evidence.TARGET
+        if not (has_written_text or finding.evidence is Evidence.TARGET) or len(finding.agents) > 1:
+            return
+        write = _Write(Earlier.WROTE_TEXT if has_written_text else Earlier.WROTE, changed.at)
+        with self._lock:
+            for suspect in finding.suspects:
+                if suspect.step.kind is not Kind.EDIT:
+                    writes = self._writes.setdefault((suspect.agent, suspect.call), _CallWrites())
+                    writes.by_file.setdefault((changed.path, suspect.number), write)
+                    if has_written_text and suspect.step.reach is Reach.SEARCHED:
+                        writes.last_text_at[suspect.number] = max(
+                            changed.at, writes.last_text_at.get(suspect.number, 0)
+                        )
+
+    def earlier(self, changed: Changed, call: Call, number: int) -> Earlier:
+        """What the step with this number has done before that change."""
+        with self._lock:
+            writes = self._writes.get((call.agent, call.id)) or _CallWrites()
+            write, last_text_at = writes.by_file.get((changed.path, number)), writes.last_text_at.get(number)
+        if write:
+            return write.what if write.at < changed.at else Earlier.NOTHING
+        return Earlier.WROTE_OTHERS if last_text_at and last_text_at < changed.at - _NEXT_FILE_S else Earlier.NOTHING
+
+    def paths(self, call: Call) -> list[str]:
+        with self._lock:
+            writes = self._writes.get((call.agent, call.id)) or _CallWrites()
+            return [*dict.fromkeys(path for path, _ in writes.by_file)]
+
+    def forget(self, call: Call) -> None:
+        with self._lock:
+            self._writes.pop((call.agent, call.id), None)
+
+    def keep_only(self, calls: Iterable[Call]) -> None:
+        kept = {(call.agent, call.id) for call in calls}
+        with self._lock:
+            self._writes = {key: writes for key, writes in self._writes.items() if key in kept}

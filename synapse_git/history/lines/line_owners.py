@@ -1,0 +1,586 @@
+"""Whose each uncommitted line of a file is. Pure.
+
+A file is the list of all lines that HEAD or anybody since has had, in order, each with who added it and who removed it.
+`write` and `rebase` mark what they change with `FRESH`. `settle` then gives those lines to the writer, or back to the
+owners from whom they were taken earlier. `line_order` says where a removed line stands among the added ones.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter, defaultdict
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from itertools import groupby, pairwise
+from typing import NamedTuple
+
+import msgspec
+
+from synapse_git.history.lines import line_matching, line_order, line_touch_ups
+from synapse_git.history.lines.line_matching import Hunk, fingerprint, is_significant, unwrapped, without_end
+from synapse_git.history.lines.line_touch_ups import Swap, TouchUp
+from synapse_git.history.lines.writers import NOBODY, Writer, Writers
+
+_DECLARATION = re.compile(rb"\s*(?:%b)\s" % b"|".join(sorted(line_matching.DECLARATIONS)))
+
+FRESH: Writers = frozenset({Writer(("\0",))})
+
+
+class Line(NamedTuple):
+    """``added_by`` is empty for a line of HEAD, and ``removed_by`` for one that is in the file now.
+
+    ``touch_up``: the last one that another agent has made to an uncommitted line. The line is still its adder's.
+    """
+
+    text: bytes
+    added_by: Writers = NOBODY
+    removed_by: Writers = NOBODY
+    touch_up: TouchUp | None = None
+
+
+class Undone(msgspec.Struct, frozen=True, omit_defaults=True):
+    """A change of ``owners`` that is not in the file any more: the fingerprints of the lines it added and removed."""
+
+    owners: Writers
+    added: tuple[bytes, ...] = ()
+    removed: tuple[bytes, ...] = ()
+
+    @property
+    def size(self) -> int:
+        """How many significant lines it has."""
+        return sum(map(is_significant, (*self.added, *self.removed)))
+
+    def is_in(self, added: Counter[bytes], removed: Counter[bytes]) -> bool:
+        """Does a change that adds and removes these lines have at least half of this one?"""
+        found = sum(is_significant(text) for text in self.added if added[text])
+        found += sum(is_significant(text) for text in self.removed if removed[text])
+        return found > 0 and 2 * found >= self.size
+
+
+class Written(NamedTuple):
+    lines: list[Line]
+    undone: list[Undone]
+
+
+def from_head(texts: Iterable[bytes]) -> list[Line]:
+    return [Line(text) for text in texts]
+
+
+def current(lines: Iterable[Line]) -> list[bytes]:
+    """The file as it is now."""
+    return [line.text for line in lines if not line.removed_by]
+
+
+def owners(lines: Iterable[Line]) -> Writers:
+    """Everybody who has an uncommitted change in the file."""
+    return NOBODY.union(*{marks for line in lines for marks in (line.added_by, line.removed_by)})
+
+
+def touch_ups(lines: Iterable[Line]) -> Iterator[tuple[Line, TouchUp]]:
+    """All touch-ups of the lines that are in the file."""
+    for line in lines:
+        if line.touch_up and not line.removed_by:
+            yield from ((line, touch_up) for touch_up in line.touch_up.with_earlier())
+
+
+def with_only(lines: Iterable[Line], chosen: Callable[[Writer], bool]) -> list[bytes]:
+    """HEAD with the changes of the chosen writers alone."""
+    texts = [
+        line.text
+        for line in lines
+        if (not line.added_by or any(map(chosen, line.added_by))) and not any(map(chosen, line.removed_by))
+    ]
+    return line_matching.with_ends(texts)
+
+
+def added_hunks(lines: Iterable[Line]) -> list[Undone]:
+    """What is undone when the file is deleted."""
+    return _grouped(((line.added_by, line.text) for line in lines if line.added_by and not line.removed_by), ())
+
+
+def removed_hunks(lines: Iterable[Line]) -> list[Undone]:
+    """The removals of HEAD's lines."""
+    return _grouped((), ((line.removed_by, line.text) for line in lines if line.removed_by and not line.added_by))
+
+
+def write(
+    lines: Sequence[Line],
+    writer: Writer,
+    texts: Sequence[bytes],
+    *,
+    exact: bool = False,
+    committed: Collection[bytes] = (),
+) -> Written:
+    """The file after ``writer`` has made it ``texts``, and the changes that this undoes.
+
+    ``exact``: an edit tool replaced text that it had quoted, so nothing was undone by accident.
+    ``committed``: lines that HEAD has in another file. Removing one is the writer's change, and undoes nobody's.
+    """
+    hunks = _hunks([line for line in lines if not line.removed_by], texts, writer)
+    lines = line_order.interleaved(lines, hunks, frozenset({writer}))
+    bounds = _live_bounds(lines)
+    segments = [_Segment(lines, bounds[start] + 1, bounds[end + 1], new) for start, end, new in hunks]
+    for segment in segments:
+        segment.follow_in_place(writer)
+    _follow_moves(segments, writer)
+    has_foreign_lines = any(segment.foreign(writer) for segment in segments)
+    if has_foreign_lines:
+        _follow_redeclarations(segments, writer)
+    repeated = line_touch_ups.repeated_swaps(_in_step(segments)) if has_foreign_lines else set()
+    result: list[Line] = []
+    undone: list[Undone] = []
+    done = 0
+    for segment in segments:
+        segment.follow_formatting(writer)
+        segment.follow_renames(writer, repeated)
+        segment.follow_merges(writer)
+        segment.follow_edits(writer, exact=exact)
+        segment.follow_committed(committed)
+        segment.follow_layout(NOBODY if exact else _owners_around(lines, segment, writer))
+        result += [*lines[done : segment.low], *segment.lines(writer)]
+        undone += [] if exact else segment.undone()
+        done = segment.high
+    result, cancelled = _realigned([*result, *lines[done:]])
+    return Written(result, undone if exact else undone + cancelled)
+
+
+def rebase(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line]:
+    """The same file once HEAD has ``head``. What still differs keeps its owners and its order."""
+    live = [line for line in lines if not line.removed_by]
+    removers = {line.text: line.removed_by for line in lines if line.removed_by}
+    bounds = _live_bounds(lines)
+    result: list[Line] = []
+    at_head = at_live = 0
+    for start, end, new in _hunks_against(head, live):
+        result += from_head(head[at_head:start])
+        at_live += start - at_head
+        result += _rebased(lines[bounds[at_live] + 1 : bounds[at_live + len(new) + 1]], head[start:end], removers)
+        at_live += len(new)
+        at_head = end
+    return result + from_head(head[at_head:])
+
+
+def _live_bounds(lines: Sequence[Line]) -> list[int]:
+    """The indexes of the lines that are in the file, between -1 and the length."""
+    return [-1, *(index for index, line in enumerate(lines) if not line.removed_by), len(lines)]
+
+
+def _rebased(old: Sequence[Line], gone: Sequence[bytes], removers: Mapping[bytes, Writers]) -> list[Line]:
+    """One hunk of `rebase`: the live lines of ``old`` stand where HEAD has ``gone``."""
+    dead = [index for index, line in enumerate(old) if line.removed_by]
+    pairs = line_matching.equal_pairs([without_end(old[index].text) for index in dead], [*map(without_end, gone)])
+    known = [(dead[at_dead], at_gone) for at_dead, at_gone in pairs]
+    # A file that was renamed has no record of its removals. Who wrote a replacement has removed the original.
+    adders = {line.added_by for line in old if not line.removed_by}
+    replacer = (adders.pop() if len(adders) == 1 else NOBODY) or FRESH
+    result: list[Line] = []
+    at_old = at_gone = 0
+    for old_end, gone_end in (*known, (len(old), len(gone))):
+        unknown = [Line(text, NOBODY, removers.get(text, replacer)) for text in gone[at_gone:gone_end]]
+        added = _still_uncommitted(old[at_old:old_end])
+        result += _with_originals(added, unknown) if len(adders) > 1 else [*unknown, *added]
+        if old_end < len(old):
+            result.append(Line(gone[gone_end], NOBODY, old[old_end].removed_by))
+        at_old, at_gone = old_end + 1, gone_end + 1
+    return result
+
+
+def _still_uncommitted(lines: Sequence[Line]) -> list[Line]:
+    """Of lines that HEAD lacks, those that are in the file, and the ones that these were built on."""
+    kept, adders = [], NOBODY
+    for line in reversed(lines):
+        if not line.removed_by or (line.added_by and line_order.overlap(line.removed_by, adders)):
+            kept.append(line._replace(added_by=line.added_by or FRESH))
+            adders |= line.added_by
+    return kept[::-1]
+
+
+def _with_originals(added: Sequence[Line], originals: Sequence[Line]) -> list[Line]:
+    """Several writers' lines, each after the line of HEAD that it is an edit of."""
+    result: list[Line] = []
+    at_original = at_added = 0
+    for original, edit in line_matching.edited_pairs([line.text for line in originals], [line.text for line in added]):
+        text, edited = originals[original].text, added[edit]
+        if edit + 1 < len(added) and text.rstrip(b",\r\n") == edited.text.rstrip(b",\r\n"):
+            edited = edited._replace(added_by=added[edit + 1].added_by)  # the next line needs the comma
+        result += [*originals[at_original:original], *added[at_added:edit], Line(text, NOBODY, edited.added_by), edited]
+        at_original, at_added = original + 1, edit + 1
+    return [*result, *originals[at_original:], *added[at_added:]]
+
+
+def fresh_change(lines: Iterable[Line]) -> tuple[Counter[bytes], Counter[bytes]]:
+    """The fingerprints of the lines that the last write added, and of HEAD's lines that it removed."""
+    added, removed = Counter[bytes](), Counter[bytes]()
+    for line in lines:
+        if line.added_by >= FRESH:
+            added[fingerprint(line.text)] += 1
+        elif line.removed_by == FRESH and not line.added_by:
+            removed[fingerprint(line.text)] += 1
+    return added, removed
+
+
+def settle(lines: Iterable[Line], writers: Writers, returned: Iterable[Undone] = ()) -> list[Line]:
+    """Give the fresh changes to ``writers``, except those that bring back one of ``returned``."""
+    adders, removers = defaultdict[bytes, list[Writers]](list), defaultdict[bytes, list[Writers]](list)
+    for hunk in returned:
+        for text in hunk.added:
+            adders[text].append(hunk.owners)
+        for text in hunk.removed:
+            removers[text].append(hunk.owners)
+
+    def owned(marks: Writers, text: bytes, earlier: dict[bytes, list[Writers]]) -> Writers:
+        if not marks >= FRESH:
+            return marks
+        waiting = earlier.get(fingerprint(text)) if earlier else None
+        return marks - FRESH | (waiting.pop(0) if waiting else writers)
+
+    return [
+        line._replace(
+            added_by=owned(line.added_by, line.text, adders), removed_by=owned(line.removed_by, line.text, removers)
+        )
+        if line.added_by or line.removed_by
+        else line
+        for line in lines
+    ]
+
+
+def _owners_around(lines: Sequence[Line], segment: _Segment, writer: Writer) -> Writers:
+    """Who added the line before the segment, or else the one after it; nobody if ``writer`` added either."""
+    end = segment.high
+    marks = [line.added_by for line in (*lines[max(segment.low - 1, 0) : segment.low], *lines[end : end + 1])]
+    if any(owner.overlaps(writer) for owners in marks for owner in owners):
+        return NOBODY
+    return next(filter(None, marks), NOBODY)
+
+
+def _realigned(lines: list[Line]) -> Written:
+    """A diff of two versions can take a line of HEAD for moved although it never was. Then it is nobody's change."""
+    removed = {line.text for line in lines if line.removed_by and not line.added_by}
+    doubled = removed and removed.intersection(line.text for line in lines if line.added_by and not line.removed_by)
+    if not any(map(is_significant, doubled)):
+        return Written(lines, [])
+    aligned = rebase(lines, [line.text for line in lines if not line.added_by])
+    before, after = _changes(lines), _changes(aligned)
+    if after.total() >= before.total():
+        return Written(lines, [])
+    cancelled = [line for line in (before - after).elements() if line.text in doubled]
+    added = ((line.added_by, line.text) for line in cancelled if line.added_by and not line.added_by & FRESH)
+    back = ((line.removed_by, line.text) for line in cancelled if line.removed_by - FRESH)
+    return Written(aligned, _grouped(added, back))
+
+
+def _changes(lines: Iterable[Line]) -> Counter[Line]:
+    """The lines in which the file differs from HEAD."""
+    return Counter(line for line in lines if bool(line.added_by) != bool(line.removed_by))
+
+
+def _hunks(live: Sequence[Line], texts: Sequence[bytes], writer: Writer) -> list[Hunk]:
+    """Where a hunk fits at several places, take the one that disturbs the fewest other writers."""
+
+    def disturbed(hunk: Hunk) -> int:
+        marks = {line.added_by for line in live[hunk.start : hunk.end]}
+        if 0 < hunk.start == hunk.end < len(live) and live[hunk.start - 1].added_by == live[hunk.start].added_by:
+            marks.add(live[hunk.start].added_by)
+        return sum(not one.overlaps(writer) for one in NOBODY.union(*marks))
+
+    old = [line.text for line in live]
+    return _slid(line_matching.hunks(old, texts), old, disturbed)
+
+
+def _hunks_against(head: Sequence[bytes], live: Sequence[Line]) -> list[Hunk]:
+    """The hunks from ``head`` to the file. Where one fits at several places, it covers one writer's lines."""
+
+    def misfits(hunk: Hunk) -> int:
+        marks = [line.added_by for line in live[hunk.start : hunk.end]]
+        return 2 * marks.count(NOBODY) + (len({*marks}) > 1)
+
+    texts = [line.text for line in live]
+    found, shift = [], 0
+    for start, end, removed in _slid(line_matching.hunks(texts, head), texts, misfits):
+        found.append(Hunk(start + shift, start + shift + len(removed), texts[start:end]))
+        shift += len(removed) - (end - start)
+    return found
+
+
+def _slid(hunks: list[Hunk], old: Sequence[bytes], cost: Callable[[Hunk], int]) -> list[Hunk]:
+    """Each hunk at its cheapest place. One unchanged line stays between two hunks."""
+    for index, hunk in enumerate(hunks):
+        if cost(hunk):
+            low = hunks[index - 1].end + 1 if index else 0
+            high = hunks[index + 1].start - 1 if index + 1 < len(hunks) else len(old)
+            hunks[index] = min(line_matching.slides(hunk, old, low, high), key=cost)
+    return hunks
+
+
+class _Segment:
+    """One hunk: ``old``, the ``lines`` from ``low`` to ``high``, removed ones included, give way to ``new``."""
+
+    def __init__(self, lines: Sequence[Line], low: int, high: int, new: Sequence[bytes]) -> None:
+        self.low = low
+        self.high = high
+        self.old = old = _without_final_newline_change(lines[low:high], new)
+        self.new = new
+        self._below = lines[high] if high < len(lines) else None
+        dead = [index for index, line in enumerate(old) if line.removed_by]
+        pairs = line_matching.equal_pairs([old[index].text for index in dead], new)
+        # Removed lines that come back: their index in `old`, by their index in `new`.
+        self._revived = {at_new: dead[at_dead] for at_dead, at_new in pairs}
+        # Indexes of lines that are not accounted for yet.
+        self.leaving = {index: None for index, line in enumerate(old) if not line.removed_by}
+        self.arriving = {index: None for index in range(len(new)) if index not in self._revived}
+        self._inherited: dict[int, Writers] = {}
+        self._touch_ups: dict[int, TouchUp | None] = {}
+        self._edited: set[int] = set()
+
+    def inherit(self, index: int, marks: Writers) -> None:
+        self._inherited[index] = marks
+        del self.arriving[index]
+
+    def take_over(self, index: int, source: _Segment, at: int, writer: Writer) -> None:
+        """The new line at ``index`` is the one that leaves ``source`` at ``at``."""
+        self.inherit(index, source.old[at].added_by)
+        self.note_touch_up(writer, [source.old[at]], [index])
+        del source.leaving[at]
+
+    def foreign(self, writer: Writer) -> bool:
+        """Is somebody else's line among those that are not accounted for yet?"""
+        return any(_is_foreign(self.old[index], writer) for index in self.leaving)
+
+    def note_touch_up(self, writer: Writer, old: Sequence[Line], indexes: Sequence[int]) -> None:
+        """The lines ``old`` are the new ones at ``indexes`` now. Keep what is needed to undo that."""
+        before, after = tuple(line.text for line in old), tuple(self.new[index] for index in indexes)
+        # The comma or line end that a line gets because another follows it comes and goes with that line.
+        if [text.rstrip(b",\r\n") for text in before] == [text.rstrip(b",\r\n") for text in after]:
+            self._touch_ups.update(zip(indexes, (line.touch_up for line in old), strict=True))
+            return
+        if (last := old[0].touch_up) and (last.before, last.after) == (after, before):  # it is taken back
+            self._touch_ups.update(zip(indexes, last.earlier, strict=True))
+            return
+        is_one_piece = len({line.added_by for line in old}) == 1 and indexes[-1] - indexes[0] < len(indexes)
+        if is_one_piece and _is_foreign(old[0], writer) and _open_parentheses(before) == _open_parentheses(after):
+            earlier = tuple(line.touch_up for line in old)
+            self._touch_ups[indexes[0]] = TouchUp(frozenset({writer}), before, after, earlier)
+
+    def follow_in_place(self, writer: Writer) -> None:
+        """Where lines of HEAD and of others only get another layout, their order tells equal ones apart."""
+        leaving, arriving = list(self.leaving), list(self.arriving)
+        if not self.foreign(writer) or all(self.old[index].added_by for index in leaving):
+            return
+        old_texts, new_texts = (self.old[at].text for at in leaving), (self.new[at] for at in arriving)
+        if [*map(fingerprint, old_texts)] != [*map(fingerprint, new_texts)]:
+            return
+        for at_old, at_new in zip(leaving, arriving, strict=True):
+            if self.old[at_old].added_by:
+                self.take_over(at_new, self, at_old, writer)
+            else:
+                self.inherit(at_new, FRESH)
+
+    def follow_formatting(self, writer: Writer, renamed: Sequence[bytes] | None = None) -> None:
+        """Lines that were wrapped or joined keep their owners. ``renamed``: the leaving lines with their new names."""
+        leaving, arriving = list(self.leaving), list(self.arriving)
+        if not any(self.old[index].added_by for index in leaving):
+            return
+        old_texts = renamed or [self.old[at].text for at in leaving]
+        sources = line_matching.rewrapped(old_texts, [self.new[at] for at in arriving])
+        for index, pieces in sources.items():
+            self.inherit(arriving[index], NOBODY.union(*(self.old[leaving[at]].added_by or FRESH for at in pieces)))
+            for at in pieces:
+                self.leaving.pop(leaving[at], None)
+        for old_group, new_group in _wraps(sources):
+            old, new = [leaving[at] for at in old_group], [arriving[at] for at in new_group]
+            if _is_foreign(self.old[old[0]], writer):
+                self._note_wrap(writer, [*range(old[0], old[-1] + 1)], new)
+
+    def _note_wrap(self, writer: Writer, old: list[int], new: list[int]) -> None:
+        """A closing parenthesis on a line of its own belongs to the wrapped lines above it."""
+        while old[-1] + 1 in self.leaving and _is_closing(self.old[old[-1] + 1].text):
+            old.append(old[-1] + 1)
+        while new[-1] + 1 in self.arriving and _is_closing(self.new[new[-1] + 1]):
+            self.inherit(new[-1] + 1, self._inherited[new[-1]])
+            new.append(new[-1] + 1)
+        lines = [self.old[index] for index in old if not self.old[index].removed_by]
+        self.note_touch_up(writer, lines, new)
+        if self._touch_ups.get(new[0]):
+            for index in old:
+                self.leaving.pop(index, None)
+
+    def follow_renames(self, writer: Writer, repeated: Collection[Swap]) -> None:
+        """Somebody else's line in which an agent has put one name for another keeps its owners."""
+        if not self.foreign(writer):
+            return
+        leaving, arriving = list(self.leaving), list(self.arriving)
+        old_texts, new_texts = [self.old[at].text for at in leaving], [self.new[at] for at in arriving]
+        if renamed := line_touch_ups.with_names_of(new_texts, old_texts, repeated):
+            foreign = (_is_foreign(self.old[at], writer) for at in leaving)
+            self.follow_formatting(
+                writer, [text if is_foreign else b"" for text, is_foreign in zip(renamed, foreign, strict=True)]
+            )
+            return
+        for at_old, at_new in line_touch_ups.pairs(old_texts, new_texts, repeated):
+            if _is_foreign(line := self.old[leaving[at_old]], writer):
+                self.inherit(arriving[at_new], line.added_by)
+                self.note_touch_up(writer, [line], [arriving[at_new]])
+                del self.leaving[leaving[at_old]]
+
+    def follow_merges(self, writer: Writer) -> None:
+        """Lines that are joined into one, as a tool does with imports from one module, were edited and not undone."""
+        if not self.foreign(writer):
+            return
+        leaving, arriving = list(self.leaving), list(self.arriving)
+        old_texts, new_texts = [self.old[at].text for at in leaving], [self.new[at] for at in arriving]
+        for at_new, parts in line_matching.merges(old_texts, new_texts):
+            self._edited.update(leaving[at] for at in parts)
+            self.inherit(arriving[at_new], FRESH)
+
+    def follow_edits(self, writer: Writer, *, exact: bool) -> None:
+        """A line with a similar one in its place was edited, not undone. A guess takes over no line."""
+        leaving = [index for index in self.leaving if self.old[index].added_by]
+        arriving = list(self.arriving)
+        if exact:
+            self._edited.update(leaving)
+            return
+        pairs = list(
+            line_matching.similar_pairs([self.old[at].text for at in leaving], [self.new[a] for a in arriving])
+        )
+        for at_old, at_new in pairs:
+            if writer.is_guess:
+                self.inherit(arriving[at_new], self.old[leaving[at_old]].added_by)
+                del self.leaving[leaving[at_old]]
+            else:
+                self._edited.add(leaving[at_old])
+        if 2 * len(pairs) > sum(is_significant(self.old[index].text) for index in leaving):
+            self._edited.update(index for index in leaving if index in self.leaving)
+
+    def follow_committed(self, committed: Collection[bytes]) -> None:
+        self._edited.update(index for index in self.leaving if self.old[index].text in committed)
+
+    def follow_layout(self, around: Writers) -> None:
+        """Blank lines and brackets that come without any other new line belong to the line that they follow."""
+        runs = [[*run] for is_new, run in groupby(range(len(self.new)), self.arriving.__contains__) if is_new]
+        for run in runs:
+            if any(is_significant(self.new[index]) for index in run):
+                continue
+            marks = self._inherited.get(run[0] - 1) or self._inherited.get(run[-1] + 1)
+            if marks := marks or (NOBODY if self.leaving else around):
+                for index in run:
+                    self.inherit(index, marks)
+
+    def lines(self, writer: Writer) -> list[Line]:
+        """The new list."""
+        result: list[Line] = []
+        at_old = at_new = 0
+        for new_end, old_end in (*self._revived.items(), (len(self.new), len(self.old))):
+            below = self.old[old_end] if old_end < len(self.old) else self._below
+            old, new = range(at_old, old_end), range(at_new, new_end)
+            cuts = line_order.cuts(self.old[at_old:old_end], self.new[at_new:new_end], below, frozenset({writer}))
+            for (old_done, new_done), (old_cut, new_cut) in pairwise([(0, 0), *cuts]):
+                result += filter(None, (self._removed(index, writer) for index in old[old_done:old_cut]))
+                result += map(self._added, new[new_done:new_cut])
+            if old_end < len(self.old):
+                result.append(self.old[old_end]._replace(removed_by=NOBODY))
+            at_old, at_new = old_end + 1, new_end + 1
+        return result
+
+    def _added(self, index: int) -> Line:
+        return Line(self.new[index], self._inherited.get(index, FRESH), NOBODY, self._touch_ups.get(index))
+
+    def _removed(self, index: int, writer: Writer) -> Line | None:
+        """An uncommitted line stays in the list only if another writer has built on it."""
+        line = self.old[index]
+        if line.removed_by:
+            return line
+        built_on = index in self._edited and any(owner.agents != writer.agents for owner in line.added_by)
+        return line._replace(removed_by=FRESH) if built_on or not line.added_by else None
+
+    def undone(self) -> list[Undone]:
+        gone = [self.old[index] for index in self.leaving if index not in self._edited]
+        back = [self.old[index] for index in self._revived.values()]
+        return _grouped(
+            ((line.added_by, line.text) for line in gone if line.added_by),
+            ((line.removed_by, line.text) for line in back),
+        )
+
+
+def _is_foreign(line: Line, writer: Writer) -> bool:
+    """Is it somebody else's uncommitted line to an agent? What the person changes in a line makes it the person's."""
+    is_typed = bool(line.added_by) and all(owner.how != "git" for owner in line.added_by)
+    return is_typed and bool(writer.agents) and not line_order.overlap(line.added_by, frozenset({writer}))
+
+
+def _in_step(segments: Iterable[_Segment]) -> Iterator[tuple[bytes, bytes]]:
+    """The old and new texts of the segments, line by line."""
+    for segment in segments:
+        yield from zip(current(segment.old), segment.new, strict=False)
+
+
+def _wraps(sources: Mapping[int, Sequence[int]]) -> list[tuple[list[int], list[int]]]:
+    """From `line_matching.rewrapped`, the smallest groups of old and new lines that have the same text."""
+    groups: list[tuple[list[int], list[int]]] = []
+    for new, old in sorted(sources.items()):
+        if not groups or old[0] not in groups[-1][0]:
+            groups.append(([], []))
+        groups[-1][0].extend(index for index in old if index not in groups[-1][0])
+        groups[-1][1].append(new)
+    return groups
+
+
+def _open_parentheses(texts: Iterable[bytes]) -> int:
+    return sum(text.count(b"(") - text.count(b")") for text in texts)
+
+
+def _is_closing(text: bytes) -> bool:
+    """Is it a line with only the parenthesis that ends a wrapped call?"""
+    return b")" in text and not unwrapped(text)
+
+
+def _without_final_newline_change(old: Sequence[Line], new: Sequence[bytes]) -> Sequence[Line]:
+    """A line of HEAD that has only gained or lost the final newline is still HEAD's to whoever changes it next."""
+    for index, (original, line) in enumerate(pairwise(old)):
+        is_replaced = original.removed_by and not original.added_by and line.added_by and not line.removed_by
+        differs_in_end = original.text.endswith(b"\n") != line.text.endswith(b"\n")
+        if is_replaced and differs_in_end and without_end(original.text) == without_end(line.text):
+            return [*old[:index], original if original.text in new else Line(original.text), *old[index + 2 :]]
+    return old
+
+
+def _follow_moves(segments: Sequence[_Segment], writer: Writer) -> None:
+    """An uncommitted line that is indented anew, or moves within the file, keeps its owners."""
+    leaving = defaultdict[object, list[tuple[_Segment, int]]](list)
+
+    def key(segment: _Segment, text: bytes) -> object:
+        return fingerprint(text) if is_significant(text) else (segment.low, fingerprint(text))
+
+    for segment in reversed(segments):
+        for index in reversed(segment.leaving):
+            if segment.old[index].added_by:
+                leaving[key(segment, segment.old[index].text)].append((segment, index))
+    for segment in segments if leaving else ():
+        for index in list(segment.arriving):
+            if sources := leaving.get(key(segment, segment.new[index])):
+                segment.take_over(index, *sources.pop(), writer)
+
+
+def _follow_redeclarations(segments: Sequence[_Segment], writer: Writer) -> None:
+    """Another's declaration that gets a new keyword, as from `var` to `const`, keeps its owners wherever it moves.
+
+    Equal declarations are left to `_Segment.follow_renames`, which pairs them by their places.
+    """
+    sides = defaultdict[bytes, tuple[list[tuple[_Segment, int]], list[tuple[_Segment, int]]]](lambda: ([], []))
+    for segment in segments:
+        leaving = ((at, segment.old[at].text) for at in segment.leaving)
+        arriving = ((at, segment.new[at]) for at in segment.arriving)
+        for side, texts in enumerate((leaving, arriving)):
+            for at, text in texts:
+                if keyword := _DECLARATION.match(text):
+                    sides[fingerprint(text[keyword.end() :])][side].append((segment, at))
+    for pair in sides.values():
+        match pair:
+            case [(source, at)], [(target, index)] if _is_foreign(source.old[at], writer):
+                target.take_over(index, source, at, writer)
+
+
+def _grouped(added: Iterable[tuple[Writers, bytes]], removed: Iterable[tuple[Writers, bytes]]) -> list[Undone]:
+    groups = defaultdict[Writers, tuple[list[bytes], list[bytes]]](lambda: ([], []))
+    for side, lines in enumerate((added, removed)):
+        for marks, text in lines:
+            groups[marks][side].append(fingerprint(text))
+    return [Undone(marks, tuple(adds), tuple(removes)) for marks, (adds, removes) in groups.items()]

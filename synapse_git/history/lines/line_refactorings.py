@@ -1,0 +1,69 @@
+"""Lines of HEAD that a writer has only touched up, as a rename or a formatter does all over a project. Pure.
+
+They are that writer's, but they are no work that others could build on or destroy. So they tie no commits together.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from itertools import groupby, pairwise
+
+from synapse_git.history.lines import line_matching, line_order, line_touch_ups
+from synapse_git.history.lines.line_owners import Line
+
+
+def among(block: Sequence[Line]) -> dict[int, bytes]:
+    """HEAD's text of such lines in a run of changed lines, by index. One that was replaced since counts too."""
+    originals_by_index = {}
+    for writers in {line.added_by for line in block if line.added_by}:
+        originals = [line.text for line in block if not line.added_by and line_order.overlap(line.removed_by, writers)]
+        added = [index for index, line in enumerate(block) if line.added_by == writers]
+        texts = [block[index].text for index in added]
+        repeated = line_touch_ups.repeated_swaps(zip(originals, texts, strict=False))
+        for old, new in line_touch_ups.pairs(originals, texts, repeated) if originals else ():
+            if indentation(originals[old]) == indentation(texts[new]):
+                originals_by_index[added[new]] = originals[old]
+    return originals_by_index
+
+
+def free_to_replace(lines: Sequence[Line], new: Sequence[bytes]) -> set[bytes]:
+    """The texts of such lines that lose nothing if the file becomes ``new``.
+
+    A name that was changed in one line only may be a bug fix, so that line is free only if the new text keeps the name.
+    """
+    blocks = ([*block] for _, block in groupby(lines, lambda line: bool(line.added_by or line.removed_by)))
+    changes = [(original, block[index].text) for block in blocks for index, original in among(block).items()]
+    repeated = line_touch_ups.repeated_swaps(changes)
+    live = [line.text for line in lines if not line.removed_by]
+    free = set[bytes]()
+    originals = {text: original for original, text in changes}
+    for hunk in line_matching.hunks(live, new) if changes else ():
+        names = line_touch_ups.names_in(b" ".join(hunk.new))
+        for text in filter(originals.__contains__, live[hunk.start : hunk.end]):
+            swaps = line_touch_ups.swaps(originals[text], text) or ()
+            if all(swap in repeated or swap.new in names or line_touch_ups.is_keyword_swap(swap) for swap in swaps):
+                free.add(text)
+    return free
+
+
+def replaced(lines: Sequence[Line]) -> Iterator[int]:
+    """The indexes of such lines in whose place another writer has put its own. HEAD's line stands before each."""
+    for index, (original, line) in enumerate(pairwise(lines), start=1):
+        is_chain = not original.added_by and line.removed_by and line_order.overlap(original.removed_by, line.added_by)
+        if is_chain and among([original, line]) and _has_replacement(lines, index):
+            yield index
+
+
+def indentation(text: bytes) -> int:
+    return len(text) - len(text.lstrip(b" \t"))
+
+
+def _has_replacement(lines: Sequence[Line], index: int) -> bool:
+    """Has the remover of this line added one in the same run of changed lines?"""
+    for step in (1, -1):
+        at = index + step
+        while 0 <= at < len(lines) and (lines[at].added_by or lines[at].removed_by):
+            if not lines[at].removed_by and line_order.overlap(lines[at].added_by, lines[index].removed_by):
+                return True
+            at += step
+    return False

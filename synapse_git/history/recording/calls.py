@@ -1,0 +1,175 @@
+"""The agents' open calls and background jobs in one repository. Both are stored, so they outlast the hub."""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections import deque
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import NamedTuple
+
+import msgspec
+from msgspec.structs import replace
+
+from synapse_git.base import processes
+from synapse_git.history.attribution import file_writers
+from synapse_git.history.attribution.evidence import Finding
+from synapse_git.history.attribution.file_writers import Call, Changed, Inquiry, Job
+from synapse_git.history.attribution.step_writes import StepWrites
+from synapse_git.history.lines.writers import Cause, Share
+from synapse_git.history.recording import pending_recoveries, relabel
+from synapse_git.history.recording.reading import Reading
+from synapse_git.history.storage.store import Store
+
+_KIND = "call"
+_JOBS = "jobs"
+# A call whose end never comes is given up after this time; the hooks that follow an edit, after the shorter one.
+_LONGEST_CALL_S = 3600.0
+_LONGEST_FOLLOW_UP_S = 120.0
+_ENDED_JOB_KEPT_S = 30.0
+_MAX_WINDOWS = 8
+_MAX_CLOSED = 200
+
+
+class _Running(NamedTuple):
+    """``processes``: the PID and the start time of each."""
+
+    job: Job
+    processes: tuple[tuple[int, str], ...]
+
+    def is_alive(self) -> bool:
+        return any(processes.is_running(*process) for process in self.processes)
+
+
+class Calls:
+    """Safe for several threads. Methods that change a call may raise `HistoryError`."""
+
+    def __init__(self, store: Store) -> None:
+        self._store = store
+        self._lock = threading.RLock()
+        decoder = msgspec.msgpack.Decoder(Call)
+        self._open = {key: store.decode(decoder.decode, raw) for key, raw in store.facts(_KIND).items()}
+        self._jobs = _stored_jobs(store)
+        self._writes = StepWrites()
+        # With the monotonic time at which each was closed.
+        self._closed: deque[tuple[float, Call]] = deque(maxlen=_MAX_CLOSED)
+
+    def open(self, which: Callable[[Call], bool] = lambda _: True) -> list[Call]:
+        with self._lock:
+            return list(filter(which, self._open.values()))
+
+    def are_quiet(self) -> bool:
+        """Is no call open and no job known? Takes no lock."""
+        return not self._open and not self._jobs
+
+    def cause_of(self, full: str, reading: Reading, synced_at: float) -> Cause:
+        """Who changed the file at the absolute path ``full``. ``synced_at``: the last sync point of its checkout."""
+        tracked, at = reading.base is not None, reading.changed_at
+        changed = Changed(full, tracked, at, time.time(), synced_at, reading.ignored, reading.clean)
+        jobs = [running.job for running in self._jobs]
+        inquiry = Inquiry(changed, self.open(), jobs, partial(self._writes.earlier, changed))
+        restores = pending_recoveries.is_announced(self._store, full, reading)
+
+        def concluded(finding: Finding) -> Cause:
+            self._writes.note(changed, finding)
+            return inquiry.cause(finding)
+
+        def divide(old: Sequence[bytes], new: Sequence[bytes]) -> list[Share]:
+            return [Share(concluded(finding), texts) for finding, texts in inquiry.shares(old, new)]
+
+        if inquiry.needs_text and not restores:
+            return inquiry.cause(inquiry.whole())._replace(divide=divide)
+        return concluded(inquiry.whole())._replace(restores=restores)
+
+    def written_by(self, call: Call) -> list[str]:
+        """The absolute paths in which the open ``call`` has certainly written."""
+        return self._writes.paths(call)
+
+    def forget_writes(self, call: Call) -> None:
+        """``call`` is new. Without ids, an earlier call with the same input has had its id."""
+        self._writes.forget(call)
+
+    def put(self, call: Call) -> None:
+        """Open ``call``, or note that it runs. Changes that were attributed to it meanwhile are settled."""
+        with self._lock, self._store.transaction():
+            self._open[_key(call)] = call
+            self._store.put_fact(_KIND, _key(call), msgspec.msgpack.encode(call))
+            if call.running_since is not None:
+                self._settle(call)
+
+    def close(self, call: Call, successor: Call | None = None) -> None:
+        """If ``call`` never ran, what changed meanwhile is not its own. ``successor`` opens in the same transaction."""
+        with self._lock, self._store.transaction():
+            self._open.pop(_key(call), None)
+            self._store.put_fact(_KIND, _key(call), None)
+            self._closed.append((time.monotonic(), replace(call, steps=None)))
+            # A call may be opened again, when only a part of it has ended.
+            self._writes.keep_only([*self._open.values(), *(closed for _, closed in self._closed)])
+            self._settle(call)
+            if successor:
+                self.put(successor)
+
+    def settle_closed_since(self, began: float) -> None:
+        """A pass that began at this monotonic time may have attributed changes to calls that were closed meanwhile."""
+        with self._lock:
+            for at, call in self._closed:
+                if at >= began:
+                    self._settle(call)
+
+    def expire(self) -> None:
+        now = time.time()
+        for call in self.open():
+            if now - call.began > (_LONGEST_FOLLOW_UP_S if call.follow_up else _LONGEST_CALL_S):
+                self.close(call)
+
+    def _settle(self, call: Call) -> None:
+        others = [one for one in self._open.values() if _key(one) != _key(call)]
+        relabel.provisional(self._store, lambda writer: file_writers.settled(writer, call, others))
+
+    # ---- background jobs ----
+
+    def add_job(self, call: Call, found: Sequence[tuple[int, str]], began: float) -> None:
+        """``call`` has left these processes running, each a PID and its start. Its first window is at ``began``."""
+        with self._lock:
+            self._set_jobs([*self._jobs, _Running(Job(replace(call, steps=None), (began,)), tuple(found))])
+
+    def edited(self, agent: str) -> None:
+        """A dev server or a watcher of ``agent`` may react to its edit."""
+        with self._lock:
+            self._set_jobs([_with_window(one) if one.job.call.agent == agent else one for one in self._jobs])
+
+    def poll_jobs(self) -> None:
+        """Notice which jobs have ended."""
+        with self._lock:
+            now = time.time()
+            polled = (_polled(one, now) for one in self._jobs)
+            self._set_jobs([one for one in polled if not one.job.ended or one.job.ended > now - _ENDED_JOB_KEPT_S])
+
+    def _set_jobs(self, jobs: list[_Running]) -> None:
+        if jobs != self._jobs:
+            self._jobs = jobs
+            self._store.put_fact(_JOBS, "", msgspec.msgpack.encode(jobs) if jobs else None)
+
+
+def _stored_jobs(store: Store) -> list[_Running]:
+    """Only those that still run. Nobody saw when the others ended, so later changes may be the person's."""
+    raw = store.fact(_JOBS, "")
+    jobs = store.decode(msgspec.msgpack.Decoder(list[_Running]).decode, raw) if raw else []
+    return [one for one in jobs if one.is_alive()]
+
+
+def _with_window(one: _Running) -> _Running:
+    if one.job.ended:
+        return one
+    return one._replace(job=one.job._replace(windows=(*one.job.windows[-_MAX_WINDOWS:], time.time())))
+
+
+def _polled(one: _Running, now: float) -> _Running:
+    if one.job.ended or one.is_alive():
+        return one
+    return one._replace(job=one.job._replace(ended=now))
+
+
+def _key(call: Call) -> str:
+    return f"{call.agent} {call.id}"

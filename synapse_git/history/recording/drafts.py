@@ -1,0 +1,151 @@
+"""A changed file on its way into the history: move its line owners on, and note which changes that undoes."""
+
+from __future__ import annotations
+
+import stat
+from collections import Counter
+from dataclasses import dataclass, field
+
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.history.lines import line_owners
+from synapse_git.history.lines.line_matching import fingerprint
+from synapse_git.history.lines.line_owners import Undone
+from synapse_git.history.lines.writers import NOBODY, PERSON, Cause
+from synapse_git.history.recording.git_objects import GITLINK
+from synapse_git.history.recording.reading import Reader, Reading
+from synapse_git.history.recording.renamed_files import Renames
+from synapse_git.history.recording.working_tree import git_mode
+from synapse_git.history.storage import file_owners, selection
+from synapse_git.history.storage.blobs import Blobs, blob_id
+from synapse_git.history.storage.file_owners import EXISTS, Content, Owned, Step, content_of
+from synapse_git.history.storage.records import FileState
+
+
+@dataclass(slots=True)
+class Draft:
+    """``owned``: the new owners, with this write's lines still marked fresh. ``changed``: False if only HEAD moved.
+
+    ``undone``: the uncommitted changes that the write took out; ``base``: the version that those were made to, as
+    `Content.parts`; ``overwritten``: they were all that had been added. ``returned``: changes that it brings back.
+    ``reverted``: for a recovery or an undo, all that it took out. ``undone`` has only what counts as a loss.
+    """
+
+    reading: Reading
+    new: Content
+    cause: Cause
+    owned: Owned
+    changed: bool
+    undone: list[Undone] = field(default_factory=list)
+    base: Counter[bytes] = field(default_factory=Counter)
+    overwritten: bool = False
+    returned: list[Undone] = field(default_factory=list)
+    reverted: list[Undone] = field(default_factory=list)
+    old: Content = field(default_factory=Content)
+
+    @property
+    def path(self) -> str:
+        return self.reading.path
+
+
+def draft(one: Reading, cause: Cause, blobs: Blobs, reader: Reader | None, renames: Renames) -> Draft:
+    """``reader``: None if the repository is gone."""
+    new = content_of(None if one.excluded else one.stored, one.mode)._replace(size=one.size)
+    if one.old is None:
+        step = file_owners.first_write(_head_content(one, new, reader), new, cause.writer)
+        return Draft(one, new, cause, step.owned, changed=True)
+    old = recorded_content(one.old, blobs)
+    owned = one.old.ownership.with_text(old.texts)
+    changed = not _has_same_content(one) or one.mode != old.mode
+    step = _step(one, owned, old, new, cause, renames) if changed else Step(owned, [])
+    reverted = step.undone if cause.restores else []
+    if reverted:
+        step = step._replace(undone=_lost_by_recovery(reverted, cause))
+    replaced = _replaced_settings(one, owned, new, cause, reader) if changed else []
+    if replaced:
+        step = step._replace(undone=replaced)
+    result = Draft(
+        one, new, cause, step.owned, changed, step.undone, returned=list(step.returned), reverted=reverted, old=old
+    )
+    if step.undone:
+        result.base = Counter(line.text for line in owned.lines or () if not line.added_by)
+        if not old.mode and one.old.base == one.base_key:
+            result.base = Counter(_head_content(one, new, reader).texts or ())
+        result.base[EXISTS] = int(bool(one.old.base))
+        had = sum(hunk.size for hunk in file_owners.all_added(owned, old))
+        result.overwritten = bool(replaced) or (had > 1 and sum(hunk.size for hunk in step.undone) >= had)
+    if one.base and one.base.mode == git_mode(one.mode) and line_owners.owners(step.owned.lines or ()):
+        result.owned = step.owned._replace(whole=NOBODY)  # a change of mode is gone
+    head_moved = one.base_key != one.old.base
+    became_comparable = step.owned.lines is None and new.texts is not None
+    if not one.clean and (head_moved or became_comparable):
+        result.owned = file_owners.rebase(step.owned, _head_content(one, new, reader), new)
+    if new.mode and not old.mode:
+        result.undone = file_owners.really_undone(result.undone, result.owned)
+    return result
+
+
+def recorded_content(state: FileState, blobs: Blobs) -> Content:
+    """What the file held when ``state`` was recorded, as Git would store it."""
+    readable = state.copy.blob and not state.pending and state.copy.size <= HISTORY_MAX_FILE_BYTES
+    raw = blobs.get(state.stored or state.copy.blob) if readable else None
+    return content_of(raw, state.copy.mode)._replace(size=state.copy.size)
+
+
+def _step(one: Reading, owned: Owned, old: Content, new: Content, cause: Cause, renames: Renames) -> Step:
+    if old.mode and new.mode and not (old.blob and new.blob):  # one of the two was not read
+        committed = one.clean and one.old is not None and one.old.base != one.base_key and not one.old.ignored
+        looks_edited = not one.clean and (2 * new.size >= old.size or one.pending == "due")
+        if committed or looks_edited:
+            return file_owners.shared(owned)
+    if _is_updated_database(one, old, new, cause):
+        return file_owners.shared(owned)
+    step = file_owners.next_write(owned, old, new, cause.writer, exact=cause.exact)
+    is_foreign = any(not owner.overlaps(cause.writer) for hunk in step.undone for owner in hunk.owners)
+    if is_foreign and one.old and new.texts and (moved := renames.committed_lines(one.path, one.old)):
+        step = file_owners.next_write(owned, old, new, cause.writer, exact=cause.exact, committed=moved)
+    return step._replace(undone=[]) if old.mode == GITLINK else step
+
+
+def _replaced_settings(one: Reading, owned: Owned, new: Content, cause: Cause, reader: Reader | None) -> list[Undone]:
+    """The lines that a file such as ``.env`` loses when a template or a script replaces it.
+
+    The new lines have the same keys, so they would pass for edits of the old ones. But the values are what counts.
+    """
+    if cause.exact or cause.restores or not new.texts or not (one.ignored and selection.is_settings(one.path)):
+        return []
+    present = set(map(fingerprint, new.texts))
+    hunks = line_owners.added_hunks(owned.lines or ())
+    gone = [Undone(hunk.owners, tuple(text for text in hunk.added if text not in present)) for hunk in hunks]
+    changed_lines = sum(hunk.size for hunk in gone)
+    is_wholesale = changed_lines > 1 or changed_lines == sum(hunk.size for hunk in hunks)
+    by_script = is_wholesale and cause.writer.how == "probably"
+    if by_script or (reader and reader.is_copy_of_a_committed_sibling(one)):
+        return [hunk for hunk in gone if hunk.size]
+    return []
+
+
+def _is_updated_database(one: Reading, old: Content, new: Content, cause: Cause) -> bool:
+    """Has a program written to an ignored binary file? Its owners' data is still there, unless it has halved."""
+    is_data = stat.S_ISREG(old.mode) and stat.S_ISREG(new.mode) and not new.mode & stat.S_IXUSR
+    is_binary = old.texts is None and new.texts is None
+    return one.ignored and cause.writer.is_guess and is_data and is_binary and 2 * new.size >= old.size
+
+
+def _lost_by_recovery(undone: list[Undone], cause: Cause) -> list[Undone]:
+    """Reversing a loss is no loss, unless an agent takes out lines that the person saved along with it."""
+    if not cause.writer.agents:
+        return []
+    return [Undone(hunk.owners, hunk.added) for hunk in undone if hunk.added and PERSON in hunk.owners]
+
+
+def _has_same_content(one: Reading) -> bool:
+    if one.old is None or one.old.pending or one.raw is None or one.excluded:
+        return one.looks_same
+    return blob_id(one.raw) == one.old.copy.blob
+
+
+def _head_content(one: Reading, new: Content, reader: Reader | None) -> Content:
+    if one.base is None:
+        return Content()
+    raw = reader.base_content(one) if reader and new.texts is not None else None
+    return content_of(raw, one.base.mode)

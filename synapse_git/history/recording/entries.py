@@ -1,0 +1,153 @@
+"""The history's entry for a changed file: who wrote what, and which of the undone changes are lost."""
+
+from __future__ import annotations
+
+import stat
+import time
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from synapse_git.history.lines.line_matching import is_significant, unwrapped
+from synapse_git.history.lines.line_owners import Undone
+from synapse_git.history.recording.drafts import Draft
+from synapse_git.history.recording.git_objects import GITLINK
+from synapse_git.history.recording.other_files import OtherFiles
+from synapse_git.history.recording.rewinds import REWIND
+from synapse_git.history.recording.survival import Survival
+from synapse_git.history.storage import selection
+from synapse_git.history.storage.records import Copy, Entry, FileState
+from synapse_git.history.storage.store import Store
+
+_MAX_SEARCHED_BYTES = 200_000_000
+
+
+class Change(NamedTuple):
+    """A recorded change. ``at``: its time by the file system; ``known``: the file has had this content before."""
+
+    path: str
+    at: float
+    entry: Entry
+    known: bool
+
+
+class Entries:
+    """For one pass over a worktree. ``survival``: None if the repository is gone."""
+
+    def __init__(self, store: Store, worktree: int, branch: str, survival: Survival | None, others: OtherFiles) -> None:
+        self._store = store
+        self._worktree = worktree
+        self._branch = branch
+        self._survival = survival
+        self._others = others
+
+    def change(self, draft: Draft, state: FileState | None) -> Change | None:
+        """None if the file has neither changed nor got its first copy."""
+        one, old, cause = draft.reading, draft.reading.old, draft.cause
+        copied_late = old is not None and bool(old.pending) and state is not None and not state.pending
+        if not draft.changed and not copied_late:
+            return None
+        entry = Entry(
+            at=time.time(),
+            writer=cause.writer if draft.changed or not state else min(state.ownership.owners),
+            call=cause.call,
+            reason=cause.reason,
+            branch=self._branch,
+            after=_without_placeholder(state.copy) if state else Copy(one.mode, one.size, one.blob, time.time()),
+            clean=one.clean,
+            ignored=old.ignored if old else one.ignored,
+            at_head=one.base_key,
+            late=not draft.changed,
+            restored=cause.restores,
+        )
+        known = bool(one.blob) and self._store.had_content(self._worktree, one.path, one.blob)
+        if old and draft.changed:
+            rebased, generated = old.base != one.base_key, _is_generated(draft)
+            before = _without_placeholder(old.copy)
+            entry = replace(entry, before=before, owners=old.ownership.owners, generated=generated, rebased=rebased)
+            if one.nested_in:  # no loss, but the copy may be all that is left if that repository goes
+                entry = replace(entry, removal=bool(before.blob))
+            if draft.undone:
+                entry = self._with_losses(replace(entry, base=old.base), draft, old, put_back=known)
+        return Change(one.path, one.changed_at, entry, known)
+
+    def _with_losses(self, entry: Entry, draft: Draft, old: FileState, *, put_back: bool) -> Entry:
+        one, lost, survival = draft.reading, draft.undone, self._survival
+        if draft.cause.reason == REWIND:  # the person has asked for it, so only other agents can lose something
+            lost = [hunk for hunk in lost if any(owner.agents for owner in hunk.owners)]
+        reset = not one.mode or one.clean
+        removal = reset or put_back or draft.overwritten
+        stash, stashed = "", list[Undone]()
+        if survival:
+            stash, (stashed, lost) = survival.in_stash(one.path, lost, draft.old.whole)
+        own = all(owner.agents == entry.writer.agents for hunk in lost for owner in hunk.owners)
+        if own and not removal and not entry.writer.seen:
+            lost = []
+        if not survival and self._others.is_outward_link(one.path, old):
+            lost = []
+        if _matters(lost) and self._others.has_a_twin(one.path, old, entry.writer):
+            lost = []
+        if survival and _matters(lost):
+            lost = survival.not_committed(one.path, lost, draft.base, old.since, draft.old.whole)
+        if _matters(lost) and not own:
+            lost = self._others.not_copied(one.path, lost, entry.writer)
+        removal = removal and _matters([*lost, *stashed])
+        if lost and not own:
+            lost = _without_formatting(lost, draft, reset=reset)
+            removal = removal and (reset or _matters([*lost, *stashed]))
+        entry = replace(entry, lost=tuple(lost), stashed=tuple(stashed), stash=stash, removal=removal)
+        return replace(entry, ownership=old.ownership) if entry.victims and not stash and old.ownership.runs else entry
+
+
+def is_worth_keeping(draft: Draft, entry: Entry) -> bool:
+    """Not each change of a file that is sampled or too large."""
+    one = draft.reading
+    if one.excluded:
+        return False
+    if GITLINK in (one.mode, entry.before and entry.before.mode):
+        return bool(entry.lost)
+    return entry.is_open or one.old is None or not one.pending or one.clean
+
+
+def _without_placeholder(copy: Copy) -> Copy:
+    """The blob of a nested repository only stands for it, and must never be written back."""
+    return replace(copy, blob="") if copy.mode == GITLINK else copy
+
+
+def _matters(hunks: list[Undone]) -> bool:
+    return any(hunk.size for hunk in hunks)
+
+
+def _without_formatting(hunks: list[Undone], draft: Draft, *, reset: bool) -> list[Undone]:
+    """Text that is in the file as often as before, whatever its layout, was neither taken out nor brought back.
+
+    That would miss a move, so a reset is judged as a whole.
+    """
+    if draft.old.texts is None or draft.new.texts is None:
+        return hunks
+    old, new = (unwrapped(b"".join(texts)) for texts in (draft.old.texts, draft.new.texts))
+    if old == new:
+        return []
+    if reset or sum(hunk.size for hunk in hunks) * len(old) > _MAX_SEARCHED_BYTES:
+        return hunks
+
+    def gained(text: bytes) -> int:
+        return new.count(unwrapped(text)) - old.count(unwrapped(text))
+
+    rest = []
+    for hunk in hunks:
+        # Brackets and blank lines stay in the hunk, so that they come back to its owner with the other lines.
+        added = tuple(text for text in hunk.added if not is_significant(text) or gained(text) < 0)
+        removed = tuple(text for text in hunk.removed if not is_significant(text) or gained(text) > 0)
+        rest.append(Undone(hunk.owners, added, removed))
+    return [hunk for hunk in rest if hunk.size]
+
+
+def _is_generated(draft: Draft) -> bool:
+    """Is it an ignored file that programs write, so that nobody misses its old content?"""
+    one, cause = draft.reading, draft.cause
+    if one.old is None or not one.old.ignored:
+        return False
+    is_program = stat.S_ISREG(one.mode) and draft.new.texts is None and bool(one.mode & stat.S_IXUSR)
+    rebuilt = is_program and cause.writer.is_guess
+    return selection.is_generated(one.path) or (cause.generates and bool(one.mode)) or rebuilt

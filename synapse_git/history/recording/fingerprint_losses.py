@@ -1,0 +1,88 @@
+"""Losses that no comparison of contents shows: of a nested repository, and of a file that is too large to read."""
+
+from __future__ import annotations
+
+import io
+import os
+import stat
+from collections.abc import Sequence
+
+from synapse_git.base.files import open_file
+from synapse_git.history.lines.line_owners import FRESH, Undone
+from synapse_git.history.recording import fingerprints
+from synapse_git.history.recording.drafts import Draft
+from synapse_git.history.recording.git_objects import GITLINK
+from synapse_git.history.recording.reading import Reading
+from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.storage import file_owners
+from synapse_git.history.storage.blobs import Blobs
+from synapse_git.history.storage.file_owners import Owned
+from synapse_git.history.storage.records import FileState
+
+
+def find_losses(drafts: Sequence[Draft], tree: WorkingTree, blobs: Blobs) -> None:
+    """Amend what ``drafts`` undo, and their owners."""
+    by_path = {draft.path: draft for draft in drafts}
+    arrivals = {_identity(draft.reading): draft for draft in drafts if draft.changed and draft.reading.mode}
+    for draft in drafts:
+        reading, old = draft.reading, draft.reading.old
+        if old is None:
+            continue
+        if reading.nested_in:  # it is still there, and now a part of that repository
+            draft.undone = []
+            if repository := by_path.get(reading.nested_in):
+                repository.owned = Owned(None, repository.owned.whole | old.ownership.owners)
+            continue
+        if _is_repository_gone(old, reading) or _is_overwritten(old, draft, tree, blobs):
+            draft.undone = file_owners.all_added(old.ownership.with_text(draft.old.texts), draft.old)
+            draft.changed = True
+            draft.owned = Owned(None, FRESH)
+        if draft.undone and (old.pending or old.copy.fingerprint):
+            _follow_move(old, draft, arrivals)
+        if old.copy.mode == GITLINK and _is_agents_own(old, draft):
+            draft.undone = []
+
+
+def _is_repository_gone(old: FileState, reading: Reading) -> bool:
+    if old.copy.mode != GITLINK or not old.copy.fingerprint:
+        return False
+    return reading.mode != GITLINK or fingerprints.is_another_repository(old.copy.fingerprint, reading.fingerprint)
+
+
+def _is_overwritten(old: FileState, draft: Draft, tree: WorkingTree, blobs: Blobs) -> bool:
+    """For a file that is or was too large to read, and so has passed for edited."""
+    reading, copy = draft.reading, old.copy
+    is_file = stat.S_ISREG(copy.mode) and stat.S_ISREG(reading.mode)
+    if not (is_file and draft.changed and (copy.fingerprint or reading.fingerprint)):
+        return False
+    if draft.undone or draft.cause.exact or draft.cause.restores or reading.clean or reading.excluded:
+        return False
+    if old.ignored and draft.cause.writer.is_guess:  # programs rewrite their databases all the time
+        return False
+    fingerprint = copy.fingerprint
+    if not fingerprint and not old.pending and (content := blobs.get(copy.blob)):
+        fingerprint = fingerprints.of_file(io.BytesIO(content), copy.size)
+    try:
+        with open_file(tree.full(reading.path)) as file:
+            size = os.fstat(file.fileno()).st_size
+            return bool(fingerprint) and fingerprints.is_replaced(fingerprint, copy.size, file, size)
+    except OSError:
+        return False
+
+
+def _identity(reading: Reading) -> tuple[int, bytes | int]:
+    """A file that was neither read nor sampled is known by its modification time, which a move keeps."""
+    return reading.size, reading.fingerprint or reading.stamp.modified_ns
+
+
+def _follow_move(old: FileState, source: Draft, arrivals: dict[tuple[int, bytes | int], Draft]) -> None:
+    target = arrivals.get((old.copy.size, old.copy.fingerprint or old.stamp.modified_ns))
+    if target and target is not source:
+        target.returned.append(Undone(old.ownership.owners, (source.old.whole,)))
+        source.undone, source.overwritten = [], False
+
+
+def _is_agents_own(old: FileState, draft: Draft) -> bool:
+    """An agent's scratch clone is not worth listing."""
+    writer = draft.cause.writer
+    return bool(writer.agents) and all(map(writer.overlaps, old.ownership.owners))

@@ -1,0 +1,240 @@
+"""Bring the history of one checkout up to date: find what changed, and store it.
+
+A file passes through `reading`, `shares`, `drafts`, `fingerprint_losses`, `returned_lines`, `restored_by_git`,
+`copy_then_cut`, `file_snapshots` and `entries`, in that order.
+"""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Callable, Collection, Iterator
+
+from msgspec.structs import replace
+
+from synapse_git.base import texts
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.writers import NOBODY, Cause
+from synapse_git.history.recording import (
+    committed_touch_ups,
+    entries,
+    fingerprint_losses,
+    returned_lines,
+    rewinds,
+    shares,
+)
+from synapse_git.history.recording.copy_then_cut import CopiedLines
+from synapse_git.history.recording.drafts import Draft, draft, recorded_content
+from synapse_git.history.recording.entries import Change, Entries
+from synapse_git.history.recording.file_snapshots import Copier
+from synapse_git.history.recording.git_objects import GITLINK
+from synapse_git.history.recording.merge_result import MergeResult
+from synapse_git.history.recording.other_files import OtherFiles
+from synapse_git.history.recording.reading import Reader, Reading
+from synapse_git.history.recording.renamed_files import Renames
+from synapse_git.history.recording.restored_by_git import GitReturns
+from synapse_git.history.recording.stashes import Stashes
+from synapse_git.history.recording.survival import Survival
+from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.storage.file_owners import Owned
+from synapse_git.history.storage.records import FileState
+from synapse_git.history.storage.store import FileSet, Store, Worktree
+from synapse_git.repo import git, refs
+
+__all__ = ["Cause", "CauseOf", "Change", "Recorder"]
+
+# With more paths than this, `git status` is quicker than reading each.
+_SCAN_ABOVE = 500
+# A file that is being written grows in multiples of this.
+_PAGE_BYTES = 4096
+# A command that has truncated a file is given this long to fill it.
+_WRITING_S = 3.0
+
+CauseOf = Callable[[Reading], Cause]
+
+
+class Recorder:
+    """For one thread at a time."""
+
+    def __init__(self, store: Store, worktree: Worktree, tree: WorkingTree) -> None:
+        self.store = store
+        self.id = worktree.id
+        self.tree = tree
+        self.head = worktree.head
+        self._copier = Copier(store, tree)
+        self._stashes = Stashes(tree)
+        self._renames = Renames(store, worktree.id, tree.objects)
+        # Files that a call was still writing. The next pass reads them again.
+        self._half_written: set[str] = set()
+
+    @property
+    def problem(self) -> str:
+        """Why the last copies could not be written, '' if they could."""
+        return self._copier.problem
+
+    def record(self, touched: Collection[str] | None, cause_of: CauseOf, named: Collection[str] = ()) -> list[Change]:
+        """Record what has changed. ``touched``: the paths that may have, or None to scan the whole checkout.
+
+        ``named``: files that a call is about to change, which are copied up to a higher limit. Raises: CheckoutError.
+        """
+        if not self.tree.exists():
+            return self._record_gone(cause_of)
+        self._stashes.look()
+        head = refs.head(self.tree.git_dir)
+        paths = None if touched is None else self._candidates({*touched, *named, *self._half_written}, head)
+        ignored = None
+        if paths is None:
+            differing, ignored = self.tree.scan()
+            paths = {*differing, *ignored, *named, *self.store.paths(self.id)}
+        return self._record(paths, ignored, head, cause_of, named) if paths or head != self.head else []
+
+    def owned(self, state: FileState) -> Owned:
+        """The owners of a recorded file, with the text of each line."""
+        return state.ownership.with_text(recorded_content(state, self.store.blobs).texts)
+
+    def lines_to_protect(self, path: str, state: FileState) -> list[Line] | None:
+        """The lines of `owned`. Those that a rename has only moved have no owner. Raises: CheckoutError."""
+        lines = self.owned(state).lines
+        committed = self._renames.committed_lines(path, state) if lines else set()
+        return lines and [line._replace(added_by=NOBODY) if line.text in committed else line for line in lines]
+
+    def due(self) -> list[str]:
+        """The files that are still to be copied."""
+        return self.store.paths(self.id, FileSet.DUE)
+
+    def catch_up(self, due: Collection[str], cause_of: CauseOf) -> None:
+        """Copy as many of these files as one pass may. Raises: CheckoutError."""
+        if self.tree.exists() and refs.head(self.tree.git_dir) == self.head:
+            self._record(due, None, self.head, cause_of, ())
+
+    def _record(
+        self,
+        paths: Collection[str],
+        ignored: Collection[str] | None,
+        head: str,
+        cause_of: CauseOf,
+        named: Collection[str],
+    ) -> list[Change]:
+        is_scan = ignored is not None  # other passes are too small to reach a limit
+        reader = Reader(self.tree, head, named, self.store.paths_with_removals(self.id) if is_scan else ())
+        survival = Survival(self.tree, self.head, head)
+        self._half_written.difference_update(paths)
+        states = {path: self.store.file(self.id, path) for path in paths}
+        readings = reader.read(states, ignored, lambda one: self._skip_half_written(one, cause_of))
+        readings = self._without_emptied(readings, cause_of)
+        if not (readings or is_scan or head != self.head):
+            return []
+        merged = MergeResult.of(self.tree) if readings else None
+        git_returns = GitReturns(self.store, self.tree, self._stashes, self.head, head)
+        changes: list[Change] = []
+        drafts = []
+        for reading in readings:
+            steps = shares.divided(reading, self._cause(reading, cause_of, merged), self.store.blobs, reader)
+            for version, cause in steps[:-1]:
+                version.old = reading.old
+                changes += self._save(
+                    [draft(version, cause, self.store.blobs, reader, self._renames)], survival, git_returns, self.head
+                )
+                reading.old = self.store.file(self.id, reading.path)
+            drafts.append(draft(*steps[-1], self.store.blobs, reader, self._renames))
+        return [*changes, *self._save(drafts, survival, git_returns, head)]
+
+    def _skip_half_written(self, one: Reading, cause_of: CauseOf) -> None:
+        """Read a recorded file as unchanged while it is half written."""
+        old = one.old
+        if old is None or old.pending or one.size >= old.copy.size or not self._is_half_written(one, cause_of):
+            return
+        if (recorded := self.store.blobs.get(old.copy.blob)) is not None:
+            one.raw = recorded
+            one.size = len(recorded)
+            one.stamp = replace(old.stamp, settled=False)
+            self._half_written.add(one.path)
+
+    def _without_emptied(self, readings: list[Reading], cause_of: CauseOf) -> list[Reading]:
+        """The same for files that were as HEAD has them."""
+        emptied = (one for one in readings if one.base and not one.old and not one.size)
+        skipped = {one.path for one in emptied if self._is_half_written(one, cause_of)}
+        self._half_written |= skipped
+        return [one for one in readings if one.path not in skipped]
+
+    def _is_half_written(self, one: Reading, cause_of: CauseOf) -> bool:
+        """Has a running call truncated the file, and perhaps not finished writing? The call's end records it anyway.
+
+        Otherwise the missing lines would count as lost, or be the call's once they are back.
+        """
+        if one.raw is None or one.size % _PAGE_BYTES:
+            return False
+        cause = cause_of(one)
+        is_just_now = not one.ignored and one.changed_at > time.time() - _WRITING_S
+        return bool(cause.writer.seen) and (cause.exact or is_just_now)
+
+    def _record_gone(self, cause_of: CauseOf) -> list[Change]:
+        """Git cannot be asked any more. What is left on the disk stays as it was recorded."""
+        drafts = []
+        for path, old in self.store.files(self.id).items():
+            if not os.path.lexists(self.tree.full(path)):
+                reading = Reading(path, old, None, time.time(), ignored=old.ignored, clean=True)
+                drafts.append(draft(reading, cause_of(reading), self.store.blobs, None, self._renames))
+        git_returns = GitReturns(self.store, self.tree, self._stashes, self.head, self.head)
+        return self._save(drafts, None, git_returns, self.head) if drafts else []
+
+    def _candidates(self, touched: set[str], head: str) -> set[str] | None:
+        """The files that ``touched`` and a move of HEAD stand for; None if a scan is the better way."""
+        if head != self.head:
+            try:
+                touched.update(self.tree.between(self.head, head), self.store.paths(self.id))
+            except git.GitFailed:  # one of the two is no commit
+                return None
+        if len(touched) > _SCAN_ABOVE:
+            return None
+        paths = set(touched)
+        for path in touched:
+            for inner in self._beneath(path, head):
+                paths.add(inner)
+                if len(paths) > _SCAN_ABOVE:
+                    return None
+        return paths
+
+    def _beneath(self, path: str, head: str) -> Iterator[str]:
+        """The files that are or were below ``path``, if it is or was a directory."""
+        full = self.tree.full(path)
+        yield from self.tree.objects.beneath(head, path)
+        yield from self.store.paths_beneath(self.id, path)
+        if os.path.isdir(full) and not os.path.islink(full):
+            for directory in self.tree.directories(path):
+                if not self.tree.is_nested(directory, head):
+                    yield from (inner for inner, _ in self.tree.listing(directory))
+
+    def _cause(self, one: Reading, cause_of: CauseOf, merged: MergeResult | None) -> Cause:
+        cause = rewinds.recognized(self.store, self.id, self.tree, one, cause_of(one))
+        return merged.cause(one, cause) if merged else cause
+
+    def _save(self, drafts: list[Draft], survival: Survival | None, git_returns: GitReturns, head: str) -> list[Change]:
+        fingerprint_losses.find_losses(drafts, self.tree, self.store.blobs)
+        changed = [one for one in drafts if one.changed]
+        returned_lines.follow_moves([one for one in drafts if GITLINK not in (one.old.mode, one.new.mode)])
+        returning = returned_lines.Returns(self.store, self.id, self.tree)
+        for one in changed:
+            returning.follow(one)
+        for one in drafts:
+            git_returns.follow(one)
+        others = OtherFiles(self.store, self.id, {one.path for one in drafts if one.changed or one.reading.clean})
+        copied = CopiedLines(self.store, self.id, others, self.lines_to_protect)
+        for one in changed:
+            copied.follow(one)
+        states = self._copier.states(drafts)
+        branch = texts.said(refs.branch(self.tree.git_dir), most=None) if survival and drafts else ""
+        maker = Entries(self.store, self.id, branch, survival, others)
+        changes = [maker.change(one, state) for one, state in zip(drafts, states, strict=True)]
+        with self.store.transaction():
+            returning.save()
+            for one, state, change in zip(drafts, states, changes, strict=True):
+                self.store.put_file(self.id, one.path, state)
+                git_returns.note_committed(one, state)
+                if change and entries.is_worth_keeping(one, change.entry):
+                    self.store.put_entry(self.id, change.path, change.entry)
+            copied.save()
+            committed_touch_ups.mark(self.store, self.id, drafts)
+            self.store.synced(self.id, head)
+        self.head = head
+        return [change for one, change in zip(drafts, changes, strict=True) if change and one.changed]

@@ -1,0 +1,38 @@
+"""The history has a rename as a deleted file and a new one, in which the mover has added every line of HEAD.
+
+Others may change those lines as they could under the old name, and nothing is lost if they do.
+"""
+
+from __future__ import annotations
+
+import os
+import stat
+
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.history.lines import line_matching
+from synapse_git.history.recording.git_objects import GitObjects
+from synapse_git.history.storage.records import FileState
+from synapse_git.history.storage.store import FileSet, Store
+
+_MAX_CANDIDATES = 20
+
+
+class Renames:
+    """Those in one worktree. Methods may raise `CheckoutError`."""
+
+    def __init__(self, store: Store, worktree: int, objects: GitObjects) -> None:
+        self._store = store
+        self._worktree = worktree
+        self._objects = objects
+
+    def committed_lines(self, path: str, state: FileState) -> set[bytes]:
+        """For a new file, the lines that HEAD has in the deleted ones. A file may have been split or joined too."""
+        if state.base or state.ignored:
+            return set()
+        states = self._store.files(self._worktree, FileSet.WITHOUT_BLOB_NOT_IGNORED)
+        deleted = [old for old, recorded in states.items() if recorded.base and not recorded.copy.mode]
+        deleted.sort(key=lambda old: os.path.basename(old) != os.path.basename(path))
+        bases = (states[old].base.partition(" ") for old in deleted[:_MAX_CANDIDATES])
+        blobs = [blob for mode, _, blob in bases if stat.S_ISREG(int(mode, 8))]
+        contents = self._objects.read_all(blobs, HISTORY_MAX_FILE_BYTES).values()
+        return {line for content in contents for line in line_matching.split(content or b"")}

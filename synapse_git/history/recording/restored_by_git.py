@@ -1,0 +1,240 @@
+"""What Git brings back from a commit or from the stash is not the work of whoever ran Git.
+
+It keeps its earlier writer, and is the person's if that is unknown.
+"""
+
+from __future__ import annotations
+
+import os
+from collections import Counter
+from functools import cached_property
+from itertools import takewhile
+
+from msgspec.structs import replace
+
+from synapse_git.agents import agent_names
+from synapse_git.agents.agent_names import AgentSession
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.history.lines import line_owners
+from synapse_git.history.lines.line_matching import fingerprint, is_significant
+from synapse_git.history.lines.line_owners import Undone
+from synapse_git.history.lines.writers import NOBODY, PERSON, Writer, Writers
+from synapse_git.history.recording import committed_lines, handover, returned_lines
+from synapse_git.history.recording.calls import Calls
+from synapse_git.history.recording.drafts import Draft
+from synapse_git.history.recording.git_objects import GITLINK, TreeEntry
+from synapse_git.history.recording.reading import has_content
+from synapse_git.history.recording.stashes import Stash, Stashes
+from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.storage import file_owners
+from synapse_git.history.storage.file_owners import EXISTS, Content, Owned
+from synapse_git.history.storage.records import FileState
+from synapse_git.history.storage.store import Store
+from synapse_git.repo import refs
+
+_MAX_HEAD_MOVES = 200
+_PERSONS: Writers = frozenset({PERSON})
+
+
+class GitReturns:
+    """For one pass over ``tree``, whose HEAD went from ``old_head`` to ``head``. Raises: CheckoutError."""
+
+    def __init__(self, store: Store, tree: WorkingTree, stashes: Stashes, old_head: str, head: str) -> None:
+        self._store = store
+        self._tree = tree
+        self._stashes = stashes
+        self._old_head = old_head
+        self._head = head
+
+    def follow(self, draft: Draft) -> None:
+        """Call it after `Returns.follow`, which knows the owners of what was stashed while the history ran."""
+        if draft.reading.clean or draft.reading.ignored or draft.cause.writer.how == "git":
+            return
+        if not self._follow_reset(draft) and draft.changed and draft.cause.writer.agents:
+            self._follow_stash(draft)
+            self._follow_new_base(draft)
+
+    def note_committed(self, draft: Draft, state: FileState | None) -> None:
+        """``state``: the file's new record."""
+        reading = draft.reading
+        if reading.old and reading.old.base != reading.base_key:
+            before = reading.old.ownership.with_text(draft.old.texts)
+            after = state.ownership.with_text(draft.new.texts) if state else None
+            committed_lines.record(self._store, draft.path, reading.base_key, before, after)
+
+    # ---- HEAD has moved away from under the file ----
+
+    def _follow_reset(self, draft: Draft) -> bool:
+        """Does the file have changes that HEAD had until now, as after ``reset --soft`` or an amend that drops them?"""
+        reading = draft.reading
+        if self._old_head in ("", self._head) or not self._has_old_head:
+            return False
+        previous = self._tree.objects.entry(self._old_head, draft.path)
+        if previous == reading.base:
+            return False
+        is_untouched = not draft.changed or (not reading.old and _is_version(draft, previous))
+        added, removed = _fresh(draft)
+        if not is_untouched:
+            change = self._change(reading.base, previous)
+            if not change.is_in(added, removed):
+                return False
+            added, removed = added & Counter(change.added), removed & Counter(change.removed)
+        draft.returned += self._with_earlier_writers(draft, added, removed, is_whole=is_untouched)
+        _credit_git(draft)
+        return True
+
+    def _with_earlier_writers(
+        self, draft: Draft, added: Counter[bytes], removed: Counter[bytes], *, is_whole: bool
+    ) -> list[Undone]:
+        """``is_whole``: these are all the new changes of the file."""
+        commits = committed_lines.since(self._store, draft.path, draft.reading.base_key)
+        hunks = [
+            replace(hunk, owners=self._owners_now(hunk.owners, commit.at, draft))
+            for commit in commits
+            for hunk in commit.take(added, removed)
+        ]
+        # Where the diff of several commits differs from theirs, it has other brackets, or takes a line for moved.
+        is_explained = not any(map(is_significant, (added - removed) + (removed - added)))
+        has_known_writer = bool(hunks) or (bool(commits) and self._is_previous_version(draft, commits[0].base))
+        rest_owners = _PERSONS
+        if is_explained and has_known_writer:
+            rest_owners = hunks[0].owners if hunks else self._owners_now(commits[0].owners, commits[0].at, draft)
+        return [*hunks, _hunk(rest_owners, added, removed, is_whole=is_whole)]
+
+    def _is_previous_version(self, draft: Draft, base: str) -> bool:
+        previous = self._tree.objects.entry(self._old_head, draft.path)
+        return base.partition(" ")[2] == (previous.id if previous else "")
+
+    @cached_property
+    def _has_old_head(self) -> bool:
+        """It is missing in a new clone at the same place."""
+        return self._tree.objects.read(self._old_head, 1 << 30) is not None
+
+    def _follow_new_base(self, draft: Draft) -> None:
+        """Git has carried the uncommitted changes over to other commits, as ``--autostash`` does, and that is all."""
+        reading = draft.reading
+        if reading.old is None or reading.old.base == reading.base_key or draft.undone or draft.owned.lines is None:
+            return
+        if not any(_fresh(draft)) and not self._has_committed:
+            _credit_git(draft)
+
+    @cached_property
+    def _has_committed(self) -> bool:
+        """Was a commit made here since the old HEAD? It may have changes that were never seen uncommitted."""
+        log = refs.head_log(self._tree.git_dir, _MAX_HEAD_MOVES)
+        moves = [*takewhile(lambda move: move.commit != self._old_head, log)]
+        return len(moves) == len(log) or any(move.message.startswith("commit") for move in moves)
+
+    # ---- the stash ----
+
+    def _follow_stash(self, draft: Draft) -> None:
+        objects = self._tree.objects
+        added, removed = _fresh(draft)
+        for stash in self._stashes.recent():
+            base, stashed = objects.entry(stash.commit.parent, draft.path), stash.commit.entry(objects, draft.path)
+            if stashed in (base, draft.reading.base):  # it never changed the file, or that is committed
+                continue
+            is_whole = not draft.reading.old and _is_version(draft, stashed)
+            change = _hunk(NOBODY, added, removed) if is_whole else self._change(base, stashed)
+            is_applied = is_whole or (change.size and _contains(added, removed, change))
+            # A newer entry holds only lines that the history knows, and those that the call itself has written.
+            if is_applied and stash.seen < (began := self._call_began(draft)):
+                if not returned_lines.is_typed_over_stash(self._tree, draft, [change], since=began):
+                    self._give_to_maker(draft, stash, change, is_whole=is_whole)
+                return
+
+    def _give_to_maker(self, draft: Draft, stash: Stash, change: Undone, *, is_whole: bool) -> None:
+        agent, _ = handover.author(self._store, "stash", stash.commit.id)
+        owners = self._owners_now(frozenset({Writer((agent,))}), stash.seen, draft) if agent else _PERSONS
+        draft.returned.append(_hunk(owners, Counter(change.added), Counter(change.removed), is_whole=False))
+        if is_whole and draft.owned.whole and not any(map(_is_about_whole_file, draft.returned)):
+            draft.returned.append(Undone(owners, removed=(EXISTS,)))
+        if any(not owner.overlaps(draft.cause.writer) for owner in _settled(draft).owners):
+            _credit_git(draft)
+
+    def _call_began(self, draft: Draft) -> float:
+        calls = self._calls.open(lambda call: call.agent in draft.cause.writer.agents)
+        return max((call.began for call in calls), default=draft.reading.changed_at)
+
+    @cached_property
+    def _calls(self) -> Calls:
+        return Calls(self._store)
+
+    # ---- versions and writers ----
+
+    def _change(self, old: TreeEntry | None, new: TreeEntry | None) -> Undone:
+        before, after = (Counter(self._content(entry).texts or ()) for entry in (old, new))
+        added, removed = (tuple(map(fingerprint, side.elements())) for side in (after - before, before - after))
+        return Undone(NOBODY, added, removed)
+
+    def _content(self, entry: TreeEntry | None) -> Content:
+        if entry is None or entry.mode == GITLINK:
+            return Content()
+        return file_owners.content_of(self._tree.objects.read(entry.id, HISTORY_MAX_FILE_BYTES), entry.mode)
+
+    def _owners_now(self, owners: Writers, at: float, draft: Draft) -> Writers:
+        return frozenset(self._owner_now(owner, at, draft.cause.writer) for owner in owners)
+
+    def _owner_now(self, owner: Writer, at: float, acting: Writer) -> Writer:
+        """Who has the work that was ``owner``'s at the Unix time ``at``. A session's name may be another's by now."""
+        names = tuple(sorted({_session_of(name) for name in owner.agents}))
+        if owner.how == "git" or not any(map(agent_names.is_session, names)):
+            return replace(owner, seen=0.0)
+        same = [known for name in names if (known := self._sessions.get(name)) and known.began <= at]
+        heir = self._sessions.get(_session_of(acting.agents[0])) if len(acting.agents) == 1 else None
+        if heir and heir.began > at and all(map(agent_names.is_over, same)):
+            return Writer(acting.agents, inherited=owner.inherited or (same[0].id if same else names[0]))
+        return replace(owner, agents=names, seen=0.0) if len(same) == len(names) else PERSON
+
+    @cached_property
+    def _sessions(self) -> dict[str, AgentSession]:
+        return {session.name: session for session in agent_names.sessions(os.environ)}
+
+
+def _session_of(agent: str) -> str:
+    return agent.partition(agent_names.SUBAGENT)[0]
+
+
+def _is_version(draft: Draft, version: TreeEntry | None) -> bool:
+    """Is the file that version? One that was not read is taken to be, unless the call has named it."""
+    reading = draft.reading
+    if version is None or not reading.mode:
+        return version is None and not reading.mode
+    if reading.mode == GITLINK:
+        return reading.raw == version.id.encode()
+    return has_content(version, reading.stored) if reading.stored is not None else draft.cause.writer.how != "sure"
+
+
+def _settled(draft: Draft) -> Owned:
+    return file_owners.settle(draft.owned, frozenset({draft.cause.writer}), draft.returned)
+
+
+def _fresh(draft: Draft) -> tuple[Counter[bytes], Counter[bytes]]:
+    """The fingerprints of the lines that have no owner yet."""
+    return line_owners.fresh_change(draft.owned.lines or ())
+
+
+def _hunk(owners: Writers, added: Counter[bytes], removed: Counter[bytes], *, is_whole: bool = False) -> Undone:
+    """``is_whole``: ``owners`` also get whatever else is new, such as a mode or a deletion."""
+    return Undone(owners, tuple(added.elements()), (*removed.elements(), *[EXISTS] * is_whole))
+
+
+def _contains(added: Counter[bytes], removed: Counter[bytes], change: Undone) -> bool:
+    """In a conflict the removed lines may stay. A line that has only got another layout has not come back."""
+    lines, opposite_lines, side, opposite = change.added, change.removed, added, removed
+    if not any(map(is_significant, lines)):
+        lines, opposite_lines, side, opposite = change.removed, change.added, removed, added
+    net = side - (opposite - Counter(opposite_lines))
+    return all(net[text] for text in lines if is_significant(text))
+
+
+def _is_about_whole_file(hunk: Undone) -> bool:
+    return any(text.startswith(b"\0") for text in (*hunk.added, *hunk.removed))
+
+
+def _credit_git(draft: Draft) -> None:
+    """Record the change as Git's, so that undoing the agent's turn leaves it. The agent keeps its own lines."""
+    writer = draft.cause.writer
+    if writer.agents:
+        draft.owned, draft.returned = _settled(draft), []
+        draft.cause = draft.cause._replace(writer=replace(writer, how="git"))

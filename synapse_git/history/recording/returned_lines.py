@@ -1,0 +1,217 @@
+"""Lines keep their owners when they move to another file, or come back from the stash or from a loss.
+
+A line that somebody types again is its typist's.
+"""
+
+from __future__ import annotations
+
+import time
+from collections import Counter
+from collections.abc import Iterator, Sequence
+
+from msgspec.structs import replace
+
+from synapse_git.history.lines.line_matching import is_significant
+from synapse_git.history.lines.line_owners import Undone
+from synapse_git.history.lines.writers import NOBODY
+from synapse_git.history.recording.drafts import Draft
+from synapse_git.history.recording.rewinds import REWIND
+from synapse_git.history.recording.survival import divide
+from synapse_git.history.recording.working_tree import WorkingTree, git_mode
+from synapse_git.history.storage import file_owners
+from synapse_git.history.storage.records import Copy
+from synapse_git.history.storage.store import Status, Store, Stored
+
+# Earlier removals whose lines are looked for when a file gains some: from that path, and lately from any other.
+_MAX_RETURNING = 10
+_PASTED_WITHIN_S = 600.0
+# A move is looked for by this many of its rarest lines, each in this many files.
+_MAX_PROBES = 3
+
+
+def follow_moves(drafts: Sequence[Draft]) -> None:
+    """Lines that left one file and arrived in another keep their owners, and are not lost."""
+    sources = [draft for draft in drafts if draft.undone or draft.reverted]
+    if not sources:
+        return
+    arrivals: dict[bytes, list[Draft]] = {}
+    gained = {}
+    for draft in (one for one in drafts if one.changed and one.reading.mode):
+        gained[draft.path] = +file_owners.fresh_change(draft.owned, draft.new)[0]
+        for text in gained[draft.path]:
+            arrivals.setdefault(text, []).append(draft)
+    for source in sources:
+        targets: dict[str, Draft] = {}
+        leaving = source.reverted or source.undone
+        for hunk in leaving:
+            rare = sorted((arrivals[text] for text in hunk.added if text in arrivals), key=len)[:_MAX_PROBES]
+            targets |= {one.path: one for found in rare for one in found[:_MAX_PROBES] if one is not source}
+        if targets:
+            added = sum((gained[path] for path in targets), Counter[bytes]())
+            moved = divide(leaving, added, Counter()).found
+            source.undone = divide(source.undone, added, Counter()).missing
+            for target in targets.values():
+                target.returned += moved
+            source.overwritten = source.overwritten and not moved
+
+
+class Returns:
+    """For one pass over a worktree. ``reduced``: earlier entries by id, each without the lines that are back."""
+
+    def __init__(self, store: Store, worktree: int, tree: WorkingTree) -> None:
+        self.reduced: dict[int, Stored] = {}
+        self._store = store
+        self._worktree = worktree
+        self._tree = tree
+        self._recent: list[Stored] | None = None
+
+    def follow(self, draft: Draft) -> None:
+        """Give the lines that ``draft`` brings back to their earlier owners."""
+        earlier = [*self._earlier(draft.path)]
+        if not earlier:
+            return
+        added, removed = file_owners.fresh_change(draft.owned, draft.new)
+        undo = next((stored for stored in earlier if _is_reversed(stored, draft)), None)
+        if undo and not _is_typed_over_undo(draft, added, removed):
+            self._reverse(undo, draft)
+            return
+        is_put_back = any(one.path == draft.path and _has_content(draft, one.entry.before) for one in earlier)
+        for stored in earlier:
+            stored = self.reduced.get(stored.id, stored)
+            if stored.path != draft.path and (is_put_back or not stored.entry.writer.overlaps(draft.cause.writer)):
+                continue  # the same line by chance: only who has cut it can paste it
+            if stored.status:
+                self._follow(draft, stored, added, removed if stored.path == draft.path else Counter())
+        if draft.cause.restores:
+            self._close_later_steps(draft, [one for one in earlier if one.path == draft.path])
+
+    def _close_later_steps(self, draft: Draft, earlier: Sequence[Stored]) -> None:
+        """What the destroyer discarded after the recovered loss must not be what the next `recover` brings back."""
+        recovered = next((one for one in earlier if _has_content(draft, one.entry.before)), None)
+        if recovered is None:
+            return
+        for one in earlier:
+            is_later = one.id > recovered.id and one.worktree == self._worktree
+            if is_later and not one.entry.victims and not one.entry.stash:
+                self.reduced[one.id] = one._replace(status=Status.CLOSED)
+
+    def save(self) -> None:
+        """An entry keeps its record when it is closed. One that is back in part stays open for the rest."""
+        for stored in self.reduced.values():
+            if stored.status:
+                self._store.put_entry(stored.worktree, stored.path, stored.entry, replaces=stored.id)
+            self._store.set_status([stored.id], stored.status)
+
+    def _reverse(self, undo: Stored, draft: Draft) -> None:
+        """The owners are again exactly those from before the undo."""
+        state, old = undo.entry.undone, draft.reading.old
+        if state:
+            draft.owned = state.ownership.with_text(draft.new.texts)
+        if old is None or old.copy.blob == undo.entry.after.blob:  # only what the undo had put there goes
+            draft.undone = []
+        self.reduced[undo.id] = undo._replace(status=Status.CLOSED)
+
+    def _follow(self, draft: Draft, stored: Stored, added: Counter[bytes], removed: Counter[bytes]) -> None:
+        entry = stored.entry
+        lost, stashed = divide(entry.lost, added, removed), divide(entry.stashed, added, removed)
+        back = [*lost.found, *stashed.found]
+        put_back = stored.path == draft.path and _has_content(draft, entry.before)
+        if put_back:
+            back = [*entry.lost, *entry.stashed]
+            self.reduced[stored.id] = stored._replace(status=Status.CLOSED)
+        elif _is_a_return(back, added, removed):
+            rest = replace(entry, lost=tuple(lost.missing), stashed=tuple(stashed.missing))
+            is_open = any(hunk.size for hunk in (*rest.lost, *rest.stashed))
+            self.reduced[stored.id] = stored._replace(entry=rest, status=stored.status if is_open else Status.CLOSED)
+        else:
+            return
+        if not (put_back or entry.stashed or entry.victims) or self._is_typed(draft, stored, back):
+            return
+        if put_back and entry.ownership and entry.base == draft.reading.base_key and not draft.cause.exact:
+            # Equal lines of several writers, such as brackets, cannot be told apart by their text.
+            draft.owned = entry.ownership.with_text(draft.new.texts)
+        else:
+            # An agent that repairs its damage with an edit tool shares the line with its owner.
+            also = frozenset({draft.cause.writer}) if draft.cause.exact else NOBODY
+            draft.returned += [replace(hunk, owners=hunk.owners | also) for hunk in back]
+
+    def _is_typed(self, draft: Draft, stored: Stored, back: Sequence[Undone]) -> bool:
+        """Are the lines ``back``, which ``stored`` took out, written anew and not brought back?
+
+        Where nothing else tells, one line was typed, and several come from a copy or from an editor's undo.
+        """
+        entry, writer = stored.entry, draft.cause.writer
+        if not _may_be_typed(draft):
+            return False
+        if entry.stashed:
+            return is_typed_over_stash(self._tree, draft, back, since=entry.at)
+        is_one_line, was_deleted = _is_one_line(back), not entry.after.mode
+        if was_deleted and draft.reading.base:  # nobody types a committed file again
+            return False
+        is_repair = was_deleted or bool(entry.victims and entry.writer.agents)
+        is_spelled_out = draft.cause.exact or (draft.cause.quoted and not is_repair)
+        if not entry.victims:  # its owner has discarded it
+            return is_spelled_out or is_one_line or not (writer.agents or was_deleted)
+        # The person's commit hooks put back what they have set aside before that is reported.
+        is_at_once = stored.status is Status.UNREPORTED or stored.path != draft.path
+        if writer.overlaps(entry.writer) and (writer.agents or is_at_once):
+            return False
+        return is_spelled_out or (is_one_line and not was_deleted)
+
+    def _earlier(self, path: str) -> Iterator[Stored]:
+        yield from self._store.returnable(self._worktree, path, _MAX_RETURNING)
+        if self._recent is None:
+            since = time.time() - _PASTED_WITHIN_S
+            found = self._store.unstashed_removals(self._worktree, after=since, limit=_MAX_RETURNING)
+            self._recent = [stored for stored in found if stored.entry.victims]
+        yield from (stored for stored in self._recent if stored.path != path)
+
+
+def is_typed_over_stash(tree: WorkingTree, draft: Draft, change: Sequence[Undone], *, since: float) -> bool:
+    """Has the writer typed a ``change`` that a stash entry has too? Git would have written the index ``since`` then."""
+    if draft.cause.exact:
+        return True
+    if not _may_be_typed(draft) or not draft.reading.base:  # Git restores untracked files without the index
+        return False
+    return _is_one_line(change) and not tree.index_was_written(since=min(since, draft.reading.changed_at))
+
+
+def _is_typed_over_undo(draft: Draft, added: Counter[bytes], removed: Counter[bytes]) -> bool:
+    change = Undone(NOBODY, tuple(added.elements()), tuple(removed.elements()))
+    return _may_be_typed(draft) and (draft.cause.exact or draft.cause.quoted or _is_one_line([change]))
+
+
+def _may_be_typed(draft: Draft) -> bool:
+    return draft.new.texts is not None and not draft.cause.restores and draft.cause.reason != REWIND
+
+
+def _is_one_line(change: Sequence[Undone]) -> bool:
+    """Does it add, remove or replace at most one line?"""
+    added = [text for hunk in change for text in hunk.added]
+    removed = [text for hunk in change for text in hunk.removed]
+    return all(sum(is_significant(text) and text[:1] != b"\0" for text in side) <= 1 for side in (added, removed))
+
+
+def _is_reversed(stored: Stored, draft: Draft) -> bool:
+    """Was ``stored`` an undo, and is the file again as before it, on the same version of HEAD?"""
+    state, one = stored.entry.undone, draft.reading
+    if state is None or stored.path != draft.path or state.base != one.base_key:
+        return False
+    return _has_content(draft, state.copy) and git_mode(state.copy.mode) == git_mode(one.mode)
+
+
+def _has_content(draft: Draft, copy: Copy | None) -> bool:
+    if copy is None or not copy.mode or not draft.reading.mode:
+        return copy is not None and copy.mode == draft.reading.mode
+    if copy.fingerprint:
+        return (copy.size, copy.fingerprint) == (draft.reading.size, draft.reading.fingerprint)
+    return bool(copy.blob) and copy.blob == draft.reading.blob
+
+
+def _is_a_return(back: Sequence[Undone], added: Counter[bytes], removed: Counter[bytes]) -> bool:
+    """Two writers seldom add the same lines, but may well remove or format the same. Then that must be all."""
+    if any(added[text] > removed[text] and is_significant(text) for hunk in back for text in hunk.added):
+        return True
+    explained = {text for hunk in back for text in (*hunk.added, *hunk.removed)}
+    changed = (text for text in (*+added, *+removed) if is_significant(text) and not text.startswith(b"\0"))
+    return bool(back) and explained.issuperset(changed)

@@ -1,0 +1,83 @@
+"""Recognise that an agent's program has put a file back to a checkpoint, as ``/rewind`` does. No hook reports that."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Sequence
+
+from synapse_git.agents import agent_names, agent_tasks
+from synapse_git.history.attribution.file_writers import CLOCK_STEP_S
+from synapse_git.history.lines.writers import PERSON, Cause, Writer
+from synapse_git.history.recording.git_objects import TreeEntry
+from synapse_git.history.recording.reading import Reading, has_content
+from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.storage import turns
+from synapse_git.history.storage.records import Entry
+from synapse_git.history.storage.store import Store
+
+# The reason of such a change.
+REWIND = "a rewind"
+# Maximum number of changes of a file that are searched for the checkpoint.
+_MAX_ENTRIES = 100
+
+
+def recognized(store: Store, worktree: int, tree: WorkingTree, reading: Reading, cause: Cause) -> Cause:
+    """``cause``, unless the file has returned between an agent's turns to how an earlier turn of that agent left it."""
+    is_unexplained = cause.writer == PERSON and not cause.restores
+    if not is_unexplained or not _may_be_a_checkpoint(store, worktree, tree, reading):
+        return cause
+    latest = store.latest_entries_of(worktree, reading.path, _MAX_ENTRIES)
+    entries = [stored.entry for stored in reversed(latest) if not stored.entry.late]
+    sessions = (name.partition(agent_names.SUBAGENT)[0] for entry in reversed(entries) for name in entry.writer.agents)
+    for session in dict.fromkeys(sessions):
+        if _was_idle(session, reading.changed_at):
+            checkpoints = _checkpoints(entries, session, _turn_starts(store, session))
+            if any(_is_as_before(entry, reading) for entry in checkpoints):
+                return Cause(Writer((session,)), reason=REWIND)
+    return cause
+
+
+def _may_be_a_checkpoint(store: Store, worktree: int, tree: WorkingTree, reading: Reading) -> bool:
+    """A file that Git has made clean was discarded or committed."""
+    old = reading.old
+    if old and (old.base != reading.base_key or (old.copy.blob, old.copy.mode) == (reading.blob, reading.mode)):
+        return False
+    if reading.clean:
+        return not tree.index_was_written(since=reading.changed_at)
+    if not old or not reading.mode:
+        return store.has_entries(reading.path)
+    return bool(reading.blob) and store.had_content(worktree, reading.path, reading.blob)
+
+
+def _was_idle(session: str, at: float) -> bool:
+    """Its next turn may have begun before the change is seen."""
+    task = agent_tasks.of(os.environ, session)
+    return task is not None and (task.since > at if task.working else task.since <= at + CLOCK_STEP_S)
+
+
+def _turn_starts(store: Store, session: str) -> list[float]:
+    """Without those of earlier sessions that had the same name."""
+    began = next((known.began for known in agent_names.sessions(os.environ) if known.name == session), 0.0)
+    return [start for start in turns.starts(store, session) if start >= began]
+
+
+def _checkpoints(entries: Sequence[Entry], session: str, starts: Sequence[float]) -> Iterator[Entry]:
+    """The first change of the file after each turn of ``session``, if the session has changed the file since."""
+    last_write = max(entry.at for entry in entries if entry.writer.may_be(session))
+    for start in starts[1:]:
+        if start <= last_write:
+            yield next(entry for entry in entries if entry.at >= start)
+
+
+def _was_in_head(entry: Entry, reading: Reading) -> bool:
+    """Is the file as HEAD had it then? A later turn may have committed."""
+    if not entry.at_head:
+        return entry.at_head is not None and not reading.mode
+    return has_content(TreeEntry(reading.mode, entry.at_head.partition(" ")[2]), reading.stored)
+
+
+def _is_as_before(entry: Entry, reading: Reading) -> bool:
+    before = entry.before
+    if before is None:
+        return reading.clean if entry.at_head == reading.base_key else _was_in_head(entry, reading)
+    return before.blob == reading.blob and bool(before.mode) == bool(reading.mode) and not before.outdated

@@ -1,0 +1,48 @@
+"""Turn one change by several writers into consecutive readings of the file, one for each writer."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from synapse_git.history.lines.writers import Cause, Share, Writer, names
+from synapse_git.history.recording.drafts import recorded_content
+from synapse_git.history.recording.reading import Reader, Reading, has_content
+from synapse_git.history.recording.working_tree import git_mode
+from synapse_git.history.storage.blobs import Blobs
+from synapse_git.history.storage.file_owners import content_of
+from synapse_git.history.storage.records import Stamp
+
+
+def divided(reading: Reading, cause: Cause, blobs: Blobs, reader: Reader) -> list[tuple[Reading, Cause]]:
+    """The last one is ``reading`` itself. The others are versions that may never have been on the disk."""
+    shares = _shares(reading, cause, blobs, reader)
+    if not shares:
+        return [(reading, cause)]
+    *earlier, last = shares
+    if earlier and reading.raw != _on_disk(reading, reading.stored or b""):  # a filter: the file is one piece
+        agents = tuple(filter(None, names(share.cause.writer for share in shares)))
+        return [(reading, last.cause._replace(writer=Writer(agents, "probably", last.cause.writer.seen), exact=False))]
+    return [*((_version(reading, share), share.cause) for share in earlier), (reading, last.cause)]
+
+
+def _shares(reading: Reading, cause: Cause, blobs: Blobs, reader: Reader) -> list[Share]:
+    """Empty unless the file is text, and was text or missing before."""
+    if cause.divide is None or reading.excluded or (new := content_of(reading.stored, reading.mode).texts) is None:
+        return []
+    if reading.old:
+        old = recorded_content(reading.old, blobs).texts if reading.old.copy.mode else []
+    else:
+        old = content_of(reader.base_content(reading), reading.base.mode).texts if reading.base else []
+    return [] if old is None else cause.divide(old, new)
+
+
+def _version(reading: Reading, share: Share) -> Reading:
+    stored, base = b"".join(share.texts), reading.base
+    raw = _on_disk(reading, stored)
+    is_clean = base is not None and base.mode == git_mode(reading.mode) and has_content(base, stored)
+    return replace(reading, raw=raw, stored=stored, size=len(raw), stamp=Stamp(settled=False), clean=is_clean)
+
+
+def _on_disk(reading: Reading, stored: bytes) -> bytes:
+    """``stored`` with the line ends that the file has, if Git converts those."""
+    return stored if reading.raw == reading.stored else stored.replace(b"\n", b"\r\n")

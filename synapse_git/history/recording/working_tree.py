@@ -1,0 +1,286 @@
+"""One checkout as Git sees it: what differs from HEAD, what is ignored or hidden, and how content would be stored."""
+
+from __future__ import annotations
+
+import os
+import re
+import stat
+import tempfile
+import unicodedata
+from collections import deque
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from synapse_git.base import files, hub_process, repo_paths
+from synapse_git.history.recording.git_objects import GitObjects
+from synapse_git.history.storage.blobs import Blobs
+from synapse_git.repo import checkout, git, refs, uncommitted
+
+if TYPE_CHECKING:
+    from synapse_git.history.storage.selection import Selection
+
+# Ignored files that one scan lists. The shallowest come first.
+MAX_LISTED_IGNORED = 10_000
+
+_STATUS = ("status", "--porcelain=v1", "-z", "--no-renames", "--untracked-files=all", "--ignore-submodules=dirty")
+_CONVERTING = rb"\s(filter=|ident\b|working-tree-encoding=)"
+_COMMIT_ID = re.compile(r"[0-9a-f]{40,64}")
+_MAX_ATTRIBUTES_BYTES = 1 << 20
+_MAX_ARGUMENTS = 500
+
+
+class WorkingTree:
+    """Paths are relative to ``root``, as Git spells them. Every method may raise `CheckoutError`."""
+
+    def __init__(self, root: str, git_dir: str, objects: GitObjects) -> None:
+        self.root = root
+        self.git_dir = git_dir
+        self.common_dir = checkout.shared(git_dir)
+        self.objects = objects
+        self._selection: tuple[object, Selection] | None = None
+        self._hidden: tuple[object, frozenset[str]] | None = None
+        self._added: tuple[object, frozenset[str]] | None = None
+
+    def exists(self) -> bool:
+        return os.path.lexists(f"{self.root}/.git") and os.path.lexists(f"{self.git_dir}/HEAD")
+
+    def full(self, path: str) -> str:
+        return f"{self.root}/{os.fsdecode(repo_paths.to_bytes(path))}"
+
+    def is_beyond_link(self, path: str) -> bool:
+        """Has a link taken the place of one of its directories? What `full` leads to is then another file."""
+        return any(os.path.islink(self.full(above)) for above in repo_paths.upwards(path.rpartition("/")[0]) if above)
+
+    def selection(self) -> Selection:
+        from synapse_git.history.storage.selection import Selection  # `diff` does without it
+
+        home = hub_process.home(os.environ)
+        places = (f"{self.common_dir}/config", f"{home}/.gitconfig", f"{_user_directory()}/config")
+        stamp = [files.written_at(path) for path in places]
+        if self._selection is None or self._selection[0] != stamp:
+            self._selection = stamp, Selection.read(self.root)
+        return self._selection[1]
+
+    def rules_stamp(self) -> tuple[object, ...]:
+        """A value that changes with the ignore rules and settings that lie outside the checkout's files."""
+        selection = self.selection()
+        users_file = os.path.expanduser(selection.ignore_file) or f"{_user_directory()}/ignore"
+        places = (f"{self.common_dir}/info/exclude", os.path.join(self.root, users_file))
+        return selection, *map(files.stamp, places)
+
+    def is_nested(self, directory: str, head: str) -> bool:
+        """Is it the top of another repository? Where ``head`` has files, Git goes on tracking them regardless."""
+        has_git = bool(directory) and os.path.lexists(f"{self.full(directory)}/.git")
+        return has_git and not self.objects.directory(head, directory)
+
+    def added(self) -> frozenset[str]:
+        """The files that the index has and HEAD lacks, and the directories above them."""
+        head = refs.head(self.git_dir)
+        stamp = head, files.stamp(f"{self.git_dir}/index")
+        if self._added is None or self._added[0] != stamp:
+            new = ["diff-index", "--cached", "-z", "--name-only", "--no-renames", "--diff-filter=A", head, "--"]
+            listed = uncommitted.ask(self.root, new if head else ["ls-files", "-z"]).split(b"\0")[:-1]
+            paths = map(repo_paths.from_bytes, listed)
+            self._added = stamp, frozenset(above for path in paths for above in repo_paths.upwards(path))
+        return self._added[1]
+
+    def scan(self) -> tuple[set[str], set[str]]:
+        """Every file that may differ from HEAD, hidden ones included; and the ignored files worth recording."""
+        differing, ignored, directories = set(self._present_hidden()), set[str](), list[str]()
+        for entry in uncommitted.ask(self.root, [*_STATUS, "--ignored=matching"]).split(b"\0")[:-1]:
+            path = repo_paths.from_bytes(entry[3:])
+            if not entry.startswith(b"!!"):
+                differing.add(path.rstrip("/"))
+            elif path.endswith("/"):
+                directories.append(path[:-1])
+            else:
+                ignored.add(path)
+        return differing, ignored | set(self._ignored_beneath(directories))
+
+    def differing(self, paths: Collection[str]) -> set[str]:
+        """Those of ``paths`` that differ from HEAD by `git status`, which need not read an unchanged file."""
+        output = uncommitted.ask(self.root, [*_STATUS, "--", *uncommitted.specs(paths)]) if paths else b""
+        return {repo_paths.from_bytes(entry[3:]) for entry in output.split(b"\0")[:-1]}
+
+    def stashes(self) -> list[str]:
+        """The entries of the stash, newest first, after what ``--autostash`` has put aside here."""
+        found = [refs.pseudo_ref(self.git_dir, "MERGE_AUTOSTASH")]
+        for directory in ("rebase-merge", "rebase-apply"):
+            with suppress(OSError):
+                found.append(files.read(f"{self.git_dir}/{directory}/autostash", 100).decode("latin-1").strip())
+        return [*filter(_COMMIT_ID.fullmatch, found), *refs.stash(self.common_dir)]
+
+    def index_was_written(self, *, since: float) -> bool:
+        """Has Git written the index since that Unix time, or is it about to? It does at each checkout of a file."""
+        index = f"{self.git_dir}/index"
+        return os.path.exists(f"{index}.lock") or files.written_at(index) >= since
+
+    def between(self, old: str, new: str) -> list[str]:
+        """The paths that differ between two commits."""
+        output = uncommitted.ask(self.root, ["diff-tree", "-r", "-z", "--name-only", "--no-renames", old, new, "--"])
+        return [repo_paths.from_bytes(path) for path in output.split(b"\0")[:-1]]
+
+    def ignored(self, paths: Collection[str]) -> set[str]:
+        """Those of ``paths`` that match an ignore rule. None may lie beyond a symbolic link."""
+        if not paths:
+            return set()
+        with tempfile.TemporaryFile() as listed:
+            listed.writelines(b"./" + repo_paths.to_bytes(path) + b"\0" for path in paths)
+            listed.seek(0)
+            arguments = ["-C", self.root, "check-ignore", "--no-index", "--stdin", "-z"]
+            output = git.Question(arguments, git.scrubbed(os.environ), stdin=listed).result(ok=(0, 1))
+        return {repo_paths.from_bytes(path[2:]) for path in output.split(b"\0")[:-1]}
+
+    def is_left_out(self, path: str) -> bool:
+        """Does a sparse checkout leave out this tracked file? Then it is missing, but not deleted."""
+        return os.path.exists(f"{self.git_dir}/info/sparse-checkout") and path in self.hidden_paths()
+
+    def as_stored(self, contents: dict[str, bytes]) -> dict[str, bytes]:
+        """For those files that line ending rules or a clean filter change: the content that Git would store."""
+        converting: dict[str, bool] = {}
+        paths = [path for path, content in contents.items() if b"\r\n" in content or self._converts(path, converting)]
+        found: dict[str, bytes] = {}
+        for start in range(0, len(paths), _MAX_ARGUMENTS):
+            # If a filter is broken, Git cannot commit either. The raw content will do.
+            with suppress(git.GitFailed):
+                found |= self._filtered(paths[start : start + _MAX_ARGUMENTS])
+        return {path: content for path, content in found.items() if content != contents[path]}
+
+    def may_be_converted(self, paths: Iterable[str]) -> list[str]:
+        """Those of ``paths`` to which an attributes file applies that names a filter or an encoding."""
+        converting: dict[str, bool] = {}
+        return [path for path in paths if self._converts(path, converting)]
+
+    def spelled(self, path: str) -> str:
+        """``path`` in Git's spelling, on a file system that ignores letter case or decomposes accents."""
+        parts: list[str] = []
+        for part in path.split("/"):
+            with suppress(OSError):
+                directory = self.full("/".join(parts))
+                names = os.listdir(directory) if os.path.lexists(f"{directory}/{part}") else []
+                wanted = repo_paths.fold(part, case=True, compose=True)
+                same = (name for name in names if repo_paths.fold(name, case=True, compose=True) == wanted)
+                part = part if part in names else unicodedata.normalize("NFC", next(same, part))
+            parts.append(part)
+        return "/".join(parts)
+
+    def directories(self, top: str, skipped: list[str] | None = None) -> Iterator[str]:
+        """``top`` and the directories below it that are worth watching. Each is yielded before it is listed.
+
+        Left out are links, the directories in another repository, and rebuildable ones unless Git tracks files there.
+        The last are added to ``skipped``.
+        """
+        selection, head = self.selection(), refs.head(self.git_dir)
+        waiting = deque([top])
+        doubtful: list[str] = []
+        cleared: set[str] = set()
+        rebuilt: list[str] = []
+        while waiting or doubtful:
+            if not waiting:
+                ignored = self.ignored(doubtful)
+                tracked = [one for one in ignored if self.objects.directory(head, one) or one in self.added()]
+                rebuilt += tracked
+                if skipped is not None:
+                    skipped += ignored.difference(tracked, skipped)
+                cleared.update(doubtful)
+                waiting.extend([*(one for one in doubtful if one not in ignored), *tracked])
+                doubtful = []
+                continue
+            directory = waiting.popleft()
+            if directory and directory not in cleared:
+                in_rebuilt = any(repo_paths.covers(one, directory) for one in rebuilt)
+                if in_rebuilt or selection.looks_rebuildable(self.root, directory):
+                    doubtful.append(directory)
+                    continue
+            yield directory
+            if not self.is_nested(directory, head):
+                waiting.extend(path for path, is_directory in self.listing(directory) if is_directory)
+
+    def listing(self, directory: str) -> list[tuple[str, bool]]:
+        """The paths in a directory, each with whether it is a directory itself. Empty if it cannot be read."""
+        prefix = directory and directory + "/"
+        try:
+            with os.scandir(os.fsencode(self.full(directory))) as entries:
+                return [
+                    (prefix + repo_paths.from_bytes(entry.name), entry.is_dir(follow_symlinks=False))
+                    for entry in entries
+                    if entry.name != b".git"
+                ]
+        except OSError:
+            return []
+
+    def submodules(self) -> list[str]:
+        """The paths that ``.gitmodules`` names, of submodules that are checked out."""
+        try:
+            listed = files.read(f"{self.root}/.gitmodules", _MAX_ATTRIBUTES_BYTES)
+        except OSError:
+            return []
+        paths = map(repo_paths.from_bytes, re.findall(rb'(?m)^\s*path\s*=\s*"?(.*?)"?\s*$', listed))
+        inside = (path for path in paths if path and not {"", ".", ".."} & set(path.split("/")))
+        return [path for path in inside if os.path.lexists(f"{self.full(path)}/.git")]
+
+    def _ignored_beneath(self, directories: Iterable[str]) -> Iterator[str]:
+        selection, waiting, listed = self.selection(), deque(directories), 0
+        while waiting and listed < MAX_LISTED_IGNORED:
+            directory = waiting.popleft()
+            if selection.looks_rebuildable(self.root, directory):
+                continue
+            if os.path.lexists(f"{self.full(directory)}/.git"):
+                if os.path.isdir(f"{self.full(directory)}/.git"):  # a linked worktree has a history of its own
+                    yield directory
+                continue
+            for path, is_directory in self.listing(directory)[: MAX_LISTED_IGNORED - listed]:
+                listed += 1
+                if is_directory:
+                    waiting.append(path)
+                else:
+                    yield path
+
+    def hidden_paths(self) -> frozenset[str]:
+        """Tracked files marked assume-unchanged or skip-worktree, which `git status` passes over."""
+        stamp = files.written_at(f"{self.git_dir}/index")
+        if self._hidden is None or self._hidden[0] != stamp:
+            listed = b"\0" + uncommitted.ask(self.root, ["ls-files", "-v", "-z"])
+            self._hidden = stamp, frozenset(map(repo_paths.from_bytes, re.findall(rb"\0[a-zS] ([^\0]+)", listed)))
+        return self._hidden[1]
+
+    def _present_hidden(self) -> Iterator[str]:
+        present: dict[str, bool] = {}
+        for path in self.hidden_paths():
+            directory = path.rpartition("/")[0]
+            if directory not in present:
+                present[directory] = os.path.isdir(self.full(directory))
+            if present[directory]:
+                yield path
+
+    def _converts(self, path: str, known: dict[str, bool]) -> bool:
+        """Does an attributes file that applies to ``path`` ask for a conversion of any file?"""
+        places = [f"{self.full(above)}/.gitattributes" for above in repo_paths.upwards(path.rpartition("/")[0])]
+        places += [f"{self.common_dir}/info/attributes", f"{_user_directory()}/attributes"]
+        for place in places:
+            if place not in known:
+                try:
+                    known[place] = bool(re.search(_CONVERTING, files.read(place, _MAX_ATTRIBUTES_BYTES)))
+                except OSError:
+                    known[place] = False
+        return any(known[place] for place in places)
+
+    def _filtered(self, paths: Sequence[str]) -> dict[str, bytes]:
+        with tempfile.TemporaryDirectory(prefix="synapse-git-") as scratch:
+            env = git.scrubbed(os.environ) | {"GIT_OBJECT_DIRECTORY": scratch}
+            names = [os.fsdecode(repo_paths.to_bytes(path)) for path in paths]
+            ids = git.run(
+                ["-C", self.root, "-c", "core.safecrlf=false", "hash-object", "-w", "--", *names], env
+            ).split()
+            contents = (Blobs(scratch).get(one.decode("ascii")) for one in ids)
+            return {path: content for path, content in zip(paths, contents, strict=True) if content is not None}
+
+
+def git_mode(mode: int) -> int:
+    """The mode that Git would record for a file with this one."""
+    return 0o100755 if stat.S_ISREG(mode) and mode & 0o100 else 0o100644 if stat.S_ISREG(mode) else stat.S_IFMT(mode)
+
+
+def _user_directory() -> str:
+    return (os.environ.get("XDG_CONFIG_HOME") or f"{hub_process.home(os.environ)}/.config") + "/git"

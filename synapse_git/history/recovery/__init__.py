@@ -1,0 +1,1 @@
+"""Find lost work, and bring it back."""

@@ -1,0 +1,143 @@
+"""Losses on record: which there are, and what each is called."""
+
+from __future__ import annotations
+
+import time
+from collections import Counter
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.history.lines.writers import Cause, Writer, names
+from synapse_git.history.recording.git_objects import GITLINK
+from synapse_git.history.recording.other_files import OtherFiles
+from synapse_git.history.recording.recorder import Recorder
+from synapse_git.history.recording.survival import Survival
+from synapse_git.history.storage.records import Copy
+from synapse_git.history.storage.store import Store, Stored
+from synapse_git.repo import git
+
+# How long `status` shows a loss. One that the person caused was probably meant.
+_SHOWN_S = 86_400.0
+_SHOWN_IF_BY_PERSON_S = 3600.0
+_MAX_TYPED_PATHS = 10
+
+
+class Loss(NamedTuple):
+    """What one writer took from the same owners in the checkout at ``root``. An empty name is the person's."""
+
+    root: str
+    writer: Writer
+    victims: tuple[str, ...]
+    entries: Sequence[Stored]
+
+    @property
+    def paths(self) -> list[str]:
+        return sorted({one.path for one in self.entries})
+
+    @property
+    def at(self) -> float:
+        return max(one.entry.at for one in self.entries)
+
+    @property
+    def reason(self) -> str:
+        return self.entries[0].entry.reason
+
+    def files(self) -> str:
+        return texts.few([*map(repo_paths.show, self.paths)], 5)
+
+    @property
+    def kept(self) -> dict[str, Copy]:
+        """By path, the copies that can be brought back."""
+        copies = ((one.path, one.entry.before) for one in self.entries)
+        return {path: copy for path, copy in copies if copy and (copy.blob or not copy.mode)}
+
+    def way_back(self) -> str:
+        """What has no copy, and the command that brings the rest back, from any directory."""
+        kept = self.kept
+        uncopied = {one.path: one.entry.before for one in self.entries if one.path not in kept}
+        if not uncopied:
+            return self._command(kept)
+        why = " or ".join(sorted(set(map(_why_uncopied, uncopied.values()))))
+        if not kept:
+            return f"No copy was kept: it was {why}"
+        files = texts.few([*map(repo_paths.show, sorted(uncopied))], 5)
+        return f"No copy was kept of {files}: it was {why}. The rest has one. {self._command(kept)}"
+
+    def _command(self, kept: Mapping[str, Copy]) -> str:
+        paths = sorted(kept)
+        if len(paths) > _MAX_TYPED_PATHS:
+            above = (one for one in repo_paths.upwards(paths[0]) if repo_paths.covers(one, paths[-1]))
+            paths = [next(above)]
+        typed = " ".join(texts.shell(f"{self.root}/{path}".rstrip("/")) for path in paths)
+        if all(copy.outdated for copy in kept.values()):
+            return f"Only an earlier copy was kept. Bring that back: synapse-git recover {typed}"
+        return f"Bring it back: synapse-git recover {typed}"
+
+
+def _why_uncopied(copy: Copy | None) -> str:
+    return "a repository of its own" if copy and copy.mode == GITLINK else "over a limit of the history"
+
+
+def grouped(store: Store, entries: Iterable[Stored]) -> list[Loss]:
+    """Newest first, if ``entries`` are."""
+    roots = {one.id: one.root for one in store.worktrees()}
+    groups: dict[tuple[int, Writer, tuple[str, ...], str], list[Stored]] = {}
+    for one in entries:
+        victims = tuple(names(one.entry.victims or one.entry.displaced))
+        writer = replace(one.entry.writer, seen=0.0, how="probably" if one.entry.writer.is_guess else "sure")
+        kind = "lost" if one.entry.victims else "stashed"
+        groups.setdefault((one.worktree, writer, victims, kind), []).append(one)
+    return [Loss(roots[worktree], writer, victims, some) for (worktree, writer, victims, _), some in groups.items()]
+
+
+def recent(store: Store) -> list[Loss]:
+    """The reported losses that are not back yet, as long as they are news."""
+    now = time.time()
+    found = store.reported_removals(after=now - _SHOWN_S)
+    news = (one for one in found if one.entry.writer.agents or one.entry.at > now - _SHOWN_IF_BY_PERSON_S)
+    return grouped(store, (one for one in news if one.entry.victims))
+
+
+def drop_if_carried_over(store: Store, one: Stored) -> bool:
+    """Close a loss whose lines have turned up in another worktree, as after a stash, a new worktree and a pop.
+
+    Each worktree is recorded in a pass of its own, so neither pass may have seen both halves.
+    """
+    entry = one.entry
+    if not entry.victims or entry.stashed:
+        return False
+    rest = OtherFiles(store, one.worktree).not_in_other_worktrees(one.path, entry.lost, entry.writer)
+    if any(hunk.size for hunk in rest):
+        return False
+    store.put_entry(one.worktree, one.path, replace(entry, lost=(), removal=False), replaces=one.id)
+    return True
+
+
+def follow_dropped_stashes(recorder: Recorder, dropped: Collection[str], cause: Cause) -> None:
+    """Record as lost what survived only in the stash entries ``dropped``.
+
+    The checkout must have been synced since they were dropped, or the work of a pop would count as lost.
+    """
+    store = recorder.store
+    survival = Survival(recorder.tree, "", recorder.head)
+    others = OtherFiles(store, recorder.id)
+    for one in store.stashed_removals(recorder.id):
+        if one.entry.stash not in dropped:
+            continue
+        stash, (stashed, lost) = survival.in_stash(one.path, one.entry.stashed)
+        lost = survival.not_committed(one.path, lost, _base(survival, one), one.entry.at)
+        lost = others.not_copied(one.path, lost)
+        entry = replace(one.entry, stash=stash, stashed=tuple(stashed), lost=(*one.entry.lost, *lost))
+        if lost:
+            entry = replace(entry, at=time.time(), writer=cause.writer, call=cause.call, reason="git stash drop")
+        store.put_entry(one.worktree, one.path, replace(entry, removal=bool(stash or entry.lost)), replaces=one.id)
+
+
+def _base(survival: Survival, one: Stored) -> Counter[bytes]:
+    try:
+        return survival.base_of_stash(one.entry.stash, one.path)
+    except git.GitFailed:  # the dropped commit was pruned
+        return Counter()

@@ -1,0 +1,288 @@
+"""Find lost work, and bring it back. Paths here are absolute, with links resolved."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import closing, suppress
+from functools import partial
+from typing import NamedTuple
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.base.errors import CheckoutError
+from synapse_git.base.files import open_file
+from synapse_git.history.recording import pending_recoveries
+from synapse_git.history.recording.calls import Calls
+from synapse_git.history.recording.git_objects import GITLINK, GitObjects, TreeEntry
+from synapse_git.history.recording.reading import Reading, has_content
+from synapse_git.history.recording.recorder import Cause, Recorder
+from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.recovery.write_back import replacer_for, write_back
+from synapse_git.history.storage import legacy_versions, selection, versions
+from synapse_git.history.storage.store import FileSet, HistoryError, Store
+from synapse_git.history.storage.versions import Version
+from synapse_git.repo import checkout, git, uncommitted
+
+# Removals by one writer that follow each other within this time are one loss.
+_SAME_LOSS_S = 30.0
+_SAME_MISHAP_S = 600.0
+
+
+class Recovered(NamedTuple):
+    """``version`` stands in the worktree at ``root`` again. ``kept_at``: when what stood there was copied, else 0."""
+
+    version: Version
+    root: str
+    kept_at: float
+
+
+class Outcome(NamedTuple):
+    """``failed``: the files that did not come back, each with the reason. ``earlier``: how many older losses remain."""
+
+    recovered: list[Recovered]
+    failed: list[tuple[Version, str]]
+    earlier: int = 0
+
+
+class Archive:
+    """All that is kept of one repository. ``common_dir``: '' if that is gone. Methods may raise `CheckoutError`."""
+
+    def __init__(self, store: Store, common_dir: str) -> None:
+        self.store = store
+        self.common_dir = common_dir
+
+    def catch_up(self) -> None:
+        """Record what has changed while no hub did. The stored calls and jobs say whose it is."""
+        if not self.store.writable:
+            return
+        calls = Calls(self.store)
+        calls.expire()
+        for one in self.store.worktrees():
+            git_dir = checkout.at(one.root)
+            with closing(GitObjects(checkout.shared(git_dir))) as objects:
+                tree = WorkingTree(one.root, git_dir, objects)
+                Recorder(self.store, one, tree).record(None, partial(_cause, calls, tree, one.synced_at))
+
+    def lost(self, wanted: Callable[[Version], bool] = lambda _: True, *, generated: bool = False) -> list[Version]:
+        """For each file the last content that was lost or removed, and is in no branch; newest first.
+
+        ``generated``: also of the ignored files that programs write.
+        """
+        latest: dict[str, Version] = {}
+        every = filter(wanted, [*versions.removed(self.store, generated=generated), *self._lost_earlier()])
+        for version in sorted(every, key=lambda one: -one.until):
+            newer = latest.get(version.full)
+            if newer is None:
+                latest[version.full] = version
+            elif _is_first_step(version, newer):
+                latest[version.full] = version._replace(left=newer.left)
+        found = [version for version in latest.values() if not version.stands_at(version.full)]
+        committed = self._committed(found)
+        found = [
+            version for version in found if version.was_undone or (version.path, version.copy.blob) not in committed
+        ]
+        return sorted(found, key=lambda one: (-one.until, one.path))
+
+    def versions(self, root: str, path: str) -> list[Version]:
+        """The contents that a file had, newest first: in the worktree at ``root``, or else in any other."""
+        entries = self.store.entries_in_any_worktree(path)
+        found = [*versions.recorded(self.store, entries, time.time())]
+        found += [version for version, _ in self._earlier() if version.path == path]
+        return sorted([one for one in found if one.root == root] or found, key=lambda one: -one.copy.at)
+
+    def bring_back(self, root: str, path: str, at: float, progress: Callable[[int, int], None]) -> Outcome:
+        """A file, or the last loss beneath a directory. With ``at`` (Unix seconds): as it was then."""
+        target = f"{root}/{os.fsdecode(repo_paths.to_bytes(path))}".rstrip("/")
+        if at:
+            return self._write_all(self._as_of(root, path, target, at), progress)
+        lost = self.lost(lambda one: repo_paths.covers(target, one.full) or repo_paths.covers(path, one.path))
+        beneath = [one for one in lost if repo_paths.covers(target, one.full)]
+        if not beneath and path:
+            beneath = self.lost(lambda one: repo_paths.covers(target, one.full), generated=True)
+        if not beneath and not os.path.lexists(target):  # it may have been lost in another worktree
+            beneath = [one._replace(root=root) for one in lost if repo_paths.covers(path, one.path)]
+        elif not beneath:
+            beneath = [one._replace(root=root) for one in lost if one.path == path and not os.path.isdir(one.root)]
+        if not beneath:
+            raise CheckoutError(self._why_nothing(root, path))
+        one_file = [one for one in beneath if one.full == target][:1]
+        if _swaps_file_and_directory(target, beneath):
+            one_file = []
+        last = one_file or _last_loss_with_content(beneath)
+        changed = {one.full: one for one in last if _has_changed_since(one)}
+        unchanged = [one for one in last if one.full not in changed]
+        with suppress(HistoryError):  # then the recovery is listed as a removal in its turn
+            pending_recoveries.announce(self.store, (one for one in unchanged if one.stored and one.is_kept))
+        if one_file:
+            return self._write_all(one_file, progress)
+        outcome = self._write_all(unchanged, progress)
+        failed = [*outcome.failed, *((one, "it has changed since") for one in changed.values())]
+        return Outcome(outcome.recovered, failed, len(beneath) - len(last))
+
+    def deleted_as_committed(self, root: str, within: str) -> list[str]:
+        """The committed files at or beneath ``within`` that are missing. Git has them, so the history keeps no copy."""
+        if not self.common_dir or not os.path.lexists(f"{root}/.git"):
+            return []
+        known = [one.id for one in self.store.worktrees() if one.root == root]
+        states = self.store.files(known[0], FileSet.WITHOUT_BLOB) if known else {}
+        deleted = (path for path, state in states.items() if state.base and not state.copy.mode)
+        return sorted(path for path in deleted if repo_paths.covers(within, path))
+
+    def has_earlier(self, within: str) -> bool:
+        """Has an earlier release kept a copy of this file, or of one in this directory?"""
+        return any(repo_paths.covers(within, version.path) for version, _ in self._earlier())
+
+    def _as_of(self, root: str, path: str, target: str, at: float) -> list[Version]:
+        found = [one._replace(root=root) for one in self.versions(root, path) if one.copy.at <= at]
+        # Of several contents in the second that was named, the present one is not meant.
+        chosen = ([one for one in found if one.copy.at > at - 1 and not one.stands_at(target)] or found)[:1]
+        if not chosen:
+            every = [*versions.recorded(self.store, self.store.entries(), time.time() + 1)]
+            every += [version for version, _ in self._earlier()]
+            then = [one for one in every if repo_paths.covers(target, one.full) and one.copy.at <= at < one.until + 1]
+            chosen = [*{one.full: one for one in sorted(then, key=lambda one: one.copy.at)}.values()]
+        name = repo_paths.show(path)
+        if not chosen:
+            raise CheckoutError(f"no copy of {name} is kept from that time. See the copies: {_listing(path)}")
+        if all(one.stands_at(one.full) for one in chosen):
+            raise CheckoutError(f"{name} is the same as its copy. Earlier contents: {_listing(path)}")
+        return [one for one in chosen if not one.stands_at(one.full)]
+
+    def _write_all(self, chosen: Sequence[Version], progress: Callable[[int, int], None]) -> Outcome:
+        outcome = Outcome([], [])
+        # Deletions come first: they may clear the place of a file or directory that comes back.
+        with replacer_for(self.store) as replacer:
+            for done, version in enumerate(sorted(chosen, key=lambda one: bool(one.copy.mode))):
+                progress(done, len(chosen))
+                try:
+                    if not version.is_kept:
+                        raise CheckoutError(f"no copy was kept of {_described(version)}")
+                    kept_at = write_back(self.store, version.root, version, replacer)
+                    outcome.recovered.append(Recovered(version, version.root, kept_at))
+                except CheckoutError as error:
+                    outcome.failed.append((version, str(error)))
+        return outcome
+
+    def _why_nothing(self, root: str, path: str) -> str:
+        name = repo_paths.show(path or root)
+        if self.versions(root, path):
+            return f"no loss of {name} is on record, so it is left as it is. Earlier contents: {_listing(path)}"
+        return f"no copy of {name} is kept. See what was lost: synapse-git recover"
+
+    def _earlier(self) -> Iterator[tuple[Version, str]]:
+        """What earlier releases kept, each with the commit that HEAD had then."""
+        if self.common_dir:
+            for version, head in legacy_versions.versions(self.common_dir):
+                yield version._replace(until=min(version.until, time.time())), head
+            yield from ((version, "") for version in versions.quarantined(self.common_dir))
+
+    def _lost_earlier(self) -> Iterator[Version]:
+        """The old copies know no losses: there the last content counts as lost, unless the history has gone on."""
+        if not self.common_dir:
+            return
+        yield from versions.quarantined(self.common_dir)
+        with closing(GitObjects(self.common_dir)) as objects:
+            for version, head in legacy_versions.versions(self.common_dir):
+                continued = self.store.has_entries(version.path)
+                if not continued and not selection.is_temporary(version.path) and not _is_in(objects, head, version):
+                    yield version._replace(until=min(version.until, version.copy.at + _SAME_LOSS_S))
+
+    def _committed(self, found: Sequence[Version]) -> set[tuple[str, str]]:
+        """Path and blob of what was committed on a branch since the first of ``found`` was written."""
+        if not found or not self.common_dir:
+            return set()
+        since = f"--since=@{int(min(version.copy.at for version in found))}"
+        words = ["log", "--ignore-missing", "HEAD", "--branches", "--remotes", "--tags", since, "--full-history", "-m"]
+        words += ["--format=", "--raw", "-z", "--no-renames", "--no-abbrev", "--"]
+        output = b""
+        with suppress(git.GitFailed):  # then more is listed, not less
+            output = uncommitted.ask(self.common_dir, [*words, *uncommitted.specs([one.path for one in found])])
+        parts = iter(output.split(b"\0"))
+        facts = (part.lstrip(b"\n") for part in parts)
+        return {(repo_paths.from_bytes(next(parts)), one.split(b" ")[3].decode()) for one in facts if one[:1] == b":"}
+
+
+def _cause(calls: Calls, tree: WorkingTree, synced_at: float, reading: Reading) -> Cause:
+    return calls.cause_of(tree.full(reading.path), reading, synced_at)
+
+
+def _is_in(objects: GitObjects, commit: str, version: Version) -> bool:
+    """A copy that a reset overtook has HEAD's content, which would hide the lost one before it."""
+    try:
+        entry = objects.entry(commit, version.path)
+    except git.GitFailed:
+        return False
+    return entry is not None and entry.id == version.copy.blob
+
+
+def _is_first_step(older: Version, newer: Version) -> bool:
+    """Did a file lose both in one go? Then ``older`` is the content to bring back."""
+    apart_s = newer.until - older.until
+    if newer.copy.mode and not newer.copy.size and apart_s < _SAME_LOSS_S:  # emptied, then deleted
+        return True
+    if older.stored is None or newer.stored is None or newer.was_undone:
+        return False
+    first, second = older.stored.entry, newer.stored.entry
+    if not newer.copy.mode and not first.after.mode and not second.stashed:  # deleted, then restored from Git
+        return True
+    if first.call and first.call == second.call and first.after.blob == newer.copy.blob and apart_s < _SAME_LOSS_S:
+        return True
+    # An agent has destroyed somebody's work, and then discarded what it had put in its place.
+    by_one_agent = bool(first.writer.agents) and first.writer.overlaps(second.writer)
+    return by_one_agent and bool(first.victims) and not second.victims and apart_s < _SAME_MISHAP_S
+
+
+def _swaps_file_and_directory(target: str, lost: Sequence[Version]) -> bool:
+    """Did the last loss replace a file at ``target`` by a directory, or the reverse? Then all of it comes back."""
+    paths = {one.full for one in _last_loss(lost)}
+    return target in paths and len(paths) > 1
+
+
+def _last_loss_with_content(lost: Sequence[Version]) -> list[Version]:
+    """If somebody has restored a deleted directory from Git, the work that was in it is wanted, not its deletion."""
+    last = _last_loss(lost)
+    if any(one.copy.mode or one.was_undone for one in last):
+        return last
+    return _last_loss(lost[len(last) :]) or last
+
+
+def _last_loss(lost: Iterable[Version]) -> list[Version]:
+    """The newest of ``lost``, and those before it that belong to the same call, undo or burst."""
+    found: list[Version] = []
+    for one in lost:
+        if found:
+            newer = found[-1]
+            calls = {version.stored.entry.call if version.stored else "" for version in (one, newer)}
+            same_call = len(calls) == 1 and calls != {""}
+            same_burst = one.writer == newer.writer and newer.until - one.until <= _SAME_LOSS_S
+            if not same_call and (not same_burst or one.was_undone or newer.was_undone):
+                break
+        found.append(one)
+    return found
+
+
+def _has_changed_since(version: Version) -> bool:
+    """Has somebody written the file after the loss?"""
+    if version.left is None or not os.path.lexists(version.full):
+        return False
+    return not versions.matches(version.left, version.full) and not _is_as_committed(version)
+
+
+def _is_as_committed(version: Version) -> bool:
+    """Has Git put back the version that the lost changes were made to, as after ``rm -r src; git restore src``?"""
+    base = version.stored.entry.base.partition(" ")[2] if version.stored else ""
+    try:
+        with open_file(version.full) as file:
+            return bool(base) and has_content(TreeEntry(0, base), file.read(HISTORY_MAX_FILE_BYTES))
+    except OSError:
+        return False
+
+
+def _listing(path: str) -> str:
+    return f"synapse-git recover --list {texts.shell_path(path or '.')}"
+
+
+def _described(version: Version) -> str:
+    return "this nested repository" if version.copy.mode == GITLINK else f"its {texts.size(version.copy.size)}"

@@ -1,0 +1,81 @@
+"""Undos and recoveries, for `log`. Each is one fact, which expires like any other."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Collection
+from contextlib import suppress
+from enum import StrEnum
+
+import msgspec
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.history.storage.store import HistoryError, Store
+
+FORMAT = 1
+
+_KIND = "activity"
+_MAX_NAMED_FILES = 3
+
+
+class Action(StrEnum):
+    """The values are stored."""
+
+    UNDO = "undo"
+    RECOVERY = "recovery"
+
+
+class Activity(msgspec.Struct, frozen=True):
+    """``actor``: '' for the person. ``files``: some of them, in words. ``at``: in Unix seconds.
+
+    Of an undo, ``writer`` says whose changes it took out, and ``part`` which, such as ``turn 2``; '' for all.
+    ``whole_turns``: the numbers of the turns of which it left nothing.
+    """
+
+    format: int
+    action: Action
+    at: float
+    actor: str
+    files: str
+    writer: str = ""
+    part: str = ""
+    whole_turns: tuple[int, ...] = ()
+
+
+_ACTIVITY = msgspec.msgpack.Decoder(Activity)
+
+
+def record(
+    store: Store,
+    action: Action,
+    actor: str,
+    paths: Collection[str],
+    *,
+    writer: str = "",
+    part: str = "",
+    whole_turns: tuple[int, ...] = (),
+) -> None:
+    """Best effort: the files have been changed already."""
+    files = texts.few([*map(repo_paths.show, sorted(paths))], _MAX_NAMED_FILES)
+    activity = Activity(FORMAT, action, time.time(), actor, files, writer, part, whole_turns)
+    with suppress(HistoryError):
+        store.put_fact(_KIND, f"{activity.at:.6f}", msgspec.msgpack.encode(activity))
+
+
+def read(store: Store) -> list[Activity]:
+    """Those of a newer format are left out. Raises: HistoryError."""
+    activities = []
+    for raw in store.facts(_KIND).values():
+        with suppress(msgspec.DecodeError):
+            activities.append(_ACTIVITY.decode(raw))
+    return [activity for activity in activities if activity.format <= FORMAT]
+
+
+def undone_turns(store: Store) -> set[tuple[str, int]]:
+    """By agent and number. A recovery may have reversed any earlier undo, so none of those counts."""
+    undone: set[tuple[str, int]] = set()
+    for activity in sorted(read(store), key=lambda activity: activity.at):
+        if activity.action is Action.RECOVERY:
+            undone.clear()
+        undone.update((activity.writer, number) for number in activity.whole_turns)
+    return undone

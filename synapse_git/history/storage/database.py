@@ -1,0 +1,179 @@
+"""The SQLite file of a history: its schema, and how it is opened and locked."""
+
+from __future__ import annotations
+
+import os
+import sqlite3
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+
+from synapse_git.base import files, texts
+from synapse_git.base.errors import CheckoutError
+from synapse_git.history.storage import location
+
+FORMAT = 1
+
+_TABLES = """
+CREATE TABLE IF NOT EXISTS worktrees (
+    id INTEGER PRIMARY KEY, root BLOB NOT NULL UNIQUE, tree TEXT NOT NULL DEFAULT '',
+    head TEXT NOT NULL DEFAULT '', synced_at REAL NOT NULL DEFAULT 0);
+CREATE TABLE IF NOT EXISTS files (
+    worktree INTEGER NOT NULL, path BLOB NOT NULL, blob TEXT NOT NULL, ignored INTEGER NOT NULL, pending TEXT NOT NULL,
+    provisional INTEGER NOT NULL, state BLOB NOT NULL, PRIMARY KEY (worktree, path));
+CREATE TABLE IF NOT EXISTS entries (
+    id INTEGER PRIMARY KEY AUTOINCREMENT, worktree INTEGER NOT NULL, path BLOB NOT NULL, at REAL NOT NULL,
+    blob TEXT NOT NULL, stash TEXT NOT NULL, provisional INTEGER NOT NULL, status TEXT NOT NULL, entry BLOB NOT NULL);
+CREATE TABLE IF NOT EXISTS periods (
+    id INTEGER PRIMARY KEY, worktree INTEGER NOT NULL, start REAL NOT NULL, end REAL NOT NULL);
+CREATE TABLE IF NOT EXISTS facts (
+    kind TEXT NOT NULL, key TEXT NOT NULL, at REAL NOT NULL, value BLOB NOT NULL, PRIMARY KEY (kind, key));
+"""
+# SQLite uses a partial index, or one on an expression, only for a query that repeats the same text.
+IS_AUTHORSHIP = "kind IN ('commit', 'stash', 'rebase')"
+AUTHOR = "CASE WHEN json_valid(CAST(value AS TEXT)) THEN json_extract(CAST(value AS TEXT), '$.agent') END"
+# An entry's reason has no column. These are the MessagePack bytes of the key "reason" and the value `file_writers.EDIT`.
+IS_REMOVAL_WITHOUT_EDIT_TOOL = "status != '' AND instr(entry, x'a6726561736f6ea7616e2065646974') = 0"
+# An entry's writer has no column either. It is encoded before any other writer. After the MessagePack key "agents"
+# come a byte for the length of the list, a byte for the length of the first name, and that name.
+_AGENTS_AT = "instr(entry, x'a66167656e7473')"
+_NAME_BYTES = f"instr(x'{bytes(range(0xA1, 0xC0)).hex()}', substr(entry, {_AGENTS_AT} + 8, 1))"
+_NAME = f"(CAST(substr(entry, {_AGENTS_AT} + 9, {_NAME_BYTES}) AS TEXT) || '/')"
+# The session of the first agent in an entry. NULL if it has none; '' for several, or a name of more than 31 bytes.
+FIRST_SESSION = (
+    f"CASE WHEN {_AGENTS_AT} = 0 THEN NULL WHEN substr(entry, {_AGENTS_AT} + 7, 1) != x'91' THEN '' "
+    f"ELSE substr({_NAME}, 1, instr({_NAME}, '/') - 1) END"
+)
+# An index is known by its name, so a changed definition needs a new one. Of two indexes that look equally good,
+# SQLite takes the one that was created later, so the partial ones come last.
+_INDEXES = {
+    "files_by_blob": "files (blob)",
+    "provisional_files": "files (provisional) WHERE provisional",
+    "pending_files": "files (worktree, pending) WHERE pending != ''",
+    "entries_by_worktree": "entries (worktree)",
+    "entries_by_time": "entries (worktree, at)",
+    "entries_by_session": f"entries ({FIRST_SESSION}, at)",
+    "entries_by_file": "entries (path, worktree)",
+    "entries_by_content": "entries (blob, path, worktree)",
+    "provisional_entries": "entries (provisional) WHERE provisional",
+    "open_entries_by_status": "entries (status, at) WHERE status != ''",
+    "open_entries_by_time": "entries (worktree, at) WHERE status != '' AND stash = ''",
+    "open_entries_in_order": "entries (path, worktree) WHERE status != ''",
+    "open_entries_by_file": "entries (path, worktree, at) WHERE status != ''",
+    "entries_in_stash": "entries (worktree, stash) WHERE status != '' AND stash != ''",
+    "entries_in_stash_by_path": "entries (path) WHERE status != '' AND stash != ''",
+    "removals_without_edit_tool": f"entries (worktree, at) WHERE {IS_REMOVAL_WITHOUT_EDIT_TOOL}",
+    "facts_by_author": f"facts ({AUTHOR}) WHERE {IS_AUTHORSHIP}",
+}
+_RETIRED_INDEXES = ("entries_by_path", "open_entries", "stashed_entries", "open_entries_by_path")
+_LOCK_TIMEOUT_S = 3.0
+
+
+class HistoryError(CheckoutError):
+    """The history cannot be read or written."""
+
+
+class WriteLock:
+    """Keeps the writes and checkpoints of different connections apart. Reentrant, for one thread at a time.
+
+    SQLite's own lock lets a checkpoint overlap another connection's commit. Before 3.51.3 (and the backports 3.44.6
+    and 3.50.7) that can corrupt the database: https://sqlite.org/wal.html#walresetbug. An automatic checkpoint is
+    part of a commit, so it runs under this lock. The one at closing runs only if no other connection is open.
+    """
+
+    def __init__(self, folder: str) -> None:
+        self._path = f"{folder}/{location.WRITE_LOCK}"
+        self._is_held = False
+
+    @contextmanager
+    def held(self) -> Iterator[None]:
+        """Raises: OSError; TimeoutError if another writer keeps it."""
+        if self._is_held:
+            yield
+            return
+        descriptor = files.private(self._path, os.O_RDWR | os.O_CREAT)
+        try:
+            if not files.lock(descriptor, _LOCK_TIMEOUT_S):
+                raise TimeoutError("database is locked")
+            self._is_held = True
+            yield
+        finally:
+            self._is_held = False
+            os.close(descriptor)
+
+
+def create_file(folder: str, lock: WriteLock) -> None:
+    """Make sure that there is a database file, which only this user can read. Raises: OSError."""
+    if location.exists(folder):  # closing any descriptor of an open database would drop this process's locks
+        return
+    for directory in (os.path.dirname(folder), folder):
+        os.makedirs(directory, mode=0o700, exist_ok=True)
+    with lock.held():  # the files of a damaged database may still be moving away
+        if not location.exists(folder):
+            os.close(files.private(f"{folder}/{location.DATABASE}", os.O_RDWR | os.O_CREAT))
+
+
+def connect(folder: str, lock: WriteLock) -> sqlite3.Connection:
+    """Open the database, and add the tables and indexes that it lacks. Raises: sqlite3.Error, OSError, HistoryError."""
+    path = f"{folder}/{location.DATABASE}"
+    db = sqlite3.connect(path, timeout=_LOCK_TIMEOUT_S, isolation_level=None, check_same_thread=False)
+    try:
+        is_new = not _format(db, folder)
+        os.makedirs(f"{folder}/{location.OBJECTS}", mode=0o700, exist_ok=True)
+        # Spilling would write the pages of the indexes again and again during a large transaction.
+        db.executescript("PRAGMA synchronous = NORMAL; PRAGMA secure_delete = ON; PRAGMA cache_spill = OFF;")
+        if is_new:
+            with lock.held():
+                db.execute("PRAGMA journal_mode = WAL")
+                _change_schema(db, f"{_TABLES} {_index_script()} PRAGMA user_version = {FORMAT};")
+        elif _lacks_indexes(db):
+            # On a full disk the history must still open. It is only slower then.
+            with suppress(sqlite3.OperationalError, OSError), lock.held():
+                _change_schema(db, _index_script())
+    except BaseException:
+        db.close()
+        raise
+    return db
+
+
+def connect_read_only(folder: str) -> sqlite3.Connection:
+    """Raises: sqlite3.Error, HistoryError."""
+    path = f"{folder}/{location.DATABASE}"
+    # Without a write-ahead log nobody has the database open, and SQLite could not create one here.
+    mode = "mode=ro" if os.path.exists(f"{path}-wal") else "immutable=1"
+    from urllib.parse import quote  # slow to load, and needed only in a sandbox
+
+    uri = f"file:{quote(os.fsencode(path))}?{mode}"
+    db = sqlite3.connect(uri, uri=True, timeout=_LOCK_TIMEOUT_S, isolation_level=None, check_same_thread=False)
+    try:
+        _format(db, folder)
+    except BaseException:
+        db.close()
+        raise
+    return db
+
+
+def _lacks_indexes(db: sqlite3.Connection) -> bool:
+    present = {name for (name,) in db.execute("SELECT name FROM sqlite_master WHERE type = 'index'")}
+    return not present.issuperset(_INDEXES)
+
+
+def _index_script() -> str:
+    dropped = (f"DROP INDEX IF EXISTS {name};" for name in _RETIRED_INDEXES)
+    created = (f"CREATE INDEX IF NOT EXISTS {name} ON {definition};" for name, definition in _INDEXES.items())
+    return " ".join((*dropped, *created))
+
+
+def _change_schema(db: sqlite3.Connection, script: str) -> None:
+    with db:
+        db.executescript(f"BEGIN IMMEDIATE; {script}")
+
+
+def _format(db: sqlite3.Connection, folder: str) -> int:
+    """0 for an empty database. Raises: HistoryError, for a newer format, which is left untouched."""
+    (version,) = db.execute("PRAGMA user_version").fetchone()
+    if version > FORMAT:
+        raise HistoryError(
+            f"the edit history in {folder} has format {version}, and this release reads up to {FORMAT}. "
+            f"Upgrade synapse-git, or move it away: mv {texts.shell(folder)} {texts.shell(f'{folder}.newer')}"
+        )
+    return int(version)

@@ -1,0 +1,245 @@
+"""Whose a file's uncommitted change is: by line where it is text, otherwise as a whole. Pure."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Collection, Iterable, Sequence
+from itertools import groupby
+from typing import NamedTuple
+
+import msgspec
+from msgspec.structs import replace
+
+from synapse_git.history.lines import line_matching, line_owners
+from synapse_git.history.lines.line_owners import FRESH, Line, Undone
+from synapse_git.history.lines.line_touch_ups import TouchUp
+from synapse_git.history.lines.writers import NOBODY, Writer, Writers
+from synapse_git.history.storage.blobs import blob_id
+
+# Fingerprints of whole files begin with a NUL, which no text has. A deletion removes this one.
+EXISTS = b"\0exists"
+_DELETION = Undone(FRESH, removed=(EXISTS,))
+
+
+class Content(NamedTuple):
+    """What is at a path. ``mode``: as `stat` has it, 0 if nothing is there. ``blob``: its id, '' if it was not read.
+
+    ``texts``: its lines as Git would store them; None unless it is a text file of moderate size.
+    """
+
+    mode: int = 0
+    blob: str = ""
+    size: int = 0
+    texts: Sequence[bytes] | None = None
+
+    @property
+    def whole(self) -> bytes:
+        return b"\0" + (self.blob or "unread").encode()
+
+    def parts(self) -> Counter[bytes]:
+        """All that a change can add or remove: the file's existence, its content as a whole, and each line."""
+        if not self.mode:
+            return Counter()
+        return Counter([EXISTS, *([self.whole] if self.blob else []), *(self.texts or ())])
+
+
+class Owned(NamedTuple):
+    """``lines``: None unless the file and HEAD's version are text. ``whole``: who made any other change.
+
+    ``removals``: for a deleted file, who deleted it, and who had removed which lines of HEAD before.
+    """
+
+    lines: list[Line] | None
+    whole: Writers = NOBODY
+    removals: tuple[Undone, ...] = ()
+
+    @property
+    def owners(self) -> Writers:
+        return self.whole | line_owners.owners(self.lines or ())
+
+    @property
+    def writers(self) -> Writers:
+        """Everybody who has something to undo in the file: its owners, and who has touched up their lines."""
+        touch_ups = line_owners.touch_ups(self.lines or ())
+        return self.owners.union(*(touch_up.by for _, touch_up in touch_ups if not touch_up.committed))
+
+
+class Step(NamedTuple):
+    """The owners after a write, with its changes still marked fresh, and the earlier changes that it undid."""
+
+    owned: Owned
+    undone: list[Undone]
+    returned: Sequence[Undone] = ()
+
+
+def content_of(raw: bytes | None, mode: int) -> Content:
+    """Of a file that was read, or is too large to be."""
+    if raw is None:
+        return Content(mode)
+    is_text = mode >> 12 == 0o10 and b"\0" not in raw
+    return Content(mode, blob_id(raw), len(raw), line_matching.split(raw) if is_text else None)
+
+
+def first_write(head: Content, new: Content, writer: Writer) -> Step:
+    """A file that was as HEAD has it is ``new`` now."""
+    base = head.texts if head.mode else []
+    if not new.mode:
+        return Step(Owned(None, FRESH, (_DELETION,)), [])
+    if base is None or new.texts is None:
+        return Step(Owned(None, FRESH), [])
+    lines = line_owners.write(line_owners.from_head(base), writer, new.texts).lines
+    only_lines = line_owners.owners(lines) and not (head.mode and _mode_differs(head, new))
+    return Step(Owned(lines, NOBODY if only_lines else FRESH), [])
+
+
+def next_write(
+    owned: Owned, old: Content, new: Content, writer: Writer, *, exact: bool, committed: Collection[bytes] = ()
+) -> Step:
+    """A file that differed from HEAD, as ``old``, is ``new`` now. HEAD is taken to be where it was."""
+    if not new.mode:
+        return _delete(owned, old)
+    if owned.lines is not None and new.texts is not None:
+        lines, undone = line_owners.write(owned.lines, writer, new.texts, exact=exact, committed=committed)
+        return Step(Owned(lines, FRESH if _mode_differs(old, new) else owned.whole), undone)
+    if not old.mode:
+        return _recreate(owned)
+    if exact or (new.blob and new.blob == old.blob):
+        return Step(Owned(None, owned.owners | FRESH), [])
+    return Step(Owned(None, FRESH), all_added(owned, old))
+
+
+def shared(owned: Owned) -> Step:
+    """A file that cannot be compared has changed. In doubt it is shared by all who touched it."""
+    return Step(Owned(None, owned.owners | FRESH), [])
+
+
+def rebase(owned: Owned, head: Content, new: Content) -> Owned:
+    """The owners of ``new`` against ``head``, which has moved or could not be compared by lines before."""
+    base = head.texts if head.mode else []
+    if base is None or new.texts is None:
+        return Owned(None, owned.owners or FRESH, owned.removals)
+    if owned.lines is not None:
+        lines = line_owners.rebase(owned.lines, base)
+        whole = owned.whole if head.mode and _mode_differs(head, new) else NOBODY
+        return Owned(lines, whole if line_owners.owners(lines) else owned.whole or FRESH)
+    fresh = first_write(head, new, Writer()).owned
+    return fresh if owned.whole == FRESH else settle(fresh, owned.whole)
+
+
+def fresh_change(owned: Owned, new: Content) -> tuple[Counter[bytes], Counter[bytes]]:
+    """The fingerprints of what the last write added and removed."""
+    if not new.mode:
+        return Counter(), Counter([EXISTS])
+    added, removed = line_owners.fresh_change(owned.lines or ())
+    added[new.whole] += bool(new.blob)
+    return added, removed
+
+
+def settle(owned: Owned, writers: Writers, returned: Sequence[Undone] = ()) -> Owned:
+    """Give the fresh changes to ``writers``, except those that bring back one of ``returned``."""
+    as_whole = [hunk.owners for hunk in returned if any(text[:1] == b"\0" for text in (*hunk.added, *hunk.removed))]
+    writers = NOBODY.union(*as_whole) or writers
+    if _DELETION in owned.removals:
+        earlier = [replace(hunk, added=()) for hunk in returned if hunk.removed and EXISTS not in hunk.removed]
+        removals = (replace(_DELETION, owners=writers), *owned.removals[1:], *earlier)
+        return Owned(None, NOBODY.union(*(hunk.owners for hunk in removals)), removals)
+    whole = owned.whole - FRESH | writers if owned.whole >= FRESH else owned.whole
+    lines = None if owned.lines is None else line_owners.settle(owned.lines, writers, returned)
+    return Owned(lines, whole, owned.removals)
+
+
+def _delete(owned: Owned, old: Content) -> Step:
+    """Who had removed lines of HEAD has a share in the deletion."""
+    if not old.mode:
+        return Step(owned, [])
+    removals = (_DELETION, *line_owners.removed_hunks(owned.lines or ()))
+    return Step(Owned(None, NOBODY.union(*(hunk.owners for hunk in removals)), removals), all_added(owned, old))
+
+
+def _recreate(owned: Owned) -> Step:
+    """That undoes the deletion, and the removals before it; see `really_undone`."""
+    removals = owned.removals or (replace(_DELETION, owners=owned.whole),)
+    return Step(Owned(None, FRESH), list(removals), [hunk for hunk in removals if EXISTS not in hunk.removed])
+
+
+def really_undone(undone: Iterable[Undone], owned: Owned) -> list[Undone]:
+    """``undone`` without the removals that a deleted file, now back as ``owned``, still has."""
+    _, missing = line_owners.fresh_change(owned.lines or ())
+    rest = (replace(hunk, removed=tuple(text for text in hunk.removed if not missing[text])) for hunk in undone)
+    return [hunk for hunk in rest if hunk.removed]
+
+
+def all_added(owned: Owned, old: Content) -> list[Undone]:
+    """What is undone when the whole content goes."""
+    hunks = line_owners.added_hunks(owned.lines or ())
+    if any(hunk.size for hunk in hunks) or any(not line.added_by for line in owned.lines or ()):
+        return hunks
+    return [Undone(owned.owners, added=(old.whole,))]
+
+
+def _mode_differs(one: Content, other: Content) -> bool:
+    """Git knows only whether the file's owner may execute it."""
+    return bool((one.mode ^ other.mode) & 0o100)
+
+
+# ---- the stored form ----
+
+
+class Run(msgspec.Struct, frozen=True, omit_defaults=True):
+    """Consecutive lines with the same owners. Only removed ones carry their text: the others are in the file."""
+
+    count: int
+    added_by: Writers = NOBODY
+    removed_by: Writers = NOBODY
+    texts: tuple[bytes, ...] = ()
+    touch_up: TouchUp | None = None
+
+
+class Ownership(msgspec.Struct, frozen=True, omit_defaults=True):
+    """`Owned` without the file's text."""
+
+    runs: tuple[Run, ...] | None = None
+    whole: Writers = NOBODY
+    removals: tuple[Undone, ...] = ()
+
+    @classmethod
+    def of(cls, owned: Owned) -> Ownership:
+        if owned.lines is None:
+            return cls(None, owned.whole, owned.removals)
+        runs = []
+        for (added_by, removed_by, touch_up), group in groupby(owned.lines, lambda line: line[1:]):
+            texts = tuple(line.text for line in group)
+            runs.append(Run(len(texts), added_by, removed_by, texts if removed_by else (), touch_up))
+        return cls(tuple(runs), owned.whole)
+
+    @property
+    def owners(self) -> Writers:
+        return self.whole.union(*(marks for run in self.runs or () for marks in (run.added_by, run.removed_by)))
+
+    def with_text(self, texts: Sequence[bytes] | None) -> Owned:
+        """``texts``: the lines of the file. If they are missing or do not fit, all owners share the whole."""
+        if self.runs is None or texts is None or len(texts) != sum(run.count for run in self.runs if not run.texts):
+            return Owned(None, self.owners, self.removals)
+        lines: list[Line] = []
+        at = 0
+        for run in self.runs:
+            run_texts = run.texts or texts[at : at + run.count]
+            lines += [Line(text, run.added_by, run.removed_by, run.touch_up) for text in run_texts]
+            at += 0 if run.texts else run.count
+        return Owned(lines, self.whole)
+
+    def relabelled(self, relabel: Callable[[Writer], Writer]) -> Ownership:
+        def changed(marks: Iterable[Writer]) -> Writers:
+            return frozenset(map(relabel, marks))
+
+        def of_touch_up(touch_up: TouchUp | None) -> TouchUp | None:
+            if touch_up is None:
+                return None
+            return replace(touch_up, by=changed(touch_up.by), earlier=tuple(map(of_touch_up, touch_up.earlier)))
+
+        runs = [
+            Run(run.count, changed(run.added_by), changed(run.removed_by), run.texts, of_touch_up(run.touch_up))
+            for run in self.runs or ()
+        ]
+        removals = tuple(replace(hunk, owners=changed(hunk.owners)) for hunk in self.removals)
+        return Ownership(None if self.runs is None else tuple(runs), changed(self.whole), removals)

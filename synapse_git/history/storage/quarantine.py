@@ -1,0 +1,203 @@
+"""The quarantine: file contents that the watcher of earlier releases set aside when it restored a holder's file.
+
+Each entry is a directory ``<git dir>/synapse/quarantine/NAME`` with ``entry.json`` and, unless the file had been
+deleted, its content in ``found``. Entries stay until the user deletes them. Only `apply` adds new ones.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import os
+import stat
+import tempfile
+import time
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+from synapse_git.base import files, repo_paths
+from synapse_git.base.errors import CheckoutError, InvalidScope
+from synapse_git.history.storage.blobs import blob_id
+from synapse_git.history.storage.replacing import Changed, NewFile, Replacer, snapshot
+from synapse_git.repo import checkout, checkout_ids
+
+FORMAT = 1
+"""Of ``entry.json``. An entry without a marker has this format."""
+
+
+class Entry(NamedTuple):
+    """``path``: relative to ``root``, the top of the worktree. ``at``: Unix seconds. ``about``: all of entry.json."""
+
+    name: str
+    git_dir: str
+    root: str
+    path: str
+    at: float
+    about: Mapping[str, Any]
+
+    @property
+    def writer(self) -> str:
+        """The agent that wrote the content, '' if unknown."""
+        return str(self.about.get("agent") or "")
+
+    @property
+    def deleted(self) -> bool:
+        """The writer had deleted the file, so there is no content."""
+        return self.about.get("sha256") is None
+
+    @property
+    def file(self) -> str:
+        """Where the content is stored."""
+        return f"{_folder(self.git_dir)}/{self.name}/found"
+
+    @property
+    def mode(self) -> int:
+        """The permissions to restore it with. Entries store none, so they are those of the file in its place."""
+        with suppress(OSError):
+            found = os.lstat(_full(self))
+            if stat.S_ISREG(found.st_mode):
+                return stat.S_IMODE(found.st_mode)
+        return 0o644
+
+    @property
+    def replaced(self) -> bool:
+        """False if the watcher was killed after it made the entry, but before it restored the holder's file."""
+        try:
+            return _sha256(_read(os.path.join(os.path.dirname(self.file), "swap"))) != self.about.get("put")
+        except OSError:
+            return True
+
+    def content(self) -> bytes:
+        """Raises: CheckoutError, if there is none or it cannot be read."""
+        try:
+            return _read(self.file)
+        except OSError as error:
+            raise CheckoutError(f"cannot read {self.file}: {error.strerror}") from error
+
+
+def entries(git_dir: str) -> list[Entry]:
+    """The entries of one worktree, oldest first. Incomplete ones are left out.
+
+    Raises: CheckoutError, if the directory cannot be listed or an entry has a newer format.
+    """
+    try:
+        names = sorted(name for name in os.listdir(_folder(git_dir)) if not name.startswith("."))
+    except (FileNotFoundError, NotADirectoryError):
+        return []
+    except OSError as error:
+        raise CheckoutError(f"cannot list {_folder(git_dir)}: {error.strerror}") from error
+    root = checkout.work_tree(git_dir, os.environ)
+    found = [entry for name in names if (entry := _load(git_dir, root, name))]
+    return sorted(found, key=lambda entry: entry.at)
+
+
+def with_content(common_dir: str) -> list[Entry]:
+    """The entries of all worktrees of a repository that have a content to recover. Raises as `entries` does."""
+    found = [entry for git_dir in checkout.every(common_dir) for entry in entries(git_dir)]
+    return [entry for entry in found if not entry.deleted and os.path.isfile(entry.file)]
+
+
+def _load(git_dir: str, root: str, name: str) -> Entry | None:
+    file = f"{_folder(git_dir)}/{name}/entry.json"
+    try:
+        about = json.loads(_read(file))
+        if (found := about.get("format", FORMAT)) > FORMAT:
+            raise CheckoutError(f"{file} has format {found}, this version reads {FORMAT}. Update synapse-git")
+        path = repo_paths.normalise(repo_paths.from_bytes(bytes.fromhex(about["path"])))
+        return Entry(name, git_dir, root, path, float(about["at"]), about)
+    except (OSError, ValueError, KeyError, TypeError, AttributeError, InvalidScope):
+        return None
+
+
+def apply(entry: Entry, agent: str) -> Entry:
+    """Put the content of ``entry`` at its path. Returns a new entry, by ``agent``, with what was there before.
+
+    Raises: CheckoutError. The file is unchanged then.
+    """
+    content, full = entry.content(), _full(entry)
+    left = f"{repo_paths.show(entry.path)} is left as it is"
+    if obstacle := _obstacle(entry):
+        raise CheckoutError(f"{left}: {obstacle}. Move it away, and try again")
+    try:
+        standing, before = snapshot(full), _read_if_there(full)
+        if standing.blob != ("" if before is None else blob_id(before)):
+            raise Changed
+        kept = _add(entry, before, {"agent": agent, "put": _sha256(content)})
+        os.makedirs(os.path.dirname(full), exist_ok=True)
+        # Not in the git dir: a sandbox can write there, and a log says which files to delete.
+        with tempfile.TemporaryDirectory() as log_folder, Replacer(log_folder) as replacer:
+            replacer.replace(full, standing, NewFile(stat.S_IFREG | entry.mode, content))
+    except Changed as error:
+        raise CheckoutError(f"{left}: {error.strerror}") from error
+    except OSError as error:
+        raise CheckoutError(f"{left}: {error}") from error
+    return kept
+
+
+def _obstacle(entry: Entry) -> str:
+    """Why no plain file can be written at the entry's path without following or destroying something; '' if it can."""
+    for path in repo_paths.upwards(entry.path):
+        try:
+            mode = os.lstat(_full(entry._replace(path=path))).st_mode
+        except OSError:
+            continue
+        if path == entry.path and not stat.S_ISREG(mode):
+            return "it is not a plain file"
+        if path not in (entry.path, repo_paths.ROOT) and not stat.S_ISDIR(mode):
+            return f"{repo_paths.show(path)} is not a directory"
+    return ""
+
+
+def _add(beside: Entry, content: bytes | None, facts: Mapping[str, str]) -> Entry:
+    """Store a new entry for the same path, synced to disk. Raises: OSError."""
+    name = time.strftime("%Y%m%d-%H%M%S-") + os.urandom(3).hex()
+    at = time.time()
+    about = {
+        "format": FORMAT,
+        **facts,
+        "path": repo_paths.to_bytes(beside.path).hex(),
+        "sha256": None if content is None else _sha256(content),
+        "at": at,
+    }
+    directory = f"{_folder(beside.git_dir)}/{name}"
+    os.mkdir(directory, 0o700)
+    if content is not None:
+        files.write(f"{directory}/found", content, 0o600)
+    files.write(f"{directory}/entry.json", json.dumps(about).encode(), 0o600)
+    for synced in (directory, os.path.dirname(directory)):
+        descriptor = os.open(synced, os.O_RDONLY)
+        try:
+            os.fsync(descriptor)
+        finally:
+            os.close(descriptor)
+    return beside._replace(name=name, at=at, about=about)
+
+
+def current_content(entry: Entry) -> bytes | None:
+    """What is at the entry's path now; None if that is no readable file."""
+    with suppress(OSError):
+        return _read(_full(entry))
+    return None
+
+
+def _read_if_there(path: str) -> bytes | None:
+    with suppress(FileNotFoundError):
+        return _read(path)
+    return None
+
+
+def _read(path: str) -> bytes:
+    return files.read(path, os.stat(path).st_size + 1)
+
+
+def _sha256(content: bytes) -> str:
+    return hashlib.sha256(content).hexdigest()
+
+
+def _full(entry: Entry) -> str:
+    return os.path.join(entry.root, os.fsdecode(repo_paths.to_bytes(entry.path)))
+
+
+def _folder(git_dir: str) -> str:
+    return f"{git_dir}/{checkout_ids.FOLDER}/quarantine"

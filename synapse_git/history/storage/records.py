@@ -1,0 +1,140 @@
+"""What the history stores of a file and of a change. Readers ignore fields that they do not know."""
+
+from __future__ import annotations
+
+import stat
+from typing import Literal
+
+import msgspec
+
+from synapse_git.history.lines.line_owners import Undone
+from synapse_git.history.lines.writers import NOBODY, PERSON, Writer, Writers
+from synapse_git.history.storage.file_owners import Ownership
+
+
+class Copy(msgspec.Struct, frozen=True, omit_defaults=True):
+    """A file at one time. ``mode``: as `stat` has it, 0 if there was no file. ``at``: since when, in Unix seconds.
+
+    ``blob``: '' if the content was never read. ``outdated``: it is the blob of an earlier content.
+    ``private``: the directories above it that only their owner could enter, by depth; 0 is the worktree's root.
+    ``fingerprint``: of a nested repository, or of a file that is too large to read; see `fingerprints`.
+    """
+
+    mode: int = 0
+    size: int = 0
+    blob: str = ""
+    at: float = 0.0
+    outdated: bool = False
+    private: tuple[int, ...] = ()
+    fingerprint: bytes = b""
+
+    @property
+    def is_mount_point(self) -> bool:
+        """While a command runs, bubblewrap makes an empty read-only file for each missing one that it protects."""
+        return not self.size and self.mode == stat.S_IFREG | 0o444
+
+
+class Stamp(msgspec.Struct, frozen=True):
+    """What `stat` said. ``settled``: the file was old enough then that another write must change this."""
+
+    modified_ns: int = 0
+    changed_ns: int = 0
+    inode: int = 0
+    settled: bool = True
+
+
+class FileState(msgspec.Struct, frozen=True, omit_defaults=True):
+    """A file that differs from HEAD, since the time ``since``. ``base``: HEAD's mode and id for it, '' for none.
+
+    ``stored``: the blob of the content as Git would store it, if that is another one.
+    ``pending``: a copy is ``due``, or ``refused`` because of a limit or a setting.
+    ``streak``: how many copies were made in quick succession.
+    """
+
+    copy: Copy
+    stamp: Stamp
+    ownership: Ownership
+    since: float
+    base: str = ""
+    stored: str = ""
+    ignored: bool = False
+    pending: Literal["", "due", "refused"] = ""
+    streak: int = 0
+
+
+class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
+    """One change of one file. ``before`` is None if the file was as HEAD had it; ``clean``: now it is.
+
+    ``call``, ``reason``: the id of the agent's call and a few words on it. ``owners``: whose the file was before.
+    ``lost``: the undone changes that survive nowhere. ``stashed``: those that survive in the stash entry ``stash``.
+    ``removal``: the file was deleted, reset, overwritten or put back. ``generated``: it is nobody's work.
+    ``rebased``: HEAD's version of the file changed too. ``base``: HEAD's version before, as in `FileState`.
+    ``undone``: for a change made by `undo`, the state before it. It is deliberate, and so no loss.
+    ``at_head``: HEAD's version at the time, as `FileState.base`; None in entries of 0.3.0.
+    ``late``: it only adds the copy of an earlier change, so ``before`` says nothing.
+    ``ownership``: for a loss, whose each line of ``before`` was. ``restored``: it brought a lost version back.
+    """
+
+    at: float
+    writer: Writer = PERSON
+    call: str = ""
+    reason: str = ""
+    branch: str = ""
+    before: Copy | None = None
+    after: Copy = Copy()
+    clean: bool = False
+    ignored: bool = False
+    generated: bool = False
+    owners: Writers = NOBODY
+    removal: bool = False
+    lost: tuple[Undone, ...] = ()
+    stashed: tuple[Undone, ...] = ()
+    stash: str = ""
+    rebased: bool = False
+    base: str = ""
+    undone: FileState | None = None
+    at_head: str | None = None
+    late: bool = False
+    ownership: Ownership | None = None
+    restored: bool = False
+
+    @property
+    def is_disposable(self) -> bool:
+        """Does nobody miss what was there before?"""
+        return self.generated or (self.before is not None and self.before.is_mount_point)
+
+    @property
+    def is_from_head(self) -> bool:
+        """Was the file as HEAD had it?"""
+        return self.before is None and not self.late
+
+    @property
+    def was_by_git(self) -> bool:
+        """Had only a merge, pick or rebase written the file before?"""
+        return bool(self.owners) and all(owner.how == "git" for owner in self.owners)
+
+    @property
+    def victims(self) -> Writers:
+        """Those whose work this change lost. If there are none, it is no loss."""
+        if self.is_disposable or self.undone:
+            return NOBODY
+        # Of two agents whose commands overlapped, the other one may have reset the file.
+        either = self.removal and len(self.writer.agents) > 1
+        return frozenset(
+            owner
+            for hunk in self.lost
+            for owner in hunk.owners
+            if hunk.size and owner.how != "git" and not (self.ignored and owner.is_guess)
+            if not owner.overlaps(self.writer) or (either and owner.agents != self.writer.agents)
+        )
+
+    @property
+    def displaced(self) -> Writers:
+        """The agents whose work another writer has put into the stash."""
+        owners = (owner for hunk in self.stashed for owner in hunk.owners if hunk.size)
+        return frozenset(owner for owner in owners if owner.agents and not owner.overlaps(self.writer))
+
+    @property
+    def is_open(self) -> bool:
+        """Did it take something out of the file that may come back?"""
+        return self.removal or bool(self.lost or self.stashed)

@@ -1,0 +1,16 @@
+"""Notice that a sandbox hides the edit history."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from synapse_git.base import read_access, texts
+from synapse_git.base.errors import CheckoutError
+from synapse_git.history.storage import location
+
+
+def check_not_hidden(env: Mapping[str, str], common_dir: str) -> None:
+    """A Linux sandbox shows a denied history as an empty, writable directory. Raises: CheckoutError."""
+    folder = location.folder(env, common_dir)
+    if not location.exists(folder) and read_access.ReadAccess(env, common_dir).in_sandbox:
+        raise CheckoutError(f"the edit history in {folder} is missing or hidden here. {texts.OUTSIDE_SANDBOX}")

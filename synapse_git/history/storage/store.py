@@ -1,0 +1,28 @@
+"""The history of one repository on disk: an SQLite database, and the contents as Git objects beside it."""
+
+from __future__ import annotations
+
+from synapse_git.history.storage import location
+from synapse_git.history.storage.blobs import Blobs
+from synapse_git.history.storage.database import HistoryError
+from synapse_git.history.storage.queries.connection import HistoryDamaged
+from synapse_git.history.storage.queries.entries import EntryQueries, Status, Stored
+from synapse_git.history.storage.queries.expiry import ExpiryQueries
+from synapse_git.history.storage.queries.facts import FactQueries
+from synapse_git.history.storage.queries.files import FileQueries, FileSet
+from synapse_git.history.storage.queries.periods import PeriodQueries
+from synapse_git.history.storage.queries.worktrees import Worktree, WorktreeQueries
+
+__all__ = ["FileSet", "HistoryDamaged", "HistoryError", "Status", "Store", "Stored", "Worktree"]
+
+
+class Store(WorktreeQueries, FileQueries, EntryQueries, FactQueries, PeriodQueries, ExpiryQueries):
+    """The named queries of all tables, on one connection. ``blobs``: the contents that the rows refer to.
+
+    Safe for several threads and processes. Every method may raise `HistoryError`.
+    """
+
+    def __init__(self, folder: str) -> None:
+        """Open the history in ``folder``, or make it. One that is too damaged to open is set aside."""
+        self.blobs = Blobs(f"{folder}/{location.OBJECTS}")
+        super().__init__(folder)

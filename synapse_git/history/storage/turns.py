@@ -1,0 +1,130 @@
+"""The record of each agent's turns. A turn is all that it does between two prompts of the person.
+
+Turns are numbered by the agent's name, and the numbers go on when a new session gets that name. Each turn is one fact,
+which expires with the entries of its time. Functions may raise `HistoryError`.
+"""
+
+from __future__ import annotations
+
+import math
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
+from itertools import chain, pairwise
+from operator import attrgetter
+
+import msgspec
+from msgspec.structs import replace
+
+from synapse_git.agents.agent_names import SUBAGENT
+from synapse_git.history.storage.store import HistoryError, Store
+
+FORMAT = 1
+
+_KIND = "turn"
+# Release 0.3.0 kept one fact for each agent, with the start times of its last turns.
+_EARLIER_KIND = "turns"
+
+
+class Turn(msgspec.Struct, frozen=True, omit_defaults=True):
+    """``start``, ``end``: in Unix seconds. It ends when the next one starts, so its background jobs count too.
+
+    ``prompt``: the start of the prompt on one printable line; '' if unknown or turned off.
+    ``session``: the id of the session that had the name. ``root``: the checkout in which it began.
+    ``format``: 0 for a turn of release 0.3.0, which has only its time.
+    """
+
+    agent: str
+    number: int
+    start: float
+    end: float = math.inf
+    prompt: str = ""
+    session: str = ""
+    root: bytes = b""
+    format: int = 0
+
+
+_TURN = msgspec.msgpack.Decoder(Turn)
+_STARTS = msgspec.json.Decoder(list[float])
+
+
+def record(store: Store, agent: str, at: float, *, prompt: str = "", session: str = "", root: bytes = b"") -> None:
+    """A turn of ``agent`` began at the Unix time ``at``."""
+    with store.transaction():
+        last = _last(store, agent)
+        if last is None or last.start != at:
+            number = last.number + 1 if last else 1
+            turn = Turn(agent, number, at, prompt=prompt, session=session, root=root, format=FORMAT)
+            store.put_fact(_KIND, _key(turn), msgspec.msgpack.encode(turn))
+
+
+def forget_prompts(store: Store, agent: str) -> None:
+    """Erase those of ``agent``, unless its last turn has none: then that was done before."""
+    with store.transaction():
+        if (last := _last(store, agent)) and last.prompt:
+            for turn in _decoded(store, store.facts_with_prefix(_KIND, f"{agent}{SUBAGENT}")):
+                store.change_fact(_KIND, _key(turn), msgspec.msgpack.encode(replace(turn, prompt="")))
+
+
+def of(store: Store, agent: str) -> list[Turn]:
+    """Oldest first. A subagent's are its session's. A turn may have changed nothing."""
+    session = agent.partition(SUBAGENT)[0]
+    recorded = _decoded(store, store.facts_with_prefix(_KIND, f"{session}{SUBAGENT}"))
+    return _with_ends(_joined(_earlier(store, session, store.fact(_EARLIER_KIND, session)), recorded))
+
+
+def by_agent(store: Store) -> dict[str, list[Turn]]:
+    """`of` for every agent that has turns."""
+    return {agent: _with_ends(some) for agent, some in _by_agent_without_ends(store).items()}
+
+
+def latest(store: Store, limit: int | None = None) -> tuple[list[Turn], int]:
+    """The last ``limit`` turns of all agents, oldest first, and how many there are before them."""
+    by_agent = _by_agent_without_ends(store)
+    every = sorted(chain.from_iterable(by_agent.values()), key=attrgetter("start"))
+    listed = every[-limit:] if limit else every
+    ended = {_key(turn): turn for agent in {turn.agent for turn in listed} for turn in _with_ends(by_agent[agent])}
+    return [ended[_key(turn)] for turn in listed], len(every) - len(listed)
+
+
+def starts(store: Store, agent: str) -> list[float]:
+    """The Unix times at which the turns `of` the agent began."""
+    return [turn.start for turn in of(store, agent)]
+
+
+def _by_agent_without_ends(store: Store) -> dict[str, list[Turn]]:
+    recorded = defaultdict[str, list[Turn]](list)
+    for turn in _decoded(store, store.facts_with_prefix(_KIND, "")):
+        recorded[turn.agent].append(turn)
+    for agent, raw in store.facts(_EARLIER_KIND).items():
+        recorded[agent] = _joined(_earlier(store, agent, raw), recorded[agent])
+    return recorded
+
+
+def _key(turn: Turn) -> str:
+    return f"{turn.agent}{SUBAGENT}{turn.number:09}"
+
+
+def _last(store: Store, agent: str) -> Turn | None:
+    turns = _decoded(store, store.facts_with_prefix(_KIND, f"{agent}{SUBAGENT}", last=1))
+    turns = turns or _earlier(store, agent, store.fact(_EARLIER_KIND, agent))
+    return turns[-1] if turns else None
+
+
+def _decoded(store: Store, values: Iterable[bytes]) -> list[Turn]:
+    turns = store.decode(list, map(_TURN.decode, values))
+    if any(turn.format > FORMAT for turn in turns):
+        raise HistoryError(f"the edit history in {store.folder} has turns of a newer format. Upgrade synapse-git")
+    return turns
+
+
+def _earlier(store: Store, agent: str, raw: bytes | None) -> list[Turn]:
+    times = store.decode(_STARTS.decode, raw) if raw else []
+    return [Turn(agent, number, start) for number, start in enumerate(times, 1)]
+
+
+def _joined(earlier: Sequence[Turn], recorded: Sequence[Turn]) -> list[Turn]:
+    return [*(turn for turn in earlier if not recorded or turn.number < recorded[0].number), *recorded]
+
+
+def _with_ends(turns: Sequence[Turn]) -> list[Turn]:
+    return [*(replace(turn, end=following.start) for turn, following in pairwise(turns)), *turns[-1:]]

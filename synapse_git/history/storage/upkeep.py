@@ -1,0 +1,191 @@
+"""Keep the history within its bounds of age and size, and erase from it what the user names."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Collection, Iterator, Sequence
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.constants import HISTORY_MAX_BYTES, HISTORY_MAX_FILE_BYTES, HISTORY_RETENTION_SECONDS
+from synapse_git.history.lines.writers import NOBODY, Writers
+from synapse_git.history.storage import damage, selection, thinning, turns
+from synapse_git.history.storage.file_owners import Ownership
+from synapse_git.history.storage.records import Entry, FileState
+from synapse_git.history.storage.store import FileSet, HistoryError, Store, Stored
+from synapse_git.history.storage.thinning import Dropped, is_plain_version
+
+# Entries deleted in one transaction. Hooks wait for it.
+_DELETE_BATCH = 500
+# Longer than a waiting writer sleeps between its tries.
+_BATCH_PAUSE_S = 0.015
+# Thinning leaves a quarter of the limit free for what comes until the next time.
+_THINNED_BYTES = HISTORY_MAX_BYTES * 3 // 4
+# An object that no entry names yet is spared for this long; by `forget`, for the shorter time.
+_GRACE_S = 600.0
+_FORGET_GRACE_S = 0.3
+
+
+class Forgotten(NamedTuple):
+    """``files``: how many were erased. ``twins``: other paths under which one of their contents is still kept."""
+
+    files: int
+    twins: list[str]
+
+
+def owners(store: Store) -> Writers:
+    """Everybody who has uncommitted work that Git does not ignore, or lines in the stash."""
+    states = (state for one in store.worktrees() for state in store.files(one.id, FileSet.NOT_IGNORED).values())
+    entries = (stored for worktree in store.worktrees() for stored in store.stashed_removals(worktree.id))
+    stashed = (hunk for stored in entries for hunk in stored.entry.stashed)
+    return NOBODY.union(*(state.ownership.owners for state in states), *(hunk.owners for hunk in stashed))
+
+
+def is_too_large(path: str, state: FileState) -> bool:
+    """Is this somebody's work, of which no copy is kept because of its size?"""
+    return state.pending == "refused" and state.copy.size > HISTORY_MAX_FILE_BYTES and not selection.is_generated(path)
+
+
+def thin(store: Store, now: float | None = None, max_bytes: int = _THINNED_BYTES) -> None:
+    """Drop what has expired, and thin out old versions. The content before a loss stays for the whole time."""
+    now = now or time.time()
+    oldest = now - HISTORY_RETENTION_SECONDS
+    _delete_in_batches(store, [*map(Dropped, store.ids_of_entries_before(oldest))])
+    store.expire_all_but_entries(oldest)
+    _drop_removed_worktrees(store)
+    _delete_in_batches(store, list(thinning.superfluous(store.all_entries(), turns.by_agent(store), now)))
+    sizes = store.blobs.sizes()
+    needed = _needed(store)
+    while sum(sizes.get(blob, 0) for blob in needed) > max_bytes and _drop_oldest_versions(store):
+        needed = _needed(store)
+    store.blobs.collect(needed, now - _GRACE_S)
+    if 0 < damage.set_aside_at(store.folder) < oldest:
+        damage.erase(store.folder)
+
+
+def expendable_copies(store: Store) -> dict[str, float]:
+    """The blobs that protect no uncommitted, lost or stashed work, each with the time of its newest version."""
+    protecting = _copies_of_files(store)
+    used_at: dict[str, float] = {}
+    for stored in store.all_entries():
+        blobs = _blobs(stored.entry)
+        if is_plain_version(stored):
+            used_at |= {blob: max(stored.entry.at, used_at.get(blob, 0.0)) for blob in blobs}
+        else:
+            protecting |= blobs
+    return {blob: at for blob, at in used_at.items() if blob not in protecting}
+
+
+def drop_versions_with(store: Store, blobs: Collection[str], *, before: float) -> None:
+    """Drop the versions that have one of these contents, are older than that Unix time, and precede no loss."""
+    old = (stored for stored in store.all_entries() if is_plain_version(stored) and stored.entry.at < before)
+    _drop_for_room(store, [stored for stored in old if not _blobs(stored.entry).isdisjoint(blobs)])
+
+
+def collect_copies(store: Store, now: float) -> None:
+    """Delete the copies that nothing needs any more."""
+    store.blobs.collect(_needed(store), now - _GRACE_S)
+
+
+def is_empty(store: Store) -> bool:
+    """Has everything expired?"""
+    return not store.has_records() and not damage.set_aside_at(store.folder)
+
+
+def forget(store: Store, within: str) -> Forgotten:
+    """Erase every copy of the file or directory ``within``, in all worktrees.
+
+    A file that is still there is copied again when it next changes.
+    """
+    if not store.writable:
+        raise HistoryError(f"the edit history in {store.folder} is read-only here. {texts.OUTSIDE_SANDBOX}")
+    began = time.time()
+    paths, blobs = set[str](), set[str]()
+    with store.transaction():
+        entries = [one for one in store.all_entries() if repo_paths.covers(within, one.path)]
+        store.delete_entries([one.id for one in entries])
+        for one in entries:
+            paths.add(one.path)
+            blobs.update(_blobs(one.entry))
+        for worktree, path, state in list(_states(store)):
+            if repo_paths.covers(within, path):
+                paths.add(path)
+                blobs.add(state.copy.blob)
+                store.put_file(worktree, path, _without_content(state))
+    # Objects of entries that were thinned out cannot be traced to their paths, so all unused ones go.
+    time.sleep(_FORGET_GRACE_S)
+    store.blobs.collect(_needed(store), began)
+    _erase_remnants(store)
+    blobs.discard("")
+    twins = {one.path for one in store.all_entries() if not blobs.isdisjoint(_blobs(one.entry))}
+    return Forgotten(len(paths), sorted(twins))
+
+
+def _without_content(state: FileState) -> FileState:
+    return replace(
+        state,
+        copy=replace(state.copy, blob=""),
+        stamp=replace(state.stamp, settled=True),
+        ownership=Ownership(None, state.ownership.owners),
+        stored="",
+        pending="refused" if state.copy.mode else "",
+    )
+
+
+def _erase_remnants(store: Store) -> None:
+    """Entries quote lines. Free pages, the write-ahead log and a database that was set aside may still hold them."""
+    damage.erase(store.folder)
+    if not store.erase_deleted_rows():
+        raise HistoryError(f"the edit history in {store.folder} is in use, so not all is erased yet. Try again")
+
+
+def _drop_oldest_versions(store: Store) -> bool:
+    """Drop half of the versions that precede no loss, those of ignored files first. False if there are none."""
+    plain = list(filter(is_plain_version, store.all_entries()))
+    plain.sort(key=lambda one: (not one.entry.ignored, one.id))
+    _drop_for_room(store, plain[: (len(plain) + 1) // 2])
+    return bool(plain)
+
+
+def _states(store: Store) -> Iterator[tuple[int, str, FileState]]:
+    for worktree in store.worktrees():
+        for path, state in store.files(worktree.id).items():
+            yield worktree.id, path, state
+
+
+def _drop_removed_worktrees(store: Store) -> None:
+    """Those of which everything has expired. Every call reads the list of worktrees."""
+    for worktree in store.worktrees():
+        if not os.path.lexists(worktree.root):
+            store.delete_worktree_if_unused(worktree.id)
+
+
+def _drop_for_room(store: Store, entries: Sequence[Stored]) -> None:
+    thinning.note_dropped(store, entries)
+    _delete_in_batches(store, [Dropped(stored.id) for stored in entries])
+
+
+def _delete_in_batches(store: Store, entries: Sequence[Dropped]) -> None:
+    for start in range(0, len(entries), _DELETE_BATCH):
+        if start:
+            time.sleep(_BATCH_PAUSE_S)
+        batch = entries[start : start + _DELETE_BATCH]
+        with store.transaction():
+            for successor in {successor.id: successor for _, successor in batch if successor}.values():
+                store.put_entry(successor.worktree, successor.path, successor.entry, replaces=successor.id)
+            store.delete_entries([dropped.id for dropped in batch])
+
+
+def _needed(store: Store) -> set[str]:
+    return _copies_of_files(store).union(*(_blobs(one.entry) for one in store.all_entries()))
+
+
+def _copies_of_files(store: Store) -> set[str]:
+    return {blob for _, _, state in _states(store) for blob in (state.copy.blob, state.stored)}
+
+
+def _blobs(entry: Entry) -> set[str]:
+    return {entry.after.blob, entry.before.blob if entry.before else ""}

@@ -1,0 +1,152 @@
+"""What a reset, an amend or the stash brings back is not the work of whoever ran Git."""
+
+import os
+import time
+
+import pytest
+
+from synapse_git.agents import agent_names
+from synapse_git.agents.agent_names import OVER, AgentSession
+from synapse_git.history.attribution.file_writers import Call
+from synapse_git.history.lines.writers import Writer
+from synapse_git.history.recording.calls import Calls
+
+BASE = "first\nsecond\nthird\n"
+
+
+def begin_call(here):
+    Calls(here.driver.store).put(Call("one", "ana", time.time(), "a command"))
+
+
+def start_session(name):
+    agent_names.keep_session(AgentSession(name, f"id-{time.time()}", began=time.time()), os.environ)
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "git reset -q --soft HEAD~1",
+        "git reset -q HEAD~1",
+        "git reset -q HEAD~1 -- .; git commit -q --amend --allow-empty -m less",
+    ],
+)
+def test_an_unseen_commit_comes_back_as_the_persons(here, command):
+    here.by_person("echo hand >>a; rm b; printf 'x\\0' >image; echo new >c; git add -A; git commit -qm mine")
+    here.by("ana", command)
+    assert [here.owners(path) for path in ("a", "b", "c", "image")] == [[""]] * 4
+    assert {stored.entry.writer.how for stored in here.driver.store.entries()} == {"git"}
+
+
+def test_each_line_of_several_commits_comes_back_to_its_writer(here):
+    here.by("ana", "printf 'first\\nthird\\nana\\n\\n' >a; printf 'x\\0' >image; rm b")
+    here.by_person("echo hand >>a")
+    here.by_person("git add -A; git commit -qm one")
+    here.by("ben", "echo ben >>a")
+    here.by("ben", "git commit -qam two")
+    here.by_person("echo unseen >>a; git commit -qam three")
+    here.by("dan", "echo dan >>a")
+    here.by("cy", "git reset -q --soft HEAD~3")
+    assert {name: here.of(name, "a") for name in here.owners("a")} == {
+        "": f"{BASE}hand\nunseen\n",
+        "ana": "first\nthird\nana\n\n",
+        "ben": f"{BASE}ben\n",
+        "dan": f"{BASE}dan\n",
+    }
+    assert (here.owners("image"), here.owners("b"), here.lost()) == (["ana"], ["ana"], [])
+
+
+def test_the_same_line_in_a_commit_that_stays_names_no_writer(here):
+    here.by("ana", "echo 'return None' >>a")
+    here.by("ana", "git commit -qam one")
+    here.by_person("echo 'return None' >>a; git commit -qam two")
+    here.by("ana", "git reset -q --soft HEAD~1")
+    assert here.owners("a") == [""]
+
+
+def test_what_the_same_command_writes_after_a_reset_is_its_own(here):
+    here.by_person("echo hand >>a; git commit -qam mine")
+    here.by("ana", "git reset -q HEAD~1; echo ana >>a; echo ana >>b")
+    assert (here.of("ana", "a"), here.of("", "a"), here.owners("b")) == (f"{BASE}ana\n", f"{BASE}hand\n", ["ana"])
+
+
+def test_an_edit_after_a_switch_is_the_editors(here):
+    here.by_person("git switch -qc side; echo hand >>a; git commit -qam mine")
+    here.by("ana", "git switch -q -; echo ana >>a")
+    assert here.owners("a") == ["ana"]
+
+
+def test_a_later_session_with_the_same_name_only_inherits_the_commit(here):
+    start_session("claude-1")
+    here.by("claude-1", "echo early >>a")
+    here.by("claude-1", "git commit -qam early")
+    here.by_person("git reset -q --soft HEAD~1")
+    assert here.state("a").ownership.owners == {Writer(("claude-1",))}
+    here.by("claude-1", "git commit -qam early")
+    agent_names.keep_session(AgentSession("claude-1", "ended", OVER), os.environ)
+    start_session("claude-1")
+    here.by_person("git reset -q --soft HEAD~1")
+    assert here.owners("a") == [""]
+
+
+def test_a_session_inherits_what_it_takes_out_of_an_ended_sessions_commit(here):
+    start_session("claude-1")
+    here.by("claude-1", "echo early >>a")
+    here.by("claude-1", "git commit -qam early")
+    agent_names.keep_session(AgentSession("claude-1", "ended", OVER), os.environ)
+    start_session("claude-2")
+    here.by("claude-2", "git reset -q --soft HEAD~1")
+    assert here.state("a").ownership.owners == {Writer(("claude-2",), inherited="ended")}
+
+
+@pytest.mark.parametrize("verb", ["pop", "apply"])
+def test_a_stash_entry_that_was_never_seen_as_files_is_the_persons(here, verb):
+    here.by_person("echo hand >>a; rm b; printf 'x\\0' >image; echo new >c; git stash -qu")
+    here.by("ana", f"git stash {verb} -q")
+    assert [here.owners(path) for path in ("a", "b", "c", "image")] == [[""]] * 4
+
+
+@pytest.mark.parametrize("is_seen", [True, False])
+def test_a_pop_onto_other_work_and_before_an_edit_gives_only_the_stashed_lines_away(here, is_seen):
+    if is_seen:
+        here.by_person("sed -i.bak 's/first/by hand/' a; rm a.bak")
+    here.by_person("sed -i.bak 's/first/by hand/' a; rm a.bak; git stash -q")
+    here.by("ana", "echo committed >>a; git commit -qam more")
+    begin_call(here)
+    here.by("ana", "git stash pop -q; echo ana >>a")
+    assert (here.of("", "a"), here.of("ana", "a")) == ("by hand\nsecond\nthird\ncommitted\n", f"{BASE}committed\nana\n")
+    assert here.driver.store.entries()[0].entry.writer.how == "git"
+
+
+@pytest.mark.parametrize(
+    "stashed_and_committed",
+    [
+        "printf 'one more\\ntwo more\\n' >>a; git stash -q; git stash apply -q; echo later >>a",
+        "sed -i.bak 's/^/ /' a; rm a.bak; git stash -q; git stash apply -q",
+    ],
+)
+def test_reformatting_committed_lines_that_an_old_stash_entry_has_too_is_the_agents_work(here, stashed_and_committed):
+    here.by_person(f"{stashed_and_committed}; git commit -qam mine")
+    begin_call(here)
+    here.by("ana", "sed -i.bak 's/^/    /' a; rm a.bak")
+    assert here.owners("a") == ["ana"]
+
+
+def test_what_a_call_writes_stashes_and_pops_is_its_own(here):
+    begin_call(here)
+    here.by("ana", "echo ana >>a; git stash -q")
+    here.by("ana", "git stash pop -q")
+    assert here.owners("a") == ["ana"]
+
+
+@pytest.mark.parametrize("command", ["git cherry-pick -n side", "git merge -q --squash side"])
+def test_commits_that_are_applied_without_committing_are_gits(here, command):
+    here.by_person("git switch -qc side; echo hand >>a; git commit -qam mine; git switch -q -")
+    here.by("ana", f"{command}; echo ana >>b")
+    hows = [{owner.how for owner in here.state(path).ownership.owners} for path in ("a", "b")]
+    assert hows == [{"git"}, {"sure"}]
+
+
+def test_a_dropped_entry_that_git_has_pruned_does_not_stop_the_recording(here):
+    here.by_person("echo hand >>a; git stash -q")
+    here.by("ana", "git stash clear; git prune --expire=now; echo ana >>b")
+    assert here.owners("b") == ["ana"]

@@ -1,0 +1,60 @@
+"""A line that is typed again is its typist's. Work that is put back keeps its owner."""
+
+import pytest
+
+from synapse_git.history.lines.writers import Cause
+from synapse_git.history.storage.store import Status
+
+ONE = "echo 'import os' >>a"
+TWO = "printf 'import os\\nimport re\\n' >>a"
+
+
+def report_losses(here):
+    store = here.driver.store
+    store.set_status([stored.id for stored in store.unreported_removals()], Status.REPORTED)
+
+
+@pytest.mark.parametrize(
+    ("write", "discard"), [(ONE, "git checkout -q a"), (TWO, "git checkout -q a"), ("echo 'import os' >c", "rm c")]
+)
+def test_the_person_types_what_an_agent_has_discarded(here, write, discard):
+    here.by("ana", write)
+    here.by("ana", discard)
+    here.by_person(write)
+    assert here.owners(write[-1]) == [""]
+
+
+@pytest.mark.parametrize("away", ["git checkout -q a", "git stash -q"])
+@pytest.mark.parametrize(("typist", "exact"), [("ben", True), ("ben", False), ("", False)])
+def test_somebody_types_a_line_that_the_person_has_taken_from_an_agent(here, away, typist, exact):
+    here.by("ana", ONE)
+    here.by_person(away)
+    report_losses(here)
+    if typist:
+        here.by(typist, ONE, exact=exact)
+    else:
+        here.by_person(ONE)
+    assert (here.owners("a"), here.lost()) == ([typist], [])
+
+
+def test_several_lost_lines_that_return_at_once_keep_their_owner(here):
+    here.by("ana", TWO)
+    here.by_person("git checkout -q a")
+    report_losses(here)
+    here.by_person(TWO)
+    assert here.owners("a") == ["ana"]
+
+
+def test_a_line_that_commit_hooks_set_aside_keeps_its_owner(here):
+    here.by("ana", ONE)
+    here.by_person("git diff >../patch; git checkout -q a")
+    here.by_person("git apply ../patch")
+    assert here.owners("a") == ["ana"]
+
+
+def test_a_recovered_line_keeps_its_owner(here):
+    here.by("ana", ONE)
+    here.by("ana", "git checkout -q a")
+    here.sh(ONE)
+    here.driver.record(Cause(restores=True))
+    assert here.owners("a") == ["ana"]

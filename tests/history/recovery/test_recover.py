@@ -1,0 +1,408 @@
+"""`recover` without a hub: what was lost is listed, and comes back without anything else being lost."""
+
+import errno
+import os
+import re
+import shutil
+import time
+from contextlib import closing
+
+import pytest
+
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.history.recovery.recover import Archive
+from synapse_git.history.storage import moved_repository
+from synapse_git.history.storage.blobs import Blobs
+from tests.box import PROGRAMS
+from tests.history.in_process import copies, store_of
+from tests.hooking import picture
+from tests.hub.watch.watching import lost
+from tests.simulated_agent.agent import SimulatedAgent
+
+
+def keep(box, cwd=None):
+    """Record what has changed, as a hub would."""
+    assert box.synapse("recover", cwd=cwd).err == ""
+
+
+def recover(box, *words, **given):
+    return box.done("synapse-git", "recover", *words, **given)
+
+
+def refused(box, *words):
+    ended = box.synapse("recover", *words)
+    assert ended.code and "Traceback" not in ended.err, ended.text
+    return ended.err
+
+
+def test_everything_that_differs_from_head_is_kept(box, place):
+    """Changed, staged, new, ignored, hidden, a link; not what is rebuildable, too large or committed."""
+    box.write(".git/info/exclude", "*.o\n.env\nnode_modules/\ncache-of-a-tool/\n")
+    box.done("git", "update-index", "--assume-unchanged", "src/a.py")
+    box.done("git", "update-index", "--skip-worktree", "docs/guide.md")
+    kept = ("src/a.py", "docs/guide.md", "src/b.py", ".env", "new/deep/run.sh", "build/not-ignored")
+    for path in (*kept, "x.o", "node_modules/a/index.js", "cache-of-a-tool/CACHEDIR.TAG"):
+        box.write(path, path)
+    box.done("git", "add", "src/b.py")
+    box.write("large", "x" * (HISTORY_MAX_FILE_BYTES + 1))
+    (place / "link").symlink_to("nowhere")
+    assert "No copy is kept of large" in recover(box)
+    assert copies(box.env, place) == {path: path.encode() for path in kept} | {"link": b"nowhere", "large": None}
+    assert "too large to be copied" in box.synapse("status").text
+
+
+def test_recording_leaves_the_repository_untouched(box, place):
+    """Objects, index, references, logs and configuration: byte for byte, also while the user's own lock stands."""
+    box.write("src/a.py")
+    box.write("src/new.py")
+    box.done("git", "add", "src/new.py")
+    (place / "src/b.py").touch()  # Git would like to write into the index that it looked at it
+    (place / ".git/index.lock").touch()
+    before = picture(place)
+    keep(box)
+    assert copies(box.env, place) and picture(place) == before
+
+
+def test_work_that_a_reset_took_away_is_listed_and_comes_back_with_its_mode(box, place):
+    """A copy needs nothing of what Git throws away when it cleans up."""
+    box.write(".git/info/exclude", ".env\n")
+    box.write("src/a.py", "hours of work\n")
+    box.write("src/new/run.sh", "new\n").chmod(0o755)
+    box.write(".env", "KEY=1\n").chmod(0o600)
+    (place / "link").symlink_to("src/a.py")
+    box.done("git", "add", "src/a.py")
+    before = {path: one for path, one in picture(place).items() if not path.startswith(".git/")}
+    assert lost(box) == {}
+    box.done("sh", "-c", "git reset -q --hard && git clean -qfdx && git gc -q --prune=now")
+    box.write("notes.md", "untouched\n")
+    listed = recover(box)
+    assert re.search(r"\d\d:\d\d:\d\d +14 B +src/a.py\n", listed) and "src/new/run.sh" in listed
+    assert "notes.md" not in listed and "synapse-git recover PATH" in listed
+    assert "src/a.py is back" in recover(box, "src/a.py", "src/new/run.sh", ".env", "link")
+    assert before.items() <= picture(place).items()
+    assert lost(box) == {}
+
+
+def test_recovering_twice_does_not_bring_the_loss_back(box, place):
+    for path in ("src/a.py", "src/b.py"):
+        box.write(path, f"first line of {path}\nsecond line\n")
+    keep(box)
+    box.done("sh", "-c", "rm src/a.py && echo something else >src/b.py")
+    recover(box, "src")
+    assert "See what was lost" in refused(box, "src")
+    assert (place / "src/a.py").exists() and "first line" in (place / "src/b.py").read_text()
+
+
+def test_what_is_there_now_is_kept_and_the_printed_command_brings_it_back(box, place):
+    box.write(".git/info/exclude", "my notes\n")
+    file = box.write("my notes", "mine\n")
+    keep(box)
+    file.unlink()
+    keep(box)
+    file.write_text("somebody else's\n")
+    told = recover(box, "my notes")
+    assert file.read_text() == "mine\n"
+    (command,) = re.findall("what was there is kept: (.*)", told)
+    box.done("sh", "-c", command)
+    assert file.read_text() == "somebody else's\n"
+
+
+def test_every_content_that_a_file_had_can_be_had_again_but_only_on_request(box, place):
+    """No old copy goes over a file that nobody lost."""
+    for text in ("one\n", "one\ntwo\n"):
+        time.sleep(1.01 - time.time() % 1)
+        box.write("notes", text)
+        keep(box)
+    assert "no loss of notes is on record" in refused(box, "notes")
+    times = re.findall(r"(\d\d:\d\d:\d\d) +\d B +notes", recover(box, "--list", "notes"))
+    assert len(times) == 2
+    assert "is the same as its copy" in refused(box, "notes", "--at", times[0])
+    recover(box, "notes", "--at", times[1])
+    assert (place / "notes").read_text() == "one\n"
+
+
+def test_what_was_committed_is_not_lost_unless_only_a_tools_ref_has_it(box, place):
+    box.write("src/a.py", "committed\n")
+    keep(box)
+    box.done("git", "commit", "-qam", "a")
+    box.write("src/a.py", "later\n")
+    box.done("sh", "-c", "git commit -qam later && git checkout -qb other")
+    box.write("src/b.py", "elsewhere\n")
+    keep(box)
+    box.done("sh", "-c", "git commit -qam b && git checkout -q main")
+    assert lost(box) == {}
+    box.write("src/a.py", "stashed\n")
+    keep(box)
+    box.done("git", "stash", "-q")
+    assert lost(box)["src/a.py"]["reason"] == "put into the stash"
+    box.done("git", "stash", "pop", "-q")
+    assert lost(box) == {}
+    box.done("sh", "-c", "git update-ref refs/jj/keep/1 $(git stash create) && git reset -q --hard")
+    assert lost(box).keys() == {"src/a.py"}
+
+
+def test_a_directory_gets_its_last_loss_back_and_says_what_is_missing(box, place, monkeypatch):
+    monkeypatch.setattr("synapse_git.history.recovery.recover._SAME_LOSS_S", 0.5)
+    box.write("src/old", "long gone\n")
+    keep(box)
+    (place / "src/old").unlink()
+    keep(box)
+    time.sleep(0.6)
+    for path in ("src/a.py", "src/rewritten", "docs/guide.md", *(f"src/many/{number}" for number in range(40))):
+        box.write(path, f"work in {path}\n")
+    box.write("src/large", "x" * (HISTORY_MAX_FILE_BYTES + 1))
+    keep(box)
+    box.done("sh", "-c", "rm -r src && git checkout docs")
+    keep(box)
+    box.write("src/rewritten", "newer work\n")
+    assert "src/many/" in recover(box, "--list", "src")
+    ended = box.synapse("recover", "src")
+    assert ended.code and "src/large is not back: no copy was kept" in ended.err
+    assert "src/rewritten is not back: it has changed since" in ended.err
+    assert "1 more were lost there earlier" in ended.out
+    assert len(os.listdir(place / "src/many")) == 40 and (place / "src/rewritten").read_text() == "newer work\n"
+    assert lost(box).keys() == {"docs/guide.md", "src/large", "src/old", "src/rewritten"}
+    box.done("sh", "-c", re.findall("1 committed file is still deleted. Git has it: (.*)", ended.out)[0])
+    assert (place / "src/b.py").exists() and (place / "src/a.py").read_text() == "work in src/a.py\n"
+
+
+@pytest.mark.parametrize("removal", ["rm -r 'my lib'", "git rm -qrf 'my lib'"])
+def test_the_command_for_many_committed_files_spares_what_was_recovered(box, place, removal):
+    for number in range(12):
+        box.write(f"my lib/[{number}]", f"{number}\n")
+    box.done("sh", "-c", "git add . && git commit -qm lib")
+    box.write("my lib/[0]", "unfinished\n")
+    keep(box)
+    box.done("sh", "-c", removal)
+    told = recover(box, "../my lib", cwd=place / "src")
+    (command,) = re.findall("11 committed files are still deleted. Git has them: (.*)", told)
+    box.done("sh", "-c", command, cwd=place / "src")
+    assert len(os.listdir(place / "my lib")) == 12 and (place / "my lib/[0]").read_text() == "unfinished\n"
+    (place / "docs/guide.md").unlink()
+    assert "restore --source=HEAD --staged --worktree -- docs/guide.md" in refused(box, "docs/guide.md")
+
+
+def test_the_work_in_a_removed_worktree_is_found(box, place):
+    """With the branch it was on; the file comes back here."""
+    box.done("git", "worktree", "add", "-q", "../linked", "-b", "side")
+    linked = place.parent / "linked"
+    box.write("src/c.py", "in the linked one\n", cwd=linked)
+    keep(box, linked)
+    assert lost(box) == {}
+    box.done("git", "worktree", "remove", "--force", "../linked")
+    assert re.search(r"src/c.py +\(in ../linked, which is gone, branch side\)", recover(box))
+    recover(box, "src/c.py")
+    assert (place / "src/c.py").read_text() == "in the linked one\n"
+
+
+def test_nothing_is_written_through_what_is_in_the_way(box, place):
+    """A link that leads out of the worktree, a file where a directory was, a directory where the file was."""
+    for path in ("one/file", "two/file", "three"):
+        box.write(path, f"lost {path}\n")
+    keep(box)
+    box.done("sh", "-c", "rm -r one two three && mkdir ../outside && ln -s ../outside one && echo file >two")
+    box.write("three/inner")
+    assert "outside/file is outside the worktree" in refused(box, "one/file")
+    assert "two is no directory any more" in refused(box, "two/file")
+    assert "three is a directory now" in refused(box, "three")
+    assert "one is no directory any more" in refused(box, ".")
+    assert os.listdir(place.parent / "outside") == []
+    assert "outside the worktree" in refused(box, "../elsewhere")
+    assert "no copy of src/never is kept" in refused(box, "src/never")
+
+
+def test_the_only_copy_is_never_replaced(box, place, monkeypatch):
+    """Where what is there now cannot be kept, it stays."""
+
+    def full(*_):
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    box.write("notes", "mine\n")
+    keep(box)
+    (place / "notes").unlink()
+    keep(box)
+    box.write("notes", "somebody else's\n")
+    monkeypatch.setattr(Blobs, "_write", full)
+    assert re.search("notes is left as it is: .*No space left", refused(box, "notes"))
+    assert (place / "notes").read_text() == "somebody else's\n"
+
+
+def test_what_tools_make_for_a_moment_is_not_lost_work(box, place):
+    """An editor's drafts, our own temporary directories, the mount points of a sandbox."""
+    names = ["src/a.py.tmp.4711.1766620000000", "src/.a.py.swp", "synapse-git-merge-k2_9xw0a/objects/ab/cd"]
+    made = [box.write(name, name) for name in (*names, "src/notes.tmp.md")]
+    made += [box.write(name, "") for name in ("src/__init__.py", ".bashrc", ".mcp.json")]
+    for file in made[-2:]:
+        file.chmod(0o444)
+    keep(box)
+    for file in made:
+        file.unlink()
+    assert lost(box).keys() == {"src/notes.tmp.md", "src/__init__.py"}
+
+
+@pytest.mark.parametrize("kind", ["--object-format=sha256", "--ref-format=reftable"])
+def test_every_kind_of_repository_has_a_history(box, place, kind):
+    box.cwd = place.parent / "other"
+    if box.run("git", "init", "-q", kind, box.cwd, cwd=place).code:
+        pytest.skip("this Git does not know it")
+    moved_repository.open_store(box.env, str(box.cwd / ".git"), "").close()
+    file = box.write("new", "before the first commit\n")
+    keep(box)
+    box.done("sh", "-c", "git add . && git commit -qm first && echo again >>new && git commit -qam second")
+    assert lost(box) == {}
+    file.write_text("unfinished\n")
+    keep(box)
+    box.done("git", "reset", "-q", "--hard")
+    recover(box, "new")
+    assert file.read_text() == "unfinished\n"
+
+
+@pytest.mark.parametrize("cloned", [False, True])
+def test_work_comes_back_after_the_repository_was_deleted(box, place, cloned):
+    box.done("git", "clone", "-q", place, "../origin")
+    box.write("src/a.py", "unfinished\n")
+    box.write("notes", "new\n")
+    keep(box)
+    box.cwd = place.parent
+    shutil.rmtree(place)
+    if cloned:
+        box.done("git", "clone", "-q", "origin", place)
+    assert "notes" in recover(box, "--list", place)
+    recover(box, place)
+    assert [(place / path).read_text() for path in ("src/a.py", "notes")] == ["unfinished\n", "new\n"]
+
+
+def test_work_comes_back_after_only_the_git_dir_was_deleted(box, place):
+    box.write("src/a.py", "unfinished\n")
+    box.write("notes", "new\n")
+    keep(box)
+    shutil.rmtree(place / ".git")
+    assert lost(box) == {}
+    (place / "notes").unlink()
+    assert lost(box).keys() == {"notes"}
+    recover(box, "notes")
+    assert (place / "notes").read_text() == "new\n" and not (place / ".git").exists()
+
+
+def test_the_history_follows_a_repository_that_was_moved(box, place):
+    box.done("synapse-git", "install")
+    box.write("notes", "new\n")
+    keep(box)
+    (place / "notes").unlink()
+    keep(box)
+    box.cwd = place.rename(place.parent / "renamed")
+    recover(box, "notes")
+    assert (box.cwd / "notes").read_text() == "new\n" and not place.exists()
+
+
+def test_it_says_when_nothing_was_being_recorded(box, place):
+    assert "was not being recorded" in recover(box) and "Nothing was lost" not in recover(box)
+    now = time.time()
+    with store_of(box.env, place) as store:
+        for start, end in ((now - 900, now - 600), (now - 300, now - 200)):
+            store._execute("INSERT INTO periods (worktree, start, end) VALUES (1, ?, ?)", start, end)
+    gaps = box.synapse("recover", "--json").json()["gaps"]
+    assert [round(now - gap["start"]) for gap in gaps] == [600, 200]
+    assert "Not recorded: before" in recover(box) and "Nothing was lost" not in recover(box)
+
+
+def test_many_processes_record_at_once(box, place):
+    """Also into a history that none of them has made yet."""
+    box.done("synapse-git", "install")
+    with closing(moved_repository.open_store(box.env, str(place / ".git"), "")) as store:
+        shutil.rmtree(store.folder)
+    line = "".join(f"echo {number} >src/{number}; {PROGRAMS}/synapse-git recover >/dev/null & " for number in range(4))
+    assert box.run("sh", "-c", line + "wait").err == ""
+    keep(box)
+    assert copies(box.env, place) == {f"src/{number}": b"%d\n" % number for number in range(4)}
+
+
+def test_a_private_directory_comes_back_private(box, place):
+    for path in ("open/keys/id", "open/keys/more/id"):
+        box.write(path, f"secret in {path}\n")
+    (place / "open/keys").chmod(0o700)
+    usual = (place / "open").stat().st_mode
+    keep(box)
+    shutil.rmtree(place / "open")
+    recover(box, "open")
+    assert [(place / path).stat().st_mode for path in ("open", "open/keys", "open/keys/more")] == [
+        usual,
+        0o40700,
+        usual,
+    ]
+
+
+def test_a_deleted_file_whose_name_looks_like_a_pattern_comes_back(box, place):
+    file = box.write("why?*.md", "notes\n")
+    keep(box)
+    file.unlink()
+    assert "is a pattern" in refused(box, "*.md")
+    recover(box, file.name)
+    assert file.read_text() == "notes\n"
+
+
+@pytest.mark.parametrize("deleted", ["new", "."])
+def test_it_works_from_a_directory_that_was_deleted(box, place, deleted):
+    file = box.write("new/file", "work\n")
+    keep(box)
+    assert "new/file is back" in box.done("sh", "-c", f"cd new && rm -rf {place / deleted} && synapse-git recover file")
+    assert file.read_text() == "work\n"
+
+
+def test_each_save_of_a_binary_file_is_kept_until_it_keeps_changing(box, place):
+    def save():
+        (place / "art.psd").write_bytes(content := b"\0" + os.urandom(100_000))
+        with store_of(box.env, place) as store:
+            Archive(store, f"{place}/.git").catch_up()
+        return copies(box.env, place)["art.psd"] == content
+
+    assert [save() for _ in range(13)] == [True] * 11 + [False] * 2
+    (place / "art.psd").unlink()
+    assert "no later copy was kept" in recover(box, "art.psd")
+
+
+def test_the_deletion_of_a_file_that_is_back_with_its_work_is_not_listed(box, place):
+    box.write("src/a.py", "work\n")
+    for script in ("true", "mv src/a.py ..", "mv ../a.py src"):
+        box.done("sh", "-c", script)
+        keep(box)
+    assert lost(box) == {}
+
+
+def test_settings_come_back_after_a_template_was_copied_over_them(box, place):
+    box.write(".env.example", "DATABASE_PASSWORD=example\nPORT=3000\n")
+    box.done("sh", "-c", "echo .env >.gitignore && git add . && git commit -qm template")
+    file = box.write(".env", "DATABASE_PASSWORD=hunter2\nPORT=3000\n")
+    keep(box)
+    box.done("cp", ".env.example", ".env")
+    recover(box, ".env")
+    assert "hunter2" in file.read_text()
+
+
+def test_a_directory_comes_back_after_git_has_restored_its_committed_files(box, place):
+    file = box.write("src/a.py", "work\n")
+    for script in ("true", "rm -r src", "git checkout -q src"):
+        box.done("sh", "-c", script)
+        keep(box)
+    recover(box, "src")
+    assert file.read_text() == "work\n" and (place / "src/b.py").exists()
+
+
+def test_a_log_is_not_listed_but_comes_back_by_name(box, place):
+    box.write(".git/info/exclude", "*.log\n")
+    file = box.write("run.log", "results\n")
+    keep(box)
+    file.unlink()
+    assert lost(box) == {}
+    recover(box, "run.log")
+    assert file.read_text() == "results\n"
+
+
+@pytest.mark.parametrize("given", [".", "docs"])
+def test_an_undo_of_a_file_in_a_directorys_place_is_reversed(box, repo, given):
+    claude = SimulatedAgent.started(box)
+    claude.run_script("rm -r docs; echo file >docs")
+    box.done("synapse-git", "undo", claude.name)
+    assert (repo / "docs").is_dir()
+    recover(box, given)
+    assert (repo / "docs").read_text() == "file\n"
