@@ -17,9 +17,6 @@ def main() -> None:
     gc.disable()  # a command is over before that pays
     _isolate()
     try:
-        from synapse_git.base import lazy_imports
-
-        lazy_imports.install()
         from synapse_git.cli import app
 
         status = app.main(sys.argv, os.environ)
