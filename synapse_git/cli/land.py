@@ -59,7 +59,7 @@ def land(
     if everything and names:
         raise UsageError("name the branches, or land them --all: one of them")
     here = context.checkout
-    policy = guard_settings.of(here)
+    guard_settings.of(here)  # refuses invalid settings
     known = branches.read(here)
     main = selection.named(known, into, context.directory).name if into else branches.main_name(here, known)
     chosen = [*dict.fromkeys(selection.named(known, name, context.directory).name for name in names)]
@@ -75,10 +75,10 @@ def land(
         for outcome in outcomes:
             invocation.reporter.outcome(outcome, main)
     else:
-        from synapse_git.landing import checks, turn  # most of the package, which a dry run does not need
+        from synapse_git.landing import checks, permission, turn  # a dry run does not need them
 
-        if policy.land_agents != "allow":
-            checks.check_approved(invocation)
+        request = permission.Request(everything, into is not None)
+        checks.check_approved(invocation, request, [known[name] for name in chosen], known[main])
         method = Method.MERGE if merge else Method.SQUASH if squash else Method.REBASE
         outcomes = turn.land_all(invocation, chosen, main, method, remove=remove)
     notes = remarks.on_all(invocation, known[main], outcomes)

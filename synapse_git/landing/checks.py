@@ -4,32 +4,46 @@ from __future__ import annotations
 
 import os
 from collections.abc import Sequence
+from contextlib import closing, nullcontext
 
-from synapse_git.agents import agent_names
+from synapse_git.agents import agent_names, pending_calls
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import Refused
-from synapse_git.landing import claims, state, uncommitted_files
+from synapse_git.landing import claims, permission, state, uncommitted_files
 from synapse_git.landing.branches import Branch
 from synapse_git.landing.invocation import Invocation
 from synapse_git.landing.outcome import NotLanded, Reason
-from synapse_git.landing.people import with_owners
-
-# The guard's question about landing has these words, however the command is spelled.
-_AT_STAKE = "would move the main branch"
+from synapse_git.landing.people import people_in, with_owners
 
 
-def check_approved(invocation: Invocation) -> None:
-    """Raises Refused if an agent lacks the user's yes. A yes to another question of the same call does not count."""
-    caller = invocation.caller
-    if not agent_names.by_agent(caller.env):
+def check_approved(invocation: Invocation, request: permission.Request, chosen: Sequence[Branch], main: Branch) -> None:
+    """Raises Refused if an agent needs the user's yes and lacks it. A yes to another question does not count."""
+    caller, here = invocation.caller, invocation.checkout
+    if not agent_names.by_agent(caller.env) or permission.is_unrestricted(here):
         return
-    from synapse_git.agents import pending_calls  # loads hashlib
+    reason = permission.against_request(here, request) or _against_branches(invocation, chosen, main)
+    if not reason:
+        return
+    if any(permission.AT_STAKE in answered for answered in pending_calls.yes_reasons(caller.hub, caller.agent)):
+        return
+    how = pending_calls.refuse_running(caller.hub, caller.agent, permission.question("synapse-git land", reason))
+    detail = f"this landing needs the user's yes: {reason}"
+    fix = f"{how} They can also allow it for good: git config synapse.land.agents allow"
+    raise Refused({"reason": "NOT_AUTHORISED", "detail": detail, "fix": fix})
 
-    if not any(_AT_STAKE in reason for reason in pending_calls.yes_reasons(caller.hub, caller.agent)):
-        how = pending_calls.refuse_running(caller.hub, caller.agent, f"synapse-git land {_AT_STAKE}")
-        detail = "an agent needs the user's yes to land a branch"
-        fix = f"{how} They can also allow it for good: git config synapse.land.agents allow"
-        raise Refused({"reason": "NOT_AUTHORISED", "detail": detail, "fix": fix})
+
+def _against_branches(invocation: Invocation, chosen: Sequence[Branch], main: Branch) -> str:
+    from synapse_git.history import opening  # slow to load, and only agents need it
+
+    caller, here = invocation.caller, invocation.checkout
+
+    def works_in(root: str) -> bool:
+        return any(agent_names.related(name, caller.agent) for name in people_in(invocation, root))
+
+    store = opening.open_store(caller.env, here)
+    with closing(store) if store else nullcontext():
+        agent = permission.Applicant(caller.agent, works_in, caller.hub, store)
+        return permission.against_branches(here, chosen, main, agent)
 
 
 def check_finished(invocation: Invocation, branch: Branch, known: state.State) -> None:

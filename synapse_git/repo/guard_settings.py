@@ -48,7 +48,7 @@ KEYS = (
     Key("pre_push", "synapse.guard.prePush", ("off", "warn", "refuse"), "warn"),
     Key("on_conflict", "synapse.watch.onConflict", ("report", "restore"), "report"),
     Key("show_task", "synapse.guard.showTask", ("true", "false"), "true"),
-    Key("agents", "synapse.land.agents", ("allow", "ask"), "ask"),
+    Key("agents", "synapse.land.agents", ("allow", "tested", "ask"), "tested"),
 )
 # Our settings in Git's configuration that are no policy.
 SHARE = "synapse.guard.share"
@@ -75,8 +75,9 @@ class Policy:
     this hub answers, but the owner of the namespace does not; ``own_agents``: whether a person may commit what the
     person's own agents work on, ``allow`` or ``refuse``; ``auto_claim``: does an edit of a free path claim it?;
     ``pre_push``: what happens to a push of what others hold, ``off``, ``warn`` or ``refuse``; ``on_conflict``: is
-    work that an agent's command took from another agent put back, ``report`` or ``restore``; ``land_agents``: whether
-    an agent needs the person's yes to land a branch, ``ask`` or ``allow``.
+    work that an agent's command took from another agent put back, ``report`` or ``restore``; ``land_agents``: what
+    an agent may land without the person's yes: anything (``allow``), its own branch if a test command is set
+    (``tested``), or nothing (``ask``).
 
     ``show_task``: is the start of an agent's first prompt kept, to be shown as its task?
     ``share_at_most``: the patterns to which the tracked file limits sharing, None if it does not; see `sharing`.

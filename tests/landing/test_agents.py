@@ -83,7 +83,56 @@ def test_an_agent_lands_from_a_script_only_after_a_yes(project):
 def test_the_guard_asks_before_an_agent_lands_and_one_yes_is_enough(project):
     one = project.branch("one")
     with session(project, one) as agent:
-        assert "would move the main branch" in agent.run("git synapse land", check=False).refusal
+        assert "no test command is set" in agent.run("git synapse land", check=False).refusal
         project.box.done("synapse-git", "allow", cwd=project.root)
         assert agent.run("git synapse land").status == 0
     assert project.at("main") == project.at("one")
+
+
+@pytest.mark.parametrize("line", ["synapse-git land", "sh ship.sh", "cd ../repo && synapse-git land $(cat ../name)"])
+def test_an_agent_lands_its_own_tested_branch_without_a_yes(project, line):
+    one = project.branch("one", "echo 'synapse-git land' >ship.sh; echo one >../name")
+    project.tests("true")
+    with session(project, one) as agent:
+        agent.append("new.py", "new")
+        assert agent.run(f"git add new.py && git commit -qm new && {line}").status == 0
+    assert "new.py" in project.files()
+
+
+def test_any_other_landing_of_an_agent_needs_a_yes(project):
+    one, two = project.branch("one", "echo 'synapse-git land $1' >ship.sh"), project.branch("two")
+    project.sh("git branch release")
+    project.tests("true")
+    before = project.at("main")
+    with session(project, one) as agent, session(project, two) as other:
+        for options, reason in [("two", "not the branch"), ("--all", "--all"), ("--into release", "--into")]:
+            refusal = agent.run(f"synapse-git land {options}", check=False).refusal
+            assert reason in refusal
+            assert "None of this call ran" in refusal
+        assert "not the branch" in agent.run(f"cd {two} && synapse-git land", check=False).refusal
+        assert "not the branch" in agent.run("sh ship.sh two", check=False).result.text
+        other.append("theirs.py", "new")
+        other.run("git add theirs.py && git commit -qm theirs")
+        late = agent.run("git merge -q --no-edit two && synapse-git land", check=False)
+        assert f"has commits of {other.name}" in late.result.text
+        assert project.at("main") == before
+    with session(project, one) as later:
+        assert later.run("synapse-git land").status == 0
+
+
+@pytest.mark.parametrize("is_tracked", [False, True])
+def test_who_wants_to_be_asked_is_asked_about_a_merge_by_hand_too(project, is_tracked):
+    if is_tracked:
+        (project.root / ".synapse.toml").write_text('[land]\nagents = "ask"\n')
+        project.commit("true")
+    else:
+        project.sh("git config synapse.land.agents ask")
+    one = project.branch("one")
+    project.tests("true")
+    agent = SimulatedAgent(project.box, one, route=OwnProcess, batches=False)
+    assert "needs the user's yes" in agent.start_session().text
+    for line in ("merge --ff-only one", "cherry-pick one", "reset --hard one", "pull . one", "rebase one"):
+        assert "is set to ask" in agent.run(f"cd {project.root} && git {line}", check=False).refusal
+    assert "is set to ask" in agent.run("synapse-git land", check=False).refusal
+    assert agent.run("git merge main && git rebase main").status == 0
+    agent.exit()

@@ -31,7 +31,7 @@ CREATE TABLE IF NOT EXISTS facts (
 # SQLite uses a partial index, or one on an expression, only for a query that repeats the same text.
 IS_AUTHORSHIP = "kind IN ('commit', 'stash', 'rebase')"
 AUTHOR = "CASE WHEN json_valid(CAST(value AS TEXT)) THEN json_extract(CAST(value AS TEXT), '$.agent') END"
-# An entry's reason has no column. These are the MessagePack bytes of the key "reason" and the value `file_writers.EDIT`.
+# An entry's reason has no column. These are the MessagePack bytes of the key "reason" and of `file_writers.EDIT`.
 IS_REMOVAL_WITHOUT_EDIT_TOOL = "status != '' AND instr(entry, x'a6726561736f6ea7616e2065646974') = 0"
 # An entry's writer has no column either. It is encoded before any other writer. After the MessagePack key "agents"
 # come a byte for the length of the list, a byte for the length of the first name, and that name.

@@ -129,5 +129,6 @@ class AgentHooks:
         if not question:
             return dialect.allow()
         # Where nobody can answer the prompt, the agent reads its text as a denial.
-        how = f"\n{pending_calls.BY_ALLOW}" if hook.env.get(ATTENDED) == "0" else ""
-        return dialect.ask(f"synapse-git: {question}{how}")
+        if hook.env.get(ATTENDED) == "0":
+            return dialect.ask(f"synapse-git: {question}\n{pending_calls.BY_ALLOW}\nNone of this call ran.")
+        return dialect.ask(f"synapse-git: {question}\nNone of this call ran yet. If it is declined, none will.")

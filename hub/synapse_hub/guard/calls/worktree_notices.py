@@ -36,7 +36,10 @@ class WorktreeNotices:
             return
         if checkout.branch(here.git_dir) not in ("", "main", "master") and self._notices.first(agent, "land"):
             text = "synapse-git: You are in a worktree. If the user wants your commits in the main branch, do not "
-            text += "merge by hand. This rebases them, runs the tests, and moves the main branch:  synapse-git land"
+            text += "merge by hand. This rebases them, runs the tests, and moves the main branch"
+            if guard_settings.read(here).policy.land_agents == "ask":
+                text += ". It needs the user's yes, as a merge by hand does"
+            text += ":  synapse-git land"
             self._notices.add(agent, text)
 
     def edited(self, agent: str, here: Checkout, paths: Sequence[str]) -> None:

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from typing import TypeAlias, assert_never
 
 from synapse_git.base import repo_paths, texts
+from synapse_git.landing import permission
 from synapse_hub.guard.rules import advice
 from synapse_hub.guard.rules.facts import (
     PERSON,
@@ -25,6 +26,7 @@ from synapse_hub.guard.rules.facts import (
     Finding,
     ForeignWorktree,
     HeadMove,
+    Landing,
     Loss,
     Operation,
     Owner,
@@ -116,6 +118,9 @@ def _judge(command: str, fact: Fact) -> Verdict:  # noqa: C901 - one case for ea
             return _setting(command, fact)
         case Privileged():
             return _privileged(command, fact)
+        case Landing(reason, by_hand):
+            ways = [] if by_hand else ["To only try it:  synapse-git land --dry-run"]
+            return Ask(_lines(permission.question(command, reason), *ways))
         case PartialStaging(paths=paths):
             why = f"{command} would undo what was staged by hand, which is only a part of the changes in {_few(paths)}"
             return Ask(_lines(why, *advice.stage_own(fact)))
@@ -291,10 +296,6 @@ def _setting(command: str, setting: Setting) -> Verdict:
 
 def _privileged(command: str, privileged: Privileged) -> Verdict:
     match privileged.effect.verb:
-        case "land":
-            why = f"{command} would move the main branch."
-            way = "To only try it:  synapse-git land --dry-run"
-            return Allow() if privileged.granted else Ask(_lines(why, way))
         case "allow":
             return Deny(f"{command} is for the user to type, in a terminal of their own. Ask them.")
         case "uninstall":

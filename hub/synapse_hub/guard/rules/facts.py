@@ -240,10 +240,17 @@ class Setting:
 
 @dataclass(frozen=True)
 class Privileged:
-    """``granted``: a setting lets agents do it."""
+    """Only the person may run it."""
 
     effect: Administers
-    granted: bool = False
+
+
+@dataclass(frozen=True)
+class Landing:
+    """A branch would land, and ``reason`` says why that needs a yes. ``by_hand``: with Git instead of `land`."""
+
+    reason: str
+    by_hand: bool = False
 
 
 @dataclass(frozen=True)
@@ -278,6 +285,7 @@ Fact: TypeAlias = (
     | Damage
     | Setting
     | Privileged
+    | Landing
     | Claimed
 )
 

@@ -5,13 +5,13 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator
 
-from synapse_git.repo import guard_settings
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules import (
     commit_lookups,
     file_lookups,
     git_dir_lookups,
     git_refusals,
+    landing_lookups,
     other_repositories,
     ref_lookups,
     resolve,
@@ -28,6 +28,7 @@ from synapse_hub.guard.shell.effects import (
     Effect,
     ForcePushes,
     GivesUp,
+    Lands,
     Merges,
     MovesBranch,
     MovesHead,
@@ -68,10 +69,14 @@ def _facts(scene: Scene, step: Step, effect: Effect) -> Iterator[Fact]:
             yield from git_dir_lookups.changed(scene, paths, removes=True)
             yield from file_lookups.removed(scene, effect)
             yield from other_repositories.removed(scene, effect)
+        case Lands():
+            if here := scene.checkout(step.directory) if step.directory else scene.home:
+                yield from landing_lookups.landed(scene, here, step.directory, effect)
         case Administers():
-            yield from _administered(scene, step.directory, effect)
+            yield Privileged(effect)
         case _ if here := scene.checkout(step.directory) if step.directory else None:
             yield from _in_checkout(scene, here, step.directory, effect)
+            yield from landing_lookups.merged_by_hand(scene, here, effect)
 
 
 def _in_checkout(scene: Scene, here: Checkout, directory: str, effect: Effect) -> Iterator[Fact]:
@@ -105,13 +110,6 @@ def _given_up(scene: Scene, here: Checkout, effect: GivesUp) -> Iterator[Fact]:
     yield from file_lookups.given_up(scene, here, effect)
     if effect.rewinds and rebase_key(here.git_dir):
         yield from unbranched_commits.aborted(scene, here)
-
-
-def _administered(scene: Scene, directory: str, effect: Administers) -> Iterator[Fact]:
-    here = scene.checkout(directory) if directory else scene.home
-    if here or effect.verb != "land":
-        lands_freely = here is not None and guard_settings.read(here).policy.land_agents == "allow"
-        yield Privileged(effect, granted=effect.verb == "land" and lands_freely)
 
 
 def _configured(scene: Scene, here: Checkout, effect: Configures) -> Iterator[Fact]:

@@ -113,6 +113,12 @@ def rewound(scene: Scene, here: Checkout, effect: Rewinds) -> Iterator[Fact]:
     yield Rewind(authors, at_work, certain)
 
 
+def foreseen_branch(scene: Scene, here: Checkout) -> str:
+    """The branch that is checked out after the earlier steps of the command line; '' for none or a new one."""
+    head = _foreseen_head(scene, here)
+    return head.branch if head else ""
+
+
 def _foreseen_head(scene: Scene, here: Checkout) -> _Head | None:
     """None on a branch that the command line has begun, where a reset takes nothing from anybody."""
     head: _Head | None = _Head("HEAD", refs.branch(here.git_dir))

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from synapse_git.agents import agent_names
 from synapse_git.history.lines.writers import Writer
 from synapse_git.history.recording.git_objects import GITLINK
+from synapse_git.history.storage.makers import Kind
 from synapse_git.history.storage.records import FileState
 from synapse_git.history.storage.store import FileSet
 from synapse_git.repo import git, uncommitted
@@ -22,7 +23,7 @@ from synapse_hub.guard.rules.facts import INHERITED, OWN, PERSON, AtWork, Owner,
 from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.sessions.registry import Sessions, top
 from synapse_hub.guard.shell.effects import Effect, Keeps, MovesBranch, Step
-from synapse_hub.guard.work.authorship import Authorship, Kind
+from synapse_hub.guard.work.authorship import Authorship
 from synapse_hub.guard.work.checkouts import CheckoutLookup, Checkouts
 from synapse_hub.guard.work.work_owners import WorkOwners, changed_lately
 from synapse_hub.service.services import Services

@@ -6,9 +6,9 @@ import os
 from collections import defaultdict
 from collections.abc import Iterator
 
-from synapse_hub.guard.shell.command import Command, Word, joined
+from synapse_hub.guard.rules.own_commands import own_step
+from synapse_hub.guard.shell.command import Command
 from synapse_hub.guard.shell.effects import (
-    Administers,
     Cleans,
     Discards,
     Effect,
@@ -27,18 +27,17 @@ from synapse_hub.guard.shell.effects import (
 )
 from synapse_hub.guard.shell.git_command import git_step
 from synapse_hub.guard.shell.git_words import invocation
-from synapse_hub.guard.shell.options import arguments
 from synapse_hub.guard.shell.programs import writes_besides
 
 
 def step_of(command: Command) -> Step:
     files = tuple(_on_files(command))
     if command.program in ("synapse-git", "git-synapse"):
-        step = _own_command(command.words[1:], command.directory)
+        step = own_step(command.words[1:], command.directory)
     elif command.program.startswith("python") and command.words[1:3] == ["-m", "synapse_git"]:
-        step = _own_command(command.words[3:], command.directory)
+        step = own_step(command.words[3:], command.directory)
     elif command.program == "git" and (called := invocation(command)).verb == "synapse":
-        step = _own_command(called.arguments, called.directory)
+        step = own_step(called.arguments, called.directory)
     elif command.program == "git":
         step = git_step(command)
     elif command.program == "gh" and command.words[1:3] == ["pr", "checkout"]:
@@ -84,19 +83,3 @@ def _on_files(command: Command) -> Iterator[Effect]:
             yield Writes(change.path, in_place=change.kind == "edits", source=change.source)
     for (moved_to, named), paths in removed.items():
         yield Removes(tuple(paths), moved_to, named)
-
-
-def _own_command(words: list[Word], directory: str) -> Step:
-    given = arguments(words, "C agent hub")
-    there = given.values.get("C")
-    directory = joined(directory, there) if there and directory else directory
-    effect: Effect = Unknown()
-    match given.operands if given.options.isdisjoint(("h", "help", "n", "dry-run")) else []:
-        case ["land", *_]:
-            effect = Administers("land")
-        case ["allow", *_]:
-            effect = Administers("allow")
-        case ["uninstall", *_] | ["agents", "uninstall", *_]:
-            effect = Administers("uninstall")
-    verb = f" {effect.verb}" if isinstance(effect, Administers) else ""
-    return Step(f"synapse-git{verb}", directory, (effect,))

@@ -192,7 +192,17 @@ class Configures:
 class Administers:
     """A command of ours that is the person's to run."""
 
-    verb: Literal["land", "allow", "uninstall"]
+    verb: Literal["allow", "uninstall"]
+
+
+@dataclass(frozen=True)
+class Lands:
+    """``synapse-git land``. ``names``: its operands, None where only the shell knows one. The rest are its options."""
+
+    names: tuple[str | None, ...] = ()
+    everything: bool = False
+    into: bool = False
+    pull_request: bool = False
 
 
 @dataclass(frozen=True)
@@ -266,6 +276,7 @@ Effect: TypeAlias = (
     | ForcePushes
     | Configures
     | Administers
+    | Lands
     | Unknown
     | IfPath
     | IfConfigured

@@ -2,18 +2,17 @@
 
 from __future__ import annotations
 
-import json
 import time
 from collections.abc import Iterable
-from typing import Literal, NamedTuple
+from typing import NamedTuple
 
 from synapse_git.agents import agent_names
+from synapse_git.history.storage import makers
+from synapse_git.history.storage.makers import Kind, Maker
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.sessions.registry import Sessions, top
 from synapse_hub.guard.work.git_operation import rebase_key
 from synapse_hub.watch.histories import Histories
-
-Kind = Literal["commit", "stash", "rebase"]
 
 
 class Made(NamedTuple):
@@ -33,19 +32,17 @@ class Authorship:
 
     def record(self, here: Checkout, kind: Kind, keys: Iterable[str], agent: str, *, name: str = "") -> None:
         """``name``: what its maker went by, for `log`. A person may have chosen one."""
-        fact = {"agent": agent, "session": self._sessions.id_of(agent), "at": time.time(), "name": name}
-        value = json.dumps(fact).encode()
+        maker = Maker(agent, self._sessions.id_of(agent), time.time(), name)
         for key in keys:
-            self._histories.of(here).store.put_fact(kind, key, value)
+            makers.record(self._histories.of(here).store, kind, key, maker)
 
     def author(self, here: Checkout, kind: Kind, key: str) -> Made:
         """What a session made is the person's once its name has gone to another."""
-        raw = self._histories.of(here).store.fact(kind, key)
-        if raw is None:
+        maker = makers.of(self._histories.of(here).store, kind, key)
+        if maker is None:
             return Made()
-        found = json.loads(raw)
-        owner = self._sessions.owner_of(found["agent"], found["session"])
-        return Made(owner, agent_names.is_session(top(found["agent"])), found.get("at", 0.0))
+        owner = self._sessions.owner_of(maker.agent, maker.session)
+        return Made(owner, agent_names.is_session(top(maker.agent)), maker.at)
 
 
 def rebase_step_key(git_dir: str, parent: str) -> str:

@@ -69,7 +69,8 @@ def effects_of(line):
         ("git config set core.bare true", [e.Configures("core.bare", "true")]),
         ("git -c alias.x=y x 1", [e.RunsAlias("x", ("1",), ("-c", "alias.x=y"))]),
         ("git --git-dir=/shadow reset --hard", [e.Unknown()]),
-        ("git synapse land; synapse-git land -n", [e.Administers("land"), e.Unknown()]),
+        ("git synapse land; synapse-git land -n", [e.Lands(), e.Unknown()]),
+        ("synapse-git land --into x a $B", [e.Lands(("a", None), into=True)]),
         ("echo >a; echo >>b; rm c", [e.Writes("/a"), e.Writes("/b", in_place=True), e.Removes(("/c",))]),
     ],
 )
@@ -145,8 +146,7 @@ OTHERS = [
     (f.Setting(e.Configures("user.email", "x")), Allow),
     (f.Setting(e.Configures("user.email", "x"), linked=True), Deny),
     (f.Setting(e.Configures("user.email", "x", "worktree"), linked=True), Allow),
-    (f.Privileged(e.Administers("land")), Ask),
-    (f.Privileged(e.Administers("land"), granted=True), Allow),
+    (f.Landing("no test command is set"), Ask),
     (f.Privileged(e.Administers("allow")), Deny),
 ]
 RULES = [(make(who), verdict) for make, *row in BY_OWNER for who, verdict in zip((OWN, PERSON, ANA), row, strict=True)]

@@ -1,0 +1,89 @@
+"""Does it need the person's yes when an agent brings a branch to main, by `land` or by hand?"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from synapse_git.base.errors import CheckoutError, UsageError
+from synapse_git.landing import branches, permission, selection
+from synapse_git.landing.branches import Branch
+from synapse_git.repo import git, guard_settings
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.rules import ref_lookups
+from synapse_hub.guard.rules.facts import Landing
+from synapse_hub.guard.rules.scene import Scene
+from synapse_hub.guard.shell.effects import Effect, Lands, Merges, MovesBranch, MovesHead, Rewinds
+
+
+def landed(scene: Scene, here: Checkout, directory: str, effect: Lands) -> Iterator[Landing]:
+    """Where the words do not tell which branch is meant, `land` decides when it runs."""
+    if permission.is_unrestricted(here):
+        return
+    request = permission.Request(effect.everything, effect.into, effect.pull_request)
+    if reason := permission.against_request(here, request) or _against_branches(scene, here, directory, effect):
+        yield Landing(reason)
+
+
+def _against_branches(scene: Scene, here: Checkout, directory: str, effect: Lands) -> str:
+    known = branches.read(here)
+    try:
+        main = branches.main_name(here, known)
+        chosen = [selection.named(known, name, directory) for name in effect.names if name is not None]
+        if not effect.names:
+            chosen = [known[selection.own_branch(here, known, main)]]
+    except (UsageError, CheckoutError):
+        return ""
+
+    def works_in(root: str) -> bool:
+        if scene.sessions.may_work(scene.agent, root):
+            return True
+        there = scene.checkout(root)
+        return there is not None and scene.presence.has_worked_in(scene.agent, there)
+
+    agent = permission.Applicant(scene.agent, works_in, scene.sessions.env, scene.work.histories.of(here).store)
+    return permission.against_branches(here, chosen, known[main], agent)
+
+
+def merged_by_hand(scene: Scene, here: Checkout, effect: Effect) -> Iterator[Landing]:
+    """Where the person wants to be asked about `land`, Git must not be the easier way from a worktree to main."""
+    moved, sources = _movement(scene, here, effect)
+    if not moved or guard_settings.read(here).policy.land_agents != "ask":
+        return
+    known = branches.read(here)
+    if not known or moved != _main_name(here, known):
+        return
+    if sources and all(_is_remote(here, source) for source in sources):
+        return
+    is_from_worktree = scene.home is not None and scene.home.git_dir != scene.home.common_dir
+    if is_from_worktree or any(source in known and known[source].root and source != moved for source in sources):
+        yield Landing("synapse.land.agents is set to ask", by_hand=True)
+
+
+def _movement(scene: Scene, here: Checkout, effect: Effect) -> tuple[str, Sequence[str]]:
+    """The branch to which ``effect`` may bring commits, and the revisions that they come from, as far as known."""
+    sources: Sequence[str]
+    match effect:
+        case MovesBranch(branch, to) if to:
+            return branch, [to]
+        case Merges(verb, revisions) if verb != "revert":
+            sources = revisions
+        case Rewinds(to) if not to.startswith(("HEAD", "@")):
+            sources = [to]
+        case MovesHead("pull", target) if target.startswith("./"):
+            sources = [target.removeprefix("./")]
+        case MovesHead("rebase"):
+            sources = []
+        case _:
+            return "", []
+    return ref_lookups.foreseen_branch(scene, here), sources
+
+
+def _main_name(here: Checkout, known: dict[str, Branch]) -> str:
+    try:
+        return branches.main_name(here, known)
+    except CheckoutError:
+        return ""
+
+
+def _is_remote(here: Checkout, revision: str) -> bool:
+    return revision.startswith("@{") or bool(git.commit_id(here.root, f"refs/remotes/{revision}"))

@@ -1,0 +1,25 @@
+"""The effects of synapse-git's own commands, read from their words."""
+
+from __future__ import annotations
+
+from synapse_hub.guard.shell.command import Word, joined
+from synapse_hub.guard.shell.effects import Administers, Lands, Step, Unknown
+from synapse_hub.guard.shell.options import arguments
+
+
+def own_step(words: list[Word], directory: str) -> Step:
+    """``words``: those after the program's name."""
+    given = arguments(words, "C agent hub into")
+    there = given.values.get("C")
+    directory = joined(directory, there) if there and directory else directory
+    match given.operands if given.options.isdisjoint(("h", "help", "n", "dry-run")) else []:
+        case ["land", *names]:
+            options = given.options
+            lands = Lands(tuple(names), "all" in options, "into" in options, "pr" in options)
+            return Step("synapse-git land", directory, (lands,))
+        case ["allow", *_]:
+            return Step("synapse-git allow", directory, (Administers("allow"),))
+        case ["uninstall", *_] | ["agents", "uninstall", *_]:
+            return Step("synapse-git uninstall", directory, (Administers("uninstall"),))
+        case _:
+            return Step("synapse-git", directory, (Unknown(),))

@@ -1,0 +1,34 @@
+"""Who made a commit or a stash entry, or began a rebase."""
+
+from __future__ import annotations
+
+import json
+from typing import Literal, NamedTuple
+
+from synapse_git.history.storage.store import Store
+
+Kind = Literal["commit", "stash", "rebase"]
+
+
+class Maker(NamedTuple):
+    """``agent``: '' for the person. ``session``: the agent's session id, since names are reused.
+
+    ``at``: when it was recorded, in Unix seconds. ``name``: what the maker went by; a person may have chosen one.
+    """
+
+    agent: str
+    session: str
+    at: float = 0.0
+    name: str = ""
+
+
+def record(store: Store, kind: Kind, key: str, maker: Maker) -> None:
+    store.put_fact(kind, key, json.dumps(maker._asdict()).encode())
+
+
+def of(store: Store, kind: Kind, key: str) -> Maker | None:
+    raw = store.fact(kind, key)
+    if raw is None:
+        return None
+    found = json.loads(raw)
+    return Maker(found["agent"], found["session"], found.get("at", 0.0), found.get("name", ""))
