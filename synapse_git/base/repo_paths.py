@@ -72,6 +72,11 @@ def declare(paths: Iterable[str]) -> tuple[str, ...]:
     return tuple(sorted(clean))
 
 
+def innermost(directories: Iterable[str], path: str) -> str:
+    """The longest of ``directories`` that covers ``path``; '' if none does."""
+    return max((directory for directory in directories if covers(directory, path)), key=len, default="")
+
+
 def covers(outer: str, inner: str) -> bool:
     """Is ``inner`` the same as ``outer`` or beneath it? The root covers everything."""
     return outer == ROOT or inner == outer or inner.startswith(outer + "/")

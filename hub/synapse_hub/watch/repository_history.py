@@ -9,7 +9,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
 
-from synapse_git.base import files
+from synapse_git.base import files, repo_paths
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history.lines.writers import Writer
 from synapse_git.history.recording import revealed_files
@@ -40,6 +40,7 @@ class RepositoryHistory:
 
     def __init__(self, common_dir: str, store: Store, earlier: EarlierOwners, publish: Publish) -> None:
         self.common_dir = common_dir
+        self._real_common_dir = os.path.realpath(common_dir)
         self.store = store
         self.calls = Calls(store)
         self.used_at = time.monotonic()
@@ -56,6 +57,11 @@ class RepositoryHistory:
     def checkouts(self) -> list[WatchedCheckout]:
         with self._lock:
             return list(self._checkouts.values())
+
+    def worktree_roots(self) -> list[str]:
+        """The top directories of the known checkouts, without those of submodules."""
+        own_objects = self._readers.get(self._real_common_dir)
+        return [one.root for one in self.checkouts() if one.recorder.tree.objects is own_objects]
 
     def started(self, root: str) -> WatchedCheckout | None:
         """Takes no lock, so the event loop may ask."""
@@ -143,10 +149,11 @@ class RepositoryHistory:
             return Cause(reason="restored", restores=True)
         if not reading.old and (agent := self._earlier.owner(self._trees[checkout.root], reading)):
             return Cause(Writer((agent,)))
-        cause = self.calls.cause_of(full, reading, checkout.complete_at)
+        root = repo_paths.innermost(self.worktree_roots(), checkout.root) or checkout.root
+        cause = self.calls.cause_of(full, root, reading, checkout.complete_at)
         is_old = reading.changed_at < checkout.synced_at
         if is_old and (writer := revealed_files.earlier_writer(checkout.recorder, reading, checkout.synced_at)):
-            cause = self.calls.cause_of(full, reading, 0.0)
+            cause = self.calls.cause_of(full, root, reading, 0.0)
             return cause if cause.writer.agents else Cause(writer)
         return cause
 

@@ -12,7 +12,7 @@ from itertools import groupby, islice
 from typing import NamedTuple
 
 from synapse_git.history.attribution import words
-from synapse_git.history.attribution.writing_steps import Kind, Reach, WritingStep
+from synapse_git.history.attribution.writing_steps import Kind, Reach, WritingStep, is_within
 from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.line_matching import Hunk
 
@@ -96,16 +96,23 @@ class Piece(NamedTuple):
     finding: Finding
 
 
-def standing_of(step: WritingStep, path: str, *, tracked: bool) -> Evidence:
-    """The evidence against ``step`` for any change of the absolute ``path``."""
+def standing_of(step: WritingStep, path: str, root: str, *, tracked: bool, destructive: bool) -> Evidence:
+    """The evidence against ``step`` for a change of the absolute ``path`` in the worktree at ``root``.
+
+    ``destructive``: the change takes work away, which a step may also do outside of its scope.
+    """
+    is_near = is_within(step.scope, root)
     if step.reach is Reach.UNTRACKED:
-        return Evidence.NONE if tracked else Evidence.TEST_OUTPUT
-    if step.has_target(path):
+        return Evidence.TEST_OUTPUT if is_near and not tracked else Evidence.NONE
+    if step.has_target(path, "" if is_near or destructive else root):
         return Evidence.TARGET
-    if step.has_mention(path):
+    if step.has_mention(path, by_its_end=is_near):
         only_reads = step.kind is Kind.SCRIPT and not step.text
         return Evidence.ANYTHING if only_reads else Evidence.MENTION
-    return Evidence.NONE if step.reach is Reach.NAMED else Evidence.ANYTHING
+    may_have_strayed = destructive and step.scope is not None and step.scope.may_stray
+    if may_have_strayed and step.has_mention(path, by_its_end=True):
+        return Evidence.ANYTHING
+    return Evidence.ANYTHING if step.reach is not Reach.NAMED and (is_near or may_have_strayed) else Evidence.NONE
 
 
 def without_text(suspects: Iterable[Suspect]) -> Finding:

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from synapse_git.base import repo_paths
 from synapse_git.history.attribution import evidence
 from synapse_git.history.attribution.evidence import Earlier, Evidence, Finding, Suspect
-from synapse_git.history.attribution.writing_steps import Kind, Reach, WritingStep
+from synapse_git.history.attribution.writing_steps import Kind, Reach, Scope, WritingStep, is_within
 from synapse_git.history.lines.writers import PERSON, Cause, Writer
 
 # The reason of a call of an edit tool.
@@ -32,6 +32,7 @@ class Call(msgspec.Struct, frozen=True, omit_defaults=True):
     ``running_since``: None until it is known to have run, since it may still wait for permission.
     ``follow_up``: the tool has ended, and the user's own hooks may be formatting its files.
     ``synced``: when the sync point before it began. ``steps``: those that can write; None if they are not known.
+    ``scope``: that of all its steps together.
     """
 
     id: str
@@ -45,6 +46,11 @@ class Call(msgspec.Struct, frozen=True, omit_defaults=True):
     follow_up: bool = False
     synced: float = 0.0
     steps: tuple[WritingStep, ...] | None = None
+    scope: Scope | None = None
+
+    @property
+    def may_stray(self) -> bool:
+        return self.scope is not None and self.scope.may_stray
 
 
 class Job(NamedTuple):
@@ -62,6 +68,8 @@ class Job(NamedTuple):
             return True
         if self.call.writes == "nothing" or (self.call.writes == "untracked" and changed.tracked):
             return False
+        if not is_within(self.call.scope, changed.root) and not (changed.destructive and self.call.may_stray):
+            return False
         as_it_ends = bool(self.ended) and at > self.ended - _JOB_END_S
         return as_it_ends or any(start - CLOCK_STEP_S <= at <= start + JOB_WINDOW_S for start in self.windows)
 
@@ -69,7 +77,8 @@ class Job(NamedTuple):
 class Changed(NamedTuple):
     """A file that changed at ``at`` by its own stamp, and is seen at ``now``. ``synced``: the last sync point.
 
-    ``clean``: it is as HEAD has it now.
+    ``clean``: it is as HEAD has it now. ``root``: the top directory of its worktree, for a submodule that of the
+    superproject. ``destructive``: the change takes work away, and is no ordinary edit.
     """
 
     path: str
@@ -79,6 +88,8 @@ class Changed(NamedTuple):
     synced: float
     ignored: bool = False
     clean: bool = False
+    root: str = ""
+    destructive: bool = False
 
 
 class Inquiry:
@@ -98,7 +109,7 @@ class Inquiry:
             Suspect(call.agent, call.id, number, step, standing, earlier(call, number))
             for call in self._calls.values()
             for number, step in enumerate(_steps(call, changed.path))
-            if (standing := evidence.standing_of(step, changed.path, tracked=changed.tracked))
+            if (standing := _standing(step, changed))
         ]
 
     @property
@@ -172,6 +183,12 @@ def settled(writer: Writer, call: Call, still_open: Collection[Call]) -> Writer:
     return replace(writer, agents=agents, seen=writer.seen if undecided.intersection(agents) else 0.0)
 
 
+def _standing(step: WritingStep, changed: Changed) -> Evidence:
+    return evidence.standing_of(
+        step, changed.path, changed.root, tracked=changed.tracked, destructive=changed.destructive
+    )
+
+
 def _names(call: Call, path: str) -> bool:
     return any(repo_paths.covers(os.fsdecode(one), path) for one in call.named)
 
@@ -188,7 +205,8 @@ def _steps(call: Call, path: str) -> tuple[WritingStep, ...]:
     steps = call.steps
     if steps is None:
         reach = {"nothing": Reach.NAMED, "untracked": Reach.UNTRACKED, "anything": Reach.UNKNOWN}[call.writes]
-        steps = (WritingStep(Kind.PROGRAM, reach),)
+        steps = (WritingStep(Kind.PROGRAM, reach, scope=call.scope),)
     if _names(call, path) and not any(step.has_target(path) for step in steps):
-        return (*steps, WritingStep(Kind.EDIT if call.reason == EDIT else Kind.PROGRAM, targets=call.named))
+        kind = Kind.EDIT if call.reason == EDIT else Kind.PROGRAM
+        return (*steps, WritingStep(kind, targets=call.named, scope=call.scope))
     return steps

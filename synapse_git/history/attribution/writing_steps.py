@@ -35,10 +35,25 @@ class Reach(StrEnum):
     UNTRACKED = "untracked"
 
 
+class Scope(msgspec.Struct, frozen=True, omit_defaults=True):
+    """``roots``: the top directories of the worktrees in which something runs, or of which it names a directory.
+
+    ``may_stray``: its directory or its operands are not known, so it may also destroy work in any other worktree.
+    """
+
+    roots: tuple[bytes, ...] = ()
+    may_stray: bool = False
+
+
+def is_within(scope: Scope | None, root: str) -> bool:
+    """Does ``scope`` include the worktree at ``root``? Records of earlier releases have none, and include all."""
+    return scope is None or os.fsencode(root) in scope.roots
+
+
 class WritingStep(msgspec.Struct, frozen=True, omit_defaults=True):
     """``text``: see `words.hashed`. ``targets``: the absolute paths that it is known to write.
 
-    ``mentions``: the hashes of the paths in its text, each relative to any directory.
+    ``mentions``: the hashes of the paths in its text, both as they are spelled and made absolute.
     ``self_contained``: it writes no words but those of its text and of the file itself.
     ``is_patch``: it applies a patch, which somebody else may have written.
     """
@@ -50,12 +65,15 @@ class WritingStep(msgspec.Struct, frozen=True, omit_defaults=True):
     mentions: bytes = b""
     self_contained: bool = False
     is_patch: bool = False
+    scope: Scope | None = None
 
-    def has_target(self, path: str) -> bool:
-        return any(repo_paths.covers(os.fsdecode(target), path) for target in self.targets)
+    def has_target(self, path: str, within: str = "") -> bool:
+        """Does one of its targets cover ``path``? With ``within``, only targets in that directory count."""
+        targets = (target for target in map(os.fsdecode, self.targets) if repo_paths.covers(within, target))
+        return any(repo_paths.covers(target, path) for target in targets)
 
-    def has_mention(self, path: str) -> bool:
-        """Is the absolute ``path`` in its text, or an end of it?"""
+    def has_mention(self, path: str, *, by_its_end: bool) -> bool:
+        """Is the absolute ``path`` in its text? ``by_its_end``: its last components are enough."""
         parts = os.fsencode(path).split(b"/")
-        ends = (b"/".join(parts[start:]) for start in range(1, len(parts)))
-        return bool(self.mentions) and any(words.hashed([end]) in self.mentions for end in ends)
+        starts = range(1, len(parts) if by_its_end else 2)
+        return bool(self.mentions) and any(words.hashed([b"/".join(parts[at:])]) in self.mentions for at in starts)

@@ -17,8 +17,10 @@ from synapse_git.history.attribution import file_writers
 from synapse_git.history.attribution.evidence import Finding
 from synapse_git.history.attribution.file_writers import Call, Changed, Inquiry, Job
 from synapse_git.history.attribution.step_writes import StepWrites
+from synapse_git.history.attribution.writing_steps import is_within
 from synapse_git.history.lines.writers import Cause, Share
 from synapse_git.history.recording import pending_recoveries, relabel
+from synapse_git.history.recording.destruction import is_destructive
 from synapse_git.history.recording.reading import Reading
 from synapse_git.history.storage.store import Store
 
@@ -63,12 +65,18 @@ class Calls:
         """Is no call open and no job known? Takes no lock."""
         return not self._open and not self._jobs
 
-    def cause_of(self, full: str, reading: Reading, synced_at: float) -> Cause:
-        """Who changed the file at the absolute path ``full``. ``synced_at``: the last sync point of its checkout."""
+    def cause_of(self, full: str, root: str, reading: Reading, synced_at: float) -> Cause:
+        """Who changed the file at the absolute path ``full``, in the worktree at ``root``.
+
+        ``synced_at``: the last sync point of its checkout.
+        """
+        calls, jobs = self.open(), [running.job for running in self._jobs]
+        has_distant_calls = any(not is_within(call.scope, root) for call in (*calls, *(job.call for job in jobs)))
+        # Only calls of other worktrees need this, and it reads the file's last copy.
+        destructive = has_distant_calls and is_destructive(reading, self._store.blobs)
         tracked, at = reading.base is not None, reading.changed_at
-        changed = Changed(full, tracked, at, time.time(), synced_at, reading.ignored, reading.clean)
-        jobs = [running.job for running in self._jobs]
-        inquiry = Inquiry(changed, self.open(), jobs, partial(self._writes.earlier, changed))
+        changed = Changed(full, tracked, at, time.time(), synced_at, reading.ignored, reading.clean, root, destructive)
+        inquiry = Inquiry(changed, calls, jobs, partial(self._writes.earlier, changed))
         restores = pending_recoveries.is_announced(self._store, full, reading)
 
         def concluded(finding: Finding) -> Cause:

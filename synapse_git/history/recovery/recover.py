@@ -205,7 +205,7 @@ class Archive:
 
 
 def _cause(calls: Calls, tree: WorkingTree, synced_at: float, reading: Reading) -> Cause:
-    return calls.cause_of(tree.full(reading.path), reading, synced_at)
+    return calls.cause_of(tree.full(reading.path), tree.root, reading, synced_at)
 
 
 def _is_in(objects: GitObjects, commit: str, version: Version) -> bool:

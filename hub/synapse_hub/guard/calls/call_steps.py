@@ -7,16 +7,20 @@ import re
 import stat
 from collections.abc import Iterable, Iterator, Sequence
 
+from msgspec.structs import replace
+
 from synapse_git.base import layout
 from synapse_git.base.files import open_file
 from synapse_git.history.attribution import words
-from synapse_git.history.attribution.writing_steps import Kind, Reach, WritingStep
+from synapse_git.history.attribution.writing_steps import Kind, Reach, Scope, WritingStep
 from synapse_hub.guard.calls import script_text
+from synapse_hub.guard.calls.call_scopes import Surroundings
 from synapse_hub.guard.calls.intent import Intent
 from synapse_hub.guard.shell import programs
 from synapse_hub.guard.shell.command import Command, joined
 from synapse_hub.guard.shell.options import arguments
 from synapse_hub.guard.shell.wrappers import SHELLS
+from synapse_hub.guard.work import real_directories
 from synapse_hub.guard.work.named_paths import resolved
 
 # A call with more text or more steps is judged by time and by the files that it names.
@@ -35,9 +39,9 @@ class _TooLong(Exception):
     pass
 
 
-def steps_of(intent: Intent, tool_input: object) -> tuple[WritingStep, ...] | None:
+def steps_of(intent: Intent, tool_input: object, around: Surroundings) -> tuple[WritingStep, ...] | None:
     """None if the call has too much text. ``tool_input``: the arguments of its tool, as the agent program sent them."""
-    reader = _StepReader()
+    reader = _StepReader(around)
     try:
         steps = [*reader.of_tool(intent, tool_input), *reader.of_commands(intent.commands)]
     except _TooLong:
@@ -46,7 +50,8 @@ def steps_of(intent: Intent, tool_input: object) -> tuple[WritingStep, ...] | No
 
 
 class _StepReader:
-    def __init__(self) -> None:
+    def __init__(self, around: Surroundings) -> None:
+        self._around = around
         self._characters = 0
         # The text that earlier commands of the call put into files, which a later one may run.
         self._written: dict[str, str] = {}
@@ -54,12 +59,17 @@ class _StepReader:
     def of_tool(self, intent: Intent, tool_input: object) -> Iterator[WritingStep]:
         """An edit tool, a patch, or a tool that may write anything, such as an MCP tool."""
         is_other_tool = intent.writes == "anything" and not intent.commands
-        if intent.edits or is_other_tool:
-            text = self._hashed("\n".join(_strings(tool_input)))
-            kind, reach = (Kind.SCRIPT, Reach.SEARCHED) if is_other_tool else (Kind.EDIT, Reach.NAMED)
-            yield WritingStep(kind, reach, text, _targets(intent.edits))
+        if not intent.edits and not is_other_tool:
+            return
+        given = [*_strings(tool_input)]
+        text, targets = self._hashed("\n".join(given)), _targets(intent.edits)
         if is_other_tool:
-            yield WritingStep(Kind.PROGRAM, Reach.UNKNOWN)
+            tool, paths = Command([], intent.edit_directory), [path for path in given if path.startswith("/")]
+            scope = self._around.scope(tool, paths, finds_files=True)
+            yield WritingStep(Kind.SCRIPT, Reach.SEARCHED, text, targets, scope=scope)
+            yield self._placed(WritingStep(Kind.PROGRAM, Reach.UNKNOWN), tool, paths, finds_files=True)
+        else:
+            yield WritingStep(Kind.EDIT, Reach.NAMED, text, targets, scope=Scope())
 
     def of_commands(self, commands: Sequence[Command]) -> Iterator[WritingStep]:
         writing = [command for command in commands if not programs.only_reads(command)]
@@ -67,12 +77,21 @@ class _StepReader:
             raise _TooLong
         for command in writing:
             if any(change.path for change in command.changes):
-                yield self._of_known_targets(command)
+                yield self._placed(self._of_known_targets(command), command)
             match programs.writes_besides(command):
                 case "anything":
                     yield from self._of_program(command)
                 case "untracked":
-                    yield WritingStep(Kind.PROGRAM, Reach.UNTRACKED)
+                    scope = self._around.scope(command, _operands(command))
+                    yield WritingStep(Kind.PROGRAM, Reach.UNTRACKED, scope=scope)
+
+    def _placed(
+        self, step: WritingStep, command: Command, paths: Sequence[str] = (), *, finds_files: bool = False
+    ) -> WritingStep:
+        """``step`` with the ``paths`` that it names, and with the worktrees that those and its directory lead to."""
+        directories = [*paths, *_operands(command), os.path.dirname(_script_file(command))]
+        scope = self._around.scope(command, directories, finds_files=finds_files)
+        return replace(step, mentions=_mentions(paths, command.directory), scope=scope)
 
     def _of_known_targets(self, command: Command) -> WritingStep:
         """A redirection, or a program such as ``sed -i``, ``tee`` or ``cp``."""
@@ -87,7 +106,8 @@ class _StepReader:
     def _of_program(self, command: Command) -> Iterator[WritingStep]:
         given = _arguments(command)
         if any(not change.path for change in command.changes):  # such as `sed -i` on files that only the shell knows
-            yield WritingStep(Kind.SCRIPT, Reach.SEARCHED, self._hashed("\n".join([*given, *command.input])))
+            text = self._hashed("\n".join([*given, *command.input]))
+            yield self._placed(WritingStep(Kind.SCRIPT, Reach.SEARCHED, text), command)
         elif command.program == "patch" or programs.git_verb(command) == "apply":
             yield from self._of_patch(command)
         elif script := _inline_script(command, self._input(command)):
@@ -95,11 +115,11 @@ class _StepReader:
         elif script := self._file_text(command.directory, _script_file(command)):
             yield from self._of_script(script, command, is_inline=False)
         elif command.program in ("git", "synapse-git"):  # a commit's message is in no file
-            yield WritingStep(Kind.PROGRAM, Reach.UNKNOWN, mentions=_mentions(_restored(command)))
+            yield self._placed(WritingStep(Kind.PROGRAM, Reach.UNKNOWN), command, _restored(command))
         elif formatted := programs.formatted_files(command):
-            yield WritingStep(Kind.PROGRAM, Reach.NAMED, mentions=_mentions(formatted))
+            yield self._placed(WritingStep(Kind.PROGRAM, Reach.NAMED), command, formatted)
         else:
-            yield WritingStep(Kind.PROGRAM, Reach.UNKNOWN, self._hashed("\n".join(given)), mentions=_mentions(given))
+            yield self._placed(WritingStep(Kind.PROGRAM, Reach.UNKNOWN, self._hashed("\n".join(given))), command, given)
 
     def _of_patch(self, command: Command) -> Iterator[WritingStep]:
         given = _arguments(command)
@@ -110,14 +130,15 @@ class _StepReader:
         # Otherwise the headers may not be the paths: Git quotes unusual names, and `-p` strips directories.
         is_plain = bool(paths) and all(os.path.isfile(joined(command.directory, path)) for path in paths[:_MAX_STEPS])
         reach = Reach.NAMED if is_plain else Reach.SEARCHED
-        yield WritingStep(Kind.SCRIPT, reach, self._hashed(patch), mentions=_mentions([*paths, *given]), is_patch=True)
+        step = WritingStep(Kind.SCRIPT, reach, self._hashed(patch), is_patch=True)
+        yield self._placed(step, command, [*paths, *given])
 
     def _of_script(self, script: str, command: Command, *, is_inline: bool) -> Iterator[WritingStep]:
         text = self._hashed(script)
         if is_inline and script_text.only_prints(script):
             return
         if (is_inline or _is_scratch_file(command)) and script_text.is_probe(script):
-            yield WritingStep(Kind.PROGRAM, Reach.UNTRACKED)
+            yield self._placed(WritingStep(Kind.PROGRAM, Reach.UNTRACKED), command)
             return
         given = [word for word in _arguments(command) if word != script]
         code = script_text.code_of(script)
@@ -133,9 +154,11 @@ class _StepReader:
         else:
             reach = Reach.NAMED
         is_whole = reach is Reach.NAMED and len(named | read) == 1 and not given[1:]
-        yield WritingStep(Kind.SCRIPT, reach, text if can_write else b"", (), _mentions(paths), is_whole)
+        step = WritingStep(Kind.SCRIPT, reach, text if can_write else b"", self_contained=is_whole)
+        step = self._placed(step, command, paths, finds_files=reach is not Reach.NAMED)
+        yield step
         if reach is Reach.SEARCHED and script_text.starts_programs(code):
-            yield WritingStep(Kind.PROGRAM, Reach.UNKNOWN)
+            yield WritingStep(Kind.PROGRAM, Reach.UNKNOWN, scope=step.scope)
 
     def _input(self, command: Command) -> str:
         """Its standard input, with the text of the files that are piped in."""
@@ -165,6 +188,11 @@ class _StepReader:
 
 def _arguments(command: Command) -> list[str]:
     return [word for word in command.words[1:] if word]
+
+
+def _operands(command: Command) -> list[str]:
+    """Its arguments, with the value alone for an option such as ``--out=DIR``."""
+    return [word.partition("=")[2] if word.startswith("-") else word for word in _arguments(command)]
 
 
 def _inline_script(command: Command, standard_input: str) -> str:
@@ -200,11 +228,20 @@ def _targets(paths: Sequence[str]) -> tuple[bytes, ...]:
     return tuple(map(os.fsencode, resolved(paths)))
 
 
-def _mentions(paths: Iterable[str]) -> bytes:
-    """See `WritingStep.mentions`."""
-    usable = (path for path in paths if "\0" not in path and "\n" not in path)
-    normal = (os.path.realpath(path) if path.startswith("/") else os.path.normpath(path) for path in usable)
-    ends = (re.sub(r"^(/|\.\./)+", "", path).encode(errors="replace") for path in normal)
+def _mentions(paths: Iterable[str], directory: str) -> bytes:
+    """See `WritingStep.mentions`. ``directory``: where relative paths begin, '' if that is not known."""
+    start = directory and real_directories.of(directory)
+    spellings = []
+    for path in paths:
+        if "\0" in path or "\n" in path:
+            continue
+        if path.startswith("/"):
+            spellings.append(os.path.realpath(path))
+            continue
+        spellings.append(joined(start, path))
+        if not (start and path.startswith("../") and os.path.lexists(spellings[-1])):
+            spellings.append(os.path.normpath(path))  # a script may put it together with a directory of its own
+    ends = (re.sub(r"^(/|\.\./)+", "", path).encode(errors="replace") for path in spellings)
     return words.hashed(dict.fromkeys(ends))
 
 

@@ -8,11 +8,14 @@ from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
 
+from synapse_git.base import repo_paths
 from synapse_git.history.attribution.file_writers import EDIT, Call
 from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.calls.call_scopes import Surroundings
 from synapse_hub.guard.calls.call_steps import steps_of
 from synapse_hub.guard.calls.intent import Intent
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment
+from synapse_hub.guard.work import real_directories
 from synapse_hub.guard.work.named_paths import relative, resolved
 from synapse_hub.guard.work.sync_points import by_repository
 from synapse_hub.watch import file_clock
@@ -37,9 +40,19 @@ class HistoryRecord:
         self._id = call_id
         self._was_opened = False
 
-    def open(self, places: Sequence[Checkout], intent: Intent, event: AgentEvent, synced_at: float) -> None:
-        """``synced_at``: when the sync point before the call began."""
-        steps = steps_of(intent, event.arguments) if places else None
+    def open(
+        self, places: Sequence[Checkout], intent: Intent, event: AgentEvent, synced_at: float, usual: Sequence[str]
+    ) -> None:
+        """``synced_at``: when the sync point before the call began. ``usual``: the agent's checkouts."""
+        histories = by_repository(self._histories, places)
+        worktrees = [root for history in histories for root in history.worktree_roots()]
+        around = Surroundings(
+            worktrees,
+            reached=_worktrees_of([here.root for here in places], worktrees),
+            usual=_worktrees_of([event.directory, *usual], worktrees),
+            hides_directory=event.harness == "codex",
+        )
+        steps = steps_of(intent, event.arguments, around) if places else None
         call = Call(
             self._id,
             self._agent,
@@ -50,8 +63,8 @@ class HistoryRecord:
             event.exact and intent.is_edit,
             synced=synced_at,
             steps=steps,
+            scope=around.whole(steps),
         )
-        histories = by_repository(self._histories, places)
         for _, earlier in self._calls():  # the same input twice at once, without ids
             call = replace(call, began=earlier.began, named=tuple(dict.fromkeys([*earlier.named, *call.named])))
         for history in histories:
@@ -107,6 +120,10 @@ class HistoryRecord:
     def _calls(self) -> list[tuple[RepositoryHistory, Call]]:
         key = self._agent, self._id
         return [(history, call) for history, call in stored_calls(self._histories) if (call.agent, call.id) == key]
+
+
+def _worktrees_of(directories: Sequence[str], worktrees: Sequence[str]) -> set[str]:
+    return {repo_paths.innermost(worktrees, real_directories.of(directory)) for directory in directories}
 
 
 def _job_began(call: Call, event: AgentEvent) -> float:

@@ -256,7 +256,7 @@ class ToolCall:
 
     def _open(self, run: HookRun, places: Sequence[Checkout], intent: Intent, synced_at: float) -> None:
         self._openings.append(_Opening(run, places, intent, synced_at))
-        self._record.open(places, intent, run.event, synced_at)
+        self._record.open(places, intent, run.event, synced_at, self._guard.sessions.places_of(self.agent))
         if places and not intent.is_edit:
             self._snapshot = Snapshot.take(places, background=intent.background)
 

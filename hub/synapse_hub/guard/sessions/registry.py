@@ -116,8 +116,11 @@ class Sessions:
         return max(self._known[agent].pid, 0) if agent in self._known else 0
 
     def may_work(self, agent: str, root: str) -> bool:
-        """Was ``agent`` started in the checkout at ``root``, or did it or one that works with it make that?"""
-        return root in self._get(agent).places or root in self._get(top(agent)).made
+        return root in self.places_of(agent)
+
+    def places_of(self, agent: str) -> list[str]:
+        """The checkouts in which ``agent`` was started, and those that it or one that works with it has made."""
+        return [*self._get(agent).places, *self._get(top(agent)).made]
 
     def has_hooks(self, agent: str) -> bool:
         """Did ``agent`` tell of what it does? Else nobody knows what it wrote."""
