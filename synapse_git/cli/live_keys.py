@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import os
 import select
+import termios
+import tty
 from collections.abc import Sequence
 
 from rich.text import Text
@@ -14,6 +16,7 @@ from synapse_git.views.review import BRANCH
 from synapse_git.views.worktree_rows import is_uncertain
 
 ESCAPE = "\x1b"
+SUSPEND = "\x1a"
 ENDS = ("q", "\x03", "\x04", "")
 # Terminals send the arrows in two forms.
 MOVES = {"\x1b[A": -1, "\x1bOA": -1, "k": -1, "\x1b[B": 1, "\x1bOB": 1, "j": 1}
@@ -39,6 +42,14 @@ _HELP = (
     ("? Esc", "show this help, and go back"),
     ("q", "quit"),
 )
+
+
+def take_keys(descriptor: int) -> None:
+    """Have the terminal pass on each key at once. Ctrl-Z is one too: the view restores the terminal first."""
+    tty.setcbreak(descriptor, termios.TCSADRAIN)
+    attributes = termios.tcgetattr(descriptor)
+    attributes[tty.CC][termios.VSUSP] = os.fpathconf(descriptor, "PC_VDISABLE")
+    termios.tcsetattr(descriptor, termios.TCSADRAIN, attributes)
 
 
 def read(descriptor: int) -> str:

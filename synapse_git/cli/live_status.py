@@ -10,7 +10,6 @@ import sys
 import termios
 import threading
 import time
-import tty
 from contextlib import suppress
 from typing import Any
 
@@ -52,6 +51,7 @@ class _LiveView:
         self._screen = Screen()
         self._page = Page.REVIEW
         self._page_size = 1
+        self._stop_signalled = False
 
     def _wake(self) -> None:
         with suppress(BlockingIOError):  # nobody has looked for a long time, as during a question
@@ -92,12 +92,25 @@ class _LiveView:
             key, view, selected = self._show(actions)
             if key in live_keys.ENDS:
                 return
-            self._said = actions.press(key, view.worktrees, selected)
+            if key == live_keys.SUSPEND:
+                self._suspend()
+            else:
+                self._said = actions.press(key, view.worktrees, selected)
+
+    def _suspend(self) -> None:
+        """Ctrl-Z stops the whole job, such as the Git of ``git synapse``. A signal stops only this process."""
+        was_signalled, self._stop_signalled = self._stop_signalled, False
+        os.kill(os.getpid() if was_signalled else 0, signal.SIGTSTP)
+
+    def _note_stop_signal(self, *_: object) -> None:
+        self._stop_signalled = True
+        self._wake()
 
     def _show(self, actions: Actions) -> tuple[str, View, Selected]:
-        """Draw until a key is pressed that acts or quits. Returns that key, and what was shown then."""
+        """Draw until a key is pressed that acts, suspends or quits. Returns that key, and what was shown then."""
         before = termios.tcgetattr(sys.stdin)
-        tty.setcbreak(sys.stdin, termios.TCSADRAIN)
+        live_keys.take_keys(sys.stdin.fileno())
+        on_stop = signal.signal(signal.SIGTSTP, self._note_stop_signal)
         try:
             with self._console.screen() as screen:
                 while True:
@@ -111,13 +124,16 @@ class _LiveView:
                         self._said = ""
                     if self._woken in ready:
                         os.read(self._woken, 65536)
+                    if self._stop_signalled:
+                        return live_keys.SUSPEND, view, selected
                     if sys.stdin in ready:
                         key = live_keys.read(sys.stdin.fileno())
-                        if key in live_keys.ENDS or actions.takes(key):
+                        if key in (*live_keys.ENDS, live_keys.SUSPEND) or actions.takes(key):
                             return key, view, selected
                         self._navigate(key, view, selected)
         finally:
             termios.tcsetattr(sys.stdin, termios.TCSADRAIN, before)
+            signal.signal(signal.SIGTSTP, on_stop)
 
     def _navigate(self, key: str, view: View, selected: Selected) -> None:
         selection, self._said = self._selection, ""
