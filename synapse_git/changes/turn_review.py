@@ -22,7 +22,7 @@ from synapse_git.history.lines.writers import PERSON, Writer
 from synapse_git.history.recording.git_objects import GitObjects
 from synapse_git.history.recording.working_tree import WorkingTree
 from synapse_git.history.storage import thinning, turns
-from synapse_git.history.storage.records import Entry
+from synapse_git.history.storage.records import STASH_DROP, Entry
 from synapse_git.history.storage.store import Store, Stored
 from synapse_git.history.storage.turns import Turn
 from synapse_git.repo import checkout
@@ -109,7 +109,7 @@ def is_by(agent: str, entry: Entry) -> bool:
     """Is it the work of ``agent`` or its subagents, for certain? An undo is nobody's work."""
     writer = entry.writer
     is_own = bool(writer.agents) and all(is_called(name, agent) for name in writer.agents)
-    return is_own and writer.how != "git" and not entry.undone
+    return is_own and writer.how != "git" and not entry.undone and entry.reason != STASH_DROP
 
 
 def entries_of(store: Store, agent: str, start: float, end: float) -> list[Stored]:

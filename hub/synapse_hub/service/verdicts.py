@@ -59,7 +59,7 @@ class Trial:
 
     ``principal``: what the asker's quota is charged to; ``hub``: the one that asks for its agent, '' for this machine;
     ``claims``: what is free of an edit is claimed; ``query``: nobody is about to change anything; ``overriding``: it
-    goes in all the same, with a reason; ``outranks``: whose claims do not count.
+    goes in all the same, with a reason; ``outranks``: whose claims do not count; ``is_quiet``: a refusal is not logged.
     """
 
     def __init__(
@@ -72,6 +72,7 @@ class Trial:
         claims: bool = False,
         query: bool = False,
         overriding: bool = False,
+        is_quiet: bool = False,
         outranks: Callable[[str], bool] | None = None,
     ) -> None:
         """Raises: Rejected, where nobody can decide in the namespace."""
@@ -80,6 +81,7 @@ class Trial:
         self._claims = claims
         self._query = query
         self._overriding = overriding
+        self._is_quiet = is_quiet
         self._edited: list[str] = []
         self.question = question
         self.verdict = Verdict(services.hub.state, question, services.hub.now(), outranks=outranks)
@@ -103,15 +105,15 @@ class Trial:
         """
         services, verdict = self._services, self.verdict
         if self._remote and not verdict.refused:
-            judgement = Judgement(await self._remote.answered(verdict, claims=self._claims, asking=self._query))
+            asking = self._query or self._is_quiet
+            judgement = Judgement(await self._remote.answered(verdict, claims=self._claims, asking=asking))
             if not self._query:
                 self._announce(edits=announces and judgement.verdict != "refuse")
             return judgement
         if not self._query:
             self._announce(edits=announces and not verdict.refused)
             if verdict.refused and not self._overriding:
-                with suppress(TimeoutError):
-                    await asyncio.wait_for(services.transact(RecordEvent(verdict.evidence())), _EVIDENCE_S)
+                await self._log_refusal()
             elif self._claims and not verdict.refused:  # what the agent has claimed may just have been committed
                 return await self._claim()
             elif touched := verdict.to_extend():
@@ -119,6 +121,11 @@ class Trial:
         body = verdict.document()
         services.hub.counts["verdicts", body["verdict"]] += 1
         return Judgement(Answered(Decided([], body), verdict.seq, verdict.now))
+
+    async def _log_refusal(self) -> None:
+        if not self._is_quiet:
+            with suppress(TimeoutError):
+                await asyncio.wait_for(self._services.transact(RecordEvent(self.verdict.evidence())), _EVIDENCE_S)
 
     def _announce(self, *, edits: bool) -> None:
         """Somebody is at work there, and perhaps about to write what it was allowed to."""

@@ -18,7 +18,7 @@ from synapse_git.history.recording.git_objects import GitObjects
 from synapse_git.history.recording.reading import Reading
 from synapse_git.history.recording.recorder import Cause, Recorder
 from synapse_git.history.recording.working_tree import WorkingTree
-from synapse_git.history.recovery import losses
+from synapse_git.history.recovery import dropped_stashes, losses
 from synapse_git.history.storage import selection
 from synapse_git.history.storage.store import Store
 from synapse_git.repo import checkout, checkout_ids, git, refs
@@ -47,6 +47,7 @@ class RepositoryHistory:
         self._earlier = earlier
         self._publish = publish
         self._lock = threading.RLock()
+        self._stash_lock = threading.Lock()
         self._checkouts: dict[str, WatchedCheckout] = {}
         self._trees: dict[str, str] = {}
         self._readers: dict[str, GitObjects] = {}
@@ -213,6 +214,7 @@ class RepositoryHistory:
 
     def follow_stash(self) -> None:
         """Work that was only in a stash entry is lost when that entry is dropped."""
+        self._keep_unrecorded_stashes()
         holding = self.store.stashes_with_work()
         for one in self.checkouts():
             tree = one.recorder.tree
@@ -228,6 +230,20 @@ class RepositoryHistory:
                     one.sync()
                     losses.follow_dropped_stashes(one.recorder, dropped, self._running_cause())
                 one.wake()
+
+    def _keep_unrecorded_stashes(self) -> None:
+        with self._stash_lock:
+            entries = refs.stash(self.common_dir)
+            if dropped := dropped_stashes.newly_dropped(self.store, entries):
+                tops = [one for one in self.discover() if one.root in self.worktree_roots()]
+                for one in tops:
+                    with suppress(CheckoutError):
+                        one.sync()
+                for entry in dropped if tops else ():
+                    with tops[0].locked(), suppress(git.GitFailed):  # Git may have pruned a part of it
+                        dropped_stashes.keep([one.recorder for one in tops], entry, self._running_cause())
+                    tops[0].wake()
+            dropped_stashes.remember(self.store, entries)
 
     def _running_cause(self) -> Cause:
         """Who is behind a change of Git's state that is noticed now."""

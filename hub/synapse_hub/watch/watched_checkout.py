@@ -238,7 +238,7 @@ class WatchedCheckout:
         for change in changes:
             namer = self.named.get(change.path)
             if namer and (change.entry.clean or not change.entry.writer.may_be(namer)):
-                del self.named[change.path]  # what somebody else has written since was not meant
+                self.named.pop(change.path, None)  # what somebody else has written since was not meant
             unpublished = self.edits.pop(change.path, None)
             if unpublished and _takes_back(change, unpublished):
                 continue

@@ -12,7 +12,7 @@ from itertools import groupby, islice
 from typing import NamedTuple
 
 from synapse_git.history.attribution import words
-from synapse_git.history.attribution.writing_steps import Kind, Reach, WritingStep, is_within
+from synapse_git.history.attribution.writing_steps import Kind, Reach, WritingStep
 from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.line_matching import Hunk
 
@@ -96,12 +96,14 @@ class Piece(NamedTuple):
     finding: Finding
 
 
-def standing_of(step: WritingStep, path: str, root: str, *, tracked: bool, destructive: bool) -> Evidence:
+def standing_of(
+    step: WritingStep, path: str, root: str, *, tracked: bool, is_near: bool, destructive: bool
+) -> Evidence:
     """The evidence against ``step`` for a change of the absolute ``path`` in the worktree at ``root``.
 
-    ``destructive``: the change takes work away, which a step may also do outside of its scope.
+    ``is_near``: that worktree is in the step's scope. ``destructive``: the change takes work away, which a step may
+    also do outside of its scope.
     """
-    is_near = is_within(step.scope, root)
     if step.reach is Reach.UNTRACKED:
         return Evidence.TEST_OUTPUT if is_near and not tracked else Evidence.NONE
     if step.has_target(path, "" if is_near or destructive else root):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import os
 from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import Literal, NamedTuple
@@ -12,7 +13,7 @@ from msgspec.structs import replace
 from synapse_git.base import repo_paths
 from synapse_git.history.attribution import evidence
 from synapse_git.history.attribution.evidence import Earlier, Evidence, Finding, Suspect
-from synapse_git.history.attribution.writing_steps import Kind, Reach, Scope, WritingStep, is_within
+from synapse_git.history.attribution.writing_steps import Kind, Reach, Scope, WritingStep
 from synapse_git.history.lines.writers import PERSON, Cause, Writer
 
 # The reason of a call of an edit tool.
@@ -23,6 +24,22 @@ CLOCK_STEP_S = 0.02
 JOB_WINDOW_S = 10.0
 # And for this long before its end is noticed, which takes up to two seconds.
 _JOB_END_S = 3.0
+
+
+class Worktree(NamedTuple):
+    """``root``: its top directory. ``made_at``: when Git made it, 0 for the main one."""
+
+    root: str = ""
+    made_at: float = 0.0
+
+    def is_in(self, scope: Scope | None, began: float = math.inf) -> bool:
+        """``began``: when the call began. One whose operands are not known may have made the worktree since.
+
+        Records of earlier releases have no scope, and count everywhere.
+        """
+        if scope is None or os.fsencode(self.root) in scope.roots:
+            return True
+        return scope.may_stray and self.made_at >= began - CLOCK_STEP_S
 
 
 class Call(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -68,7 +85,7 @@ class Job(NamedTuple):
             return True
         if self.call.writes == "nothing" or (self.call.writes == "untracked" and changed.tracked):
             return False
-        if not is_within(self.call.scope, changed.root) and not (changed.destructive and self.call.may_stray):
+        if not changed.worktree.is_in(self.call.scope) and not (changed.destructive and self.call.may_stray):
             return False
         as_it_ends = bool(self.ended) and at > self.ended - _JOB_END_S
         return as_it_ends or any(start - CLOCK_STEP_S <= at <= start + JOB_WINDOW_S for start in self.windows)
@@ -77,8 +94,8 @@ class Job(NamedTuple):
 class Changed(NamedTuple):
     """A file that changed at ``at`` by its own stamp, and is seen at ``now``. ``synced``: the last sync point.
 
-    ``clean``: it is as HEAD has it now. ``root``: the top directory of its worktree, for a submodule that of the
-    superproject. ``destructive``: the change takes work away, and is no ordinary edit.
+    ``clean``: it is as HEAD has it now. ``worktree``: for a submodule, that of its superproject.
+    ``destructive``: the change takes work away, and is no ordinary edit.
     """
 
     path: str
@@ -88,7 +105,7 @@ class Changed(NamedTuple):
     synced: float
     ignored: bool = False
     clean: bool = False
-    root: str = ""
+    worktree: Worktree = Worktree()
     destructive: bool = False
 
 
@@ -109,7 +126,7 @@ class Inquiry:
             Suspect(call.agent, call.id, number, step, standing, earlier(call, number))
             for call in self._calls.values()
             for number, step in enumerate(_steps(call, changed.path))
-            if (standing := _standing(step, changed))
+            if (standing := _standing(step, call, changed))
         ]
 
     @property
@@ -183,9 +200,15 @@ def settled(writer: Writer, call: Call, still_open: Collection[Call]) -> Writer:
     return replace(writer, agents=agents, seen=writer.seen if undecided.intersection(agents) else 0.0)
 
 
-def _standing(step: WritingStep, changed: Changed) -> Evidence:
+def _standing(step: WritingStep, call: Call, changed: Changed) -> Evidence:
+    worktree = changed.worktree
     return evidence.standing_of(
-        step, changed.path, changed.root, tracked=changed.tracked, destructive=changed.destructive
+        step,
+        changed.path,
+        worktree.root,
+        tracked=changed.tracked,
+        is_near=worktree.is_in(step.scope, call.began),
+        destructive=changed.destructive,
     )
 
 

@@ -45,11 +45,6 @@ class Scope(msgspec.Struct, frozen=True, omit_defaults=True):
     may_stray: bool = False
 
 
-def is_within(scope: Scope | None, root: str) -> bool:
-    """Does ``scope`` include the worktree at ``root``? Records of earlier releases have none, and include all."""
-    return scope is None or os.fsencode(root) in scope.roots
-
-
 class WritingStep(msgspec.Struct, frozen=True, omit_defaults=True):
     """``text``: see `words.hashed`. ``targets``: the absolute paths that it is known to write.
 

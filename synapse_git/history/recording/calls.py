@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import threading
 import time
 from collections import deque
@@ -12,12 +13,11 @@ from typing import NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from synapse_git.base import processes
+from synapse_git.base import files, processes
 from synapse_git.history.attribution import file_writers
 from synapse_git.history.attribution.evidence import Finding
-from synapse_git.history.attribution.file_writers import Call, Changed, Inquiry, Job
+from synapse_git.history.attribution.file_writers import Call, Changed, Inquiry, Job, Worktree
 from synapse_git.history.attribution.step_writes import StepWrites
-from synapse_git.history.attribution.writing_steps import is_within
 from synapse_git.history.lines.writers import Cause, Share
 from synapse_git.history.recording import pending_recoveries, relabel
 from synapse_git.history.recording.destruction import is_destructive
@@ -71,11 +71,14 @@ class Calls:
         ``synced_at``: the last sync point of its checkout.
         """
         calls, jobs = self.open(), [running.job for running in self._jobs]
-        has_distant_calls = any(not is_within(call.scope, root) for call in (*calls, *(job.call for job in jobs)))
+        worktree = Worktree(root, files.written_at(f"{root}/.git") if os.path.isfile(f"{root}/.git") else 0.0)
+        has_distant_calls = any(not worktree.is_in(call.scope) for call in (*calls, *(job.call for job in jobs)))
         # Only calls of other worktrees need this, and it reads the file's last copy.
         destructive = has_distant_calls and is_destructive(reading, self._store.blobs)
         tracked, at = reading.base is not None, reading.changed_at
-        changed = Changed(full, tracked, at, time.time(), synced_at, reading.ignored, reading.clean, root, destructive)
+        changed = Changed(
+            full, tracked, at, time.time(), synced_at, reading.ignored, reading.clean, worktree, destructive
+        )
         inquiry = Inquiry(changed, calls, jobs, partial(self._writes.earlier, changed))
         restores = pending_recoveries.is_announced(self._store, full, reading)
 

@@ -6,8 +6,10 @@ import stat
 from collections import Counter
 from dataclasses import dataclass, field
 
+from msgspec.structs import replace
+
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
-from synapse_git.history.lines import line_owners
+from synapse_git.history.lines import conflict_markers, line_owners
 from synapse_git.history.lines.line_matching import fingerprint
 from synapse_git.history.lines.line_owners import Undone
 from synapse_git.history.lines.writers import NOBODY, PERSON, Cause
@@ -103,7 +105,15 @@ def _step(one: Reading, owned: Owned, old: Content, new: Content, cause: Cause, 
     is_foreign = any(not owner.overlaps(cause.writer) for hunk in step.undone for owner in hunk.owners)
     if is_foreign and one.old and new.texts and (moved := renames.committed_lines(one.path, one.old)):
         step = file_owners.next_write(owned, old, new, cause.writer, exact=cause.exact, committed=moved)
-    return step._replace(undone=[]) if old.mode == GITLINK else step
+    return step._replace(undone=[] if old.mode == GITLINK else _without_markers(step.undone, old))
+
+
+def _without_markers(undone: list[Undone], old: Content) -> list[Undone]:
+    """Whoever resolves a conflict takes nobody's work away by removing its markers."""
+    markers = conflict_markers.scaffolding(old.texts) if undone and old.texts else set()
+    if not markers:
+        return undone
+    return [replace(hunk, added=tuple(text for text in hunk.added if text not in markers)) for hunk in undone]
 
 
 def _replaced_settings(one: Reading, owned: Owned, new: Content, cause: Cause, reader: Reader | None) -> list[Undone]:

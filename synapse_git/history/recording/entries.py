@@ -9,7 +9,8 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from synapse_git.history.lines.line_matching import is_significant, unwrapped
-from synapse_git.history.lines.line_owners import Undone
+from synapse_git.history.lines.line_owners import FRESH, Undone
+from synapse_git.history.lines.writers import PERSON
 from synapse_git.history.recording.drafts import Draft
 from synapse_git.history.recording.git_objects import GITLINK
 from synapse_git.history.recording.other_files import OtherFiles
@@ -69,6 +70,8 @@ class Entries:
                 entry = replace(entry, removal=bool(before.blob))
             if draft.undone:
                 entry = self._with_losses(replace(entry, base=old.base), draft, old, put_back=known)
+            elif _edits_persons_lines_away(draft):
+                entry = replace(entry, removal=True, deliberate=True, base=old.base)
         return Change(one.path, one.changed_at, entry, known)
 
     def _with_losses(self, entry: Entry, draft: Draft, old: FileState, *, put_back: bool) -> Entry:
@@ -112,6 +115,13 @@ def is_worth_keeping(draft: Draft, entry: Entry) -> bool:
 def _without_placeholder(copy: Copy) -> Copy:
     """The blob of a nested repository only stands for it, and must never be written back."""
     return replace(copy, blob="") if copy.mode == GITLINK else copy
+
+
+def _edits_persons_lines_away(draft: Draft) -> bool:
+    if not draft.cause.exact or draft.cause.restores:
+        return False
+    lines = draft.owned.lines or ()
+    return any(line.removed_by == FRESH and PERSON in line.added_by and is_significant(line.text) for line in lines)
 
 
 def _matters(hunks: list[Undone]) -> bool:

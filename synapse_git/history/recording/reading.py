@@ -176,8 +176,8 @@ class Reader:
         scanned = ignored is not None
         doubtful = [one for one in above if self._selection.looks_rebuildable(self._tree.root, one)]
         # A scan lists the files of a rebuildable directory too, if Git tracks one of them.
-        matching = {*(ignored or ()), *self._tree.ignored(doubtful if scanned else [*new, *doubtful])}
-        rebuildable = {directory for directory in doubtful if directory in matching}
+        rebuildable = self._tree.ignored_directories(doubtful)
+        matching = {*rebuildable, *(self._tree.ignored(new) if ignored is None else ignored)}
         forced = self._tree.added() if matching else frozenset()
         for one in found:
             is_tracked = bool(one.base) or one.path in forced

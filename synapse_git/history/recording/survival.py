@@ -79,7 +79,7 @@ class Survival:
             if there[whole]:
                 return commit.id, Divided(list(hunks), [])
             base = self.base_of_stash(commit.id, path)
-            divided = divide(hunks, _fingerprints(there - base), _fingerprints(base - there))
+            divided = divide(hunks, fingerprints(there - base), fingerprints(base - there))
             if divided.found:
                 return commit.id, divided
         return "", Divided([], list(hunks))
@@ -109,8 +109,8 @@ class Survival:
             if there is not None and there[whole]:
                 return []
             if there is not None:
-                removed = _fingerprints(base - there) if recent else Counter()
-                rest = divide(rest, _fingerprints(there - base), removed).missing
+                removed = fingerprints(base - there) if recent else Counter()
+                rest = divide(rest, fingerprints(there - base), removed).missing
             elif recent and entry != self._tree.objects.entry(self._old_head, path):  # too large to compare
                 return []
             if not any(hunk.size for hunk in rest):
@@ -152,6 +152,6 @@ class Survival:
         return commit
 
 
-def _fingerprints(parts: Counter[bytes]) -> Counter[bytes]:
+def fingerprints(parts: Counter[bytes]) -> Counter[bytes]:
     """Taken after the comparison, so that a change of indentation counts as one."""
     return Counter(map(line_matching.fingerprint, parts.elements()))

@@ -96,6 +96,11 @@ class WorkingTree:
                 directories.append(path[:-1])
             else:
                 ignored.add(path)
+        # Git lists the content of a directory that ignores itself, and not the directory.
+        rule_files = (path.rpartition("/")[0] for path in ignored if path.endswith("/.gitignore"))
+        rebuildable = {one for one in rule_files if self.selection().looks_rebuildable(self.root, one)}
+        rebuildable = set(filter(self._ignores_all, rebuildable))
+        directories = [one for one in directories if rebuildable.isdisjoint(repo_paths.upwards(one))]
         return differing, ignored | set(self._ignored_beneath(directories))
 
     def differing(self, paths: Collection[str]) -> set[str]:
@@ -131,6 +136,17 @@ class WorkingTree:
             arguments = ["-C", self.root, "check-ignore", "--no-index", "--stdin", "-z"]
             output = git.Question(arguments, git.scrubbed(os.environ), stdin=listed).result(ok=(0, 1))
         return {repo_paths.from_bytes(path[2:]) for path in output.split(b"\0")[:-1]}
+
+    def ignored_directories(self, directories: Collection[str]) -> set[str]:
+        """Those that Git ignores, or that ignore all of their own content, as uv's ``.venv`` does."""
+        return self.ignored(directories).union(filter(self._ignores_all, directories))
+
+    def _ignores_all(self, directory: str) -> bool:
+        try:
+            rules = files.read(f"{self.full(directory)}/.gitignore", _MAX_ATTRIBUTES_BYTES).splitlines()
+        except OSError:
+            return False
+        return b"*" in rules and not any(rule.startswith(b"!") for rule in rules)
 
     def is_left_out(self, path: str) -> bool:
         """Does a sparse checkout leave out this tracked file? Then it is missing, but not deleted."""
@@ -178,7 +194,7 @@ class WorkingTree:
         rebuilt: list[str] = []
         while waiting or doubtful:
             if not waiting:
-                ignored = self.ignored(doubtful)
+                ignored = self.ignored_directories(doubtful)
                 tracked = [one for one in ignored if self.objects.directory(head, one) or one in self.added()]
                 rebuilt += tracked
                 if skipped is not None:

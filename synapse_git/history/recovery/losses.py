@@ -15,7 +15,7 @@ from synapse_git.history.recording.git_objects import GITLINK
 from synapse_git.history.recording.other_files import OtherFiles
 from synapse_git.history.recording.recorder import Recorder
 from synapse_git.history.recording.survival import Survival
-from synapse_git.history.storage.records import Copy
+from synapse_git.history.storage.records import STASH_DROP, Copy
 from synapse_git.history.storage.store import Store, Stored
 from synapse_git.repo import git
 
@@ -132,7 +132,7 @@ def follow_dropped_stashes(recorder: Recorder, dropped: Collection[str], cause: 
         lost = others.not_copied(one.path, lost)
         entry = replace(one.entry, stash=stash, stashed=tuple(stashed), lost=(*one.entry.lost, *lost))
         if lost:
-            entry = replace(entry, at=time.time(), writer=cause.writer, call=cause.call, reason="git stash drop")
+            entry = replace(entry, at=time.time(), writer=cause.writer, call=cause.call, reason=STASH_DROP)
         store.put_entry(one.worktree, one.path, replace(entry, removal=bool(stash or entry.lost)), replaces=one.id)
 
 

@@ -11,6 +11,9 @@ from synapse_git.history.lines.line_owners import Undone
 from synapse_git.history.lines.writers import NOBODY, PERSON, Writer, Writers
 from synapse_git.history.storage.file_owners import Ownership
 
+# The reason of an entry for work that was lost from the stash. Whoever dropped it has not changed the file.
+STASH_DROP = "git stash drop"
+
 
 class Copy(msgspec.Struct, frozen=True, omit_defaults=True):
     """A file at one time. ``mode``: as `stat` has it, 0 if there was no file. ``at``: since when, in Unix seconds.
@@ -73,6 +76,7 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
     ``at_head``: HEAD's version at the time, as `FileState.base`; None in entries of 0.3.0.
     ``late``: it only adds the copy of an earlier change, so ``before`` says nothing.
     ``ownership``: for a loss, whose each line of ``before`` was. ``restored``: it brought a lost version back.
+    ``deliberate``: the removal is that of the person's lines, by an edit that quoted them. It is kept, but not listed.
     """
 
     at: float
@@ -97,6 +101,7 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
     late: bool = False
     ownership: Ownership | None = None
     restored: bool = False
+    deliberate: bool = False
 
     @property
     def is_disposable(self) -> bool:

@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from synapse_git.history.attribution.file_writers import Call, Changed, Inquiry
+from synapse_git.history.attribution.file_writers import Call, Changed, Inquiry, Worktree
 from synapse_git.history.attribution.step_writes import StepWrites
 from synapse_git.history.lines import line_matching
 from synapse_hub.guard.calls.call_scopes import Surroundings
@@ -36,7 +36,9 @@ class Scene:
 
     def save(self, text, *, later_s=0.0):
         """Returns the lines that this adds, by writer: a letter, several for an uncertain one, or '' for the person."""
-        changed = Changed(self.path, True, time.time() + later_s, time.time() + later_s, 0.0, root=self.root)
+        changed = Changed(
+            self.path, True, time.time() + later_s, time.time() + later_s, 0.0, worktree=Worktree(self.root)
+        )
         inquiry = Inquiry(changed, self.calls, [], lambda call, number: self.writes.earlier(changed, call, number))
         old, added = line_matching.split(self.text.encode()), {}
         for finding, texts in inquiry.shares(old, line_matching.split(text.encode())):
@@ -160,7 +162,7 @@ def test_a_script_that_also_starts_programs_is_not_over_when_its_text_has_arrive
 def test_the_blank_lines_before_an_appended_function_are_its_writers(scene):
     first, second = "\n\ndef start(server):\n    server.listen(80)\n", "\n\ndef stop(client):\n    client.close(1)\n"
     both = scene(appending(first), appending(second))
-    changed = Changed(both.path, True, time.time(), time.time(), 0.0, root=both.root)
+    changed = Changed(both.path, True, time.time(), time.time(), 0.0, worktree=Worktree(both.root))
     inquiry = Inquiry(changed, both.calls, [], lambda call, number: both.writes.earlier(changed, call, number))
     old, new = (line_matching.split(text.encode()) for text in (BEFORE, BEFORE + first + second))
     assert b"".join(inquiry.shares(old, new)[0][1]).decode() == BEFORE + first

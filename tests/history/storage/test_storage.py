@@ -174,7 +174,7 @@ def test_uninstall_says_how_to_erase_the_history_and_the_hub_begins_anew(box, re
     box.done("sh", "-c", told.partition("To erase it: ")[2].splitlines()[0])
     assert os.listdir(location.top(box.env)) == []
     box.done("synapse-git", "install")
-    claude.write("notes", "second\n")
+    claude.write("notes", "second\n", yes=True)
     assert copies(box.env, repo) == {"notes": b"second\n"}
 
 

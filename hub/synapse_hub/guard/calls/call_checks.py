@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
+from dataclasses import replace
 from typing import NamedTuple
 
 from synapse_git.base.errors import CheckoutError
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.calls import staging_notes
+from synapse_hub.guard.calls import staging_notes, whole_writes
 from synapse_hub.guard.calls.foreseen_commits import ForeseenCommits
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent import Intent
@@ -17,13 +18,13 @@ from synapse_hub.guard.claims import holders
 from synapse_hub.guard.claims.after_commit import AfterCommit
 from synapse_hub.guard.claims.checks import is_decided
 from synapse_hub.guard.objection import Objection
-from synapse_hub.guard.rules import advice, file_lookups, git_dir_lookups, lookup, ref_lookups, resolve
+from synapse_hub.guard.rules import advice, file_lookups, git_dir_lookups, lookup, resolve, stash_lookups
 from synapse_hub.guard.rules.decision import Allow, Ask, Deny, Verdict, decide
 from synapse_hub.guard.rules.enforcement import enforce
 from synapse_hub.guard.rules.facts import Claimed, Finding, Loss
 from synapse_hub.guard.rules.scene import Guard, Scene
 from synapse_hub.guard.sessions.approvals import Approval
-from synapse_hub.guard.shell.effects import TakesStash, Unknown
+from synapse_hub.guard.shell.effects import TakesStash, Unknown, Writes
 
 
 class Reach(NamedTuple):
@@ -48,7 +49,7 @@ class CallChecks:
         """
         event = run.event
         scene = Scene(self._guard, run.author, run.home, run.checkouts, event.directory, synced_at)
-        findings = self._edit_findings(scene, intent)
+        findings = self._edit_findings(scene, intent, event.arguments if synced_at else None)
         git_steps = []
         for step in resolve.settled(intent.steps):
             is_known = any(not isinstance(effect, Unknown) for effect in step.effects)
@@ -67,8 +68,8 @@ class CallChecks:
         places = dict.fromkeys(here for here, _ in (*git_steps, *scene.touched.values()))
         return Reach([*places], _unstashed(git_steps))
 
-    def _edit_findings(self, scene: Scene, intent: Intent) -> list[Finding]:
-        """What stands against the files that a tool or a patch names."""
+    def _edit_findings(self, scene: Scene, intent: Intent, arguments: object) -> list[Finding]:
+        """What stands against the files that a tool or a patch names. ``arguments``: None without a history."""
         if not intent.edits:
             return []
         facts = [*git_dir_lookups.changed(scene, intent.edits, removes=False)]
@@ -76,6 +77,8 @@ class CallChecks:
             if here is not scene.home:
                 self._after_commit.look(here)
             facts += file_lookups.place(scene, here, intent.edits[0])
+            if arguments is not None:
+                facts += whole_writes.losses(scene, here, intent, arguments)
             if not intent.is_edit:  # a plain edit meets the claims when it takes its own
                 scene.touch(here, paths, spelled=True)
         return [Finding("this edit", fact) for fact in facts]
@@ -91,7 +94,7 @@ class CallChecks:
         hookless: bool,
     ) -> None:
         """The person is asked last, so only about a call that nothing else stops."""
-        verdict = self._with_claims(scene, intent, findings)
+        verdict = _with_doubts(self._with_claims(scene, intent, findings), scene.doubted)
         if isinstance(verdict, Deny):
             text = holders.with_states(verdict.text, scene.sessions)
             losses = [finding for finding in findings if isinstance(finding.fact, Loss)]
@@ -105,15 +108,16 @@ class CallChecks:
         """The verdict once claims count too. What is known here needs no answer of another hub."""
         local = decide(findings)
         claimed = []
+        # Whoever stashes, resets or removes does not wait for the files, so their holder has nothing to do.
+        is_edit = bool(intent.edits) or any(isinstance(one, Writes) for step in intent.steps for one in step.effects)
         for here, paths in scene.touched.values():
             if isinstance(local, Deny) and here.owned_elsewhere():
                 continue
             giving_way = () if isinstance(local, Deny) else self._giving_way(scene.agent, here, intent)
-            problem = self._guard.claims.judge_edit(
-                scene.agent, here, [path for path in paths if path not in giving_way]
-            )
+            asked = [path for path in paths if path not in giving_way]
+            problem = self._guard.claims.judge_edit(scene.agent, here, asked, tells_holder=is_edit)
             if isinstance(local, Allow):
-                self._guard.claims.enforce_edit(problem)
+                self._guard.claims.enforce_edit(problem, is_logged=is_edit)
             elif problem and (is_decided(problem) or isinstance(local, Ask)):
                 claimed.append(Finding("", Claimed(problem)))
         return decide([*findings, *claimed]) if claimed else local
@@ -128,7 +132,15 @@ class CallChecks:
             return set()
 
 
+def _with_doubts(verdict: Verdict, doubted: Collection[str]) -> Verdict:
+    """``doubted``: the commands that would have counted in the call's favour, had they been followed by ``&&``."""
+    if isinstance(verdict, Allow) or not doubted or "&&" in verdict.text:
+        return verdict
+    doubt = f"The line goes on even if {' or '.join(doubted)} fails. If the rest relies on it, join them with &&."
+    return replace(verdict, text=f"{verdict.text}\n{doubt}")
+
+
 def _unstashed(steps: GitSteps) -> list[str]:
     taken = ((here, effect) for here, step in steps for effect in step.effects if isinstance(effect, TakesStash))
     applied = [(here, effect.entry) for here, effect in taken if effect.verb in ("pop", "apply")]
-    return [f"{here.root}/{path}" for here, entry in applied for path in ref_lookups.stashed_files(here, entry)]
+    return [f"{here.root}/{path}" for here, entry in applied for path in stash_lookups.stashed_files(here, entry)]

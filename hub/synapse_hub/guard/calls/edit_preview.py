@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-from synapse_git.history.lines import line_matching, line_owners, line_refactorings
+from synapse_git.history.lines import conflict_markers, line_matching, line_owners, line_refactorings
 from synapse_git.history.lines.line_matching import fingerprint, is_significant
 from synapse_git.history.lines.line_owners import FRESH, Line
 from synapse_git.history.lines.writers import Writer, Writers
@@ -48,13 +48,7 @@ class Touched(NamedTuple):
 
 def steps(arguments: object, is_this_file: Callable[[str], bool]) -> list[Step] | None:
     """What a tool with these arguments does to one file; None if they do not tell."""
-    if isinstance(arguments, str) and arguments.startswith("{"):
-        with suppress(Malformed):
-            arguments = decode(arguments.encode("utf-8", "replace"))
-    if isinstance(arguments, str):
-        arguments = {"patch": arguments}
-    if not isinstance(arguments, Mapping):
-        return None
+    arguments = _as_mapping(arguments)
     if (patch := _text(arguments, _PATCHES)) and PATCH in patch:
         return _patch_steps(patch, is_this_file)
     parts = arguments.get("edits") or arguments.get("replacements") or [arguments]
@@ -63,6 +57,23 @@ def steps(arguments: object, is_this_file: Callable[[str], bool]) -> list[Step] 
     own = [part for part in parts if (path := _text(part, ["filePath"])) is None or is_this_file(path)]
     found = [step for step in map(_step, own) if step is not None]
     return found if len(found) == len(own) else None
+
+
+def deletes(arguments: object, is_this_file: Callable[[str], bool]) -> bool:
+    """Is it a patch that deletes the file?"""
+    patch = _text(_as_mapping(arguments), _PATCHES) or ""
+    sections = _PATCH_SECTION.findall(patch.replace("\r\n", "\n")) if PATCH in patch else []
+    return any(verb == "Delete" and is_this_file(path.strip()) for verb, path in sections)
+
+
+def _as_mapping(arguments: object) -> Mapping[str, Any]:
+    """Some agent programs send the arguments as JSON text, or a patch by itself."""
+    if isinstance(arguments, str) and arguments.startswith("{"):
+        with suppress(Malformed):
+            arguments = decode(arguments.encode("utf-8", "replace"))
+    if isinstance(arguments, str):
+        return {"patch": arguments}
+    return arguments if isinstance(arguments, Mapping) else {}
 
 
 def result(lines: Sequence[Line], edit: Sequence[Step]) -> bytes:
@@ -83,6 +94,8 @@ def touched(lines: Sequence[Line], writer: Writer, content: bytes) -> list[Touch
         found += [Touched(hunk.owners, texts[text], removed=True) for text in hunk.removed]
     if not found:
         return []
+    scaffolding = conflict_markers.scaffolding(line_owners.current(lines))
+    found = [line for line in found if fingerprint(line.text) not in scaffolding]
     new = line_matching.split(content)
     replaced = _replaced(line_owners.current(lines), new)
     free = replaced.intersection(map(fingerprint, line_refactorings.free_to_replace(lines, new)))

@@ -35,7 +35,7 @@ from synapse_hub.guard.objection import Objection
 from synapse_hub.guard.rules.scene import Guard
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.shell.command import Command
-from synapse_hub.guard.work.named_paths import resolved
+from synapse_hub.guard.work import named_paths
 
 # How long a write waits for its turn before it is denied.
 _WAIT_S = 4.0
@@ -219,8 +219,7 @@ def _still_holds(call: Call) -> bool:
 
 
 def _is_file(directory: str, typed: str, file: SharedFile) -> bool:
-    full = os.path.normpath(os.path.join(directory, os.path.expanduser(typed)))
-    return file.here.fold(file.full) in map(file.here.fold, resolved([full]))
+    return named_paths.is_same(file.here, os.path.join(directory, os.path.expanduser(typed)), file.full)
 
 
 def _quoted(lines: Sequence[Touched]) -> str:

@@ -144,10 +144,13 @@ class ClaimChecks:
                     remarks.append(f"{owner} was still working on {texts.few(shown, 1)}")
         return ClaimsVerdict({}, remarks)
 
-    def judge_edit(self, agent: str, here: Checkout, paths: Sequence[str], *, claims: bool = False) -> Problem:
-        """What keeps ``agent`` from changing these paths, as claims spell them. A refusal is logged.
+    def judge_edit(
+        self, agent: str, here: Checkout, paths: Sequence[str], *, claims: bool = False, tells_holder: bool = True
+    ) -> Problem:
+        """What keeps ``agent`` from changing these paths, as claims spell them.
 
-        ``claims``: if nothing does, the free ones are claimed for it.
+        ``claims``: if nothing does, the free ones are claimed for it. ``tells_holder``: a refusal is logged as that of
+        an edit, and the holder hears of it.
         """
         if not paths:
             return {}
@@ -160,7 +163,9 @@ class ClaimChecks:
         self._presence.register(agent, here, tree, namespace)
         self._wait_for_news(namespace)
         question = Question(agent, namespace, tree, Action.EDIT.value, unclaimed)
-        trial = Trial(self._services, question, principal=of_user(os.geteuid()), claims=claims)
+        trial = Trial(
+            self._services, question, principal=of_user(os.geteuid()), claims=claims, is_quiet=not tells_holder
+        )
         trial.judge(paths)
         judgement = self._loop.wait(trial.finish(announces=claims))
         if judgement.verdict == "refuse":
@@ -169,7 +174,7 @@ class ClaimChecks:
             checkout_ids.confirm(self._state_env, here.outer.common_dir, self._services.hub.hub_id)
         return {}
 
-    def enforce_edit(self, problem: Problem) -> None:
+    def enforce_edit(self, problem: Problem, *, is_logged: bool = True) -> None:
         """Raises: Objection, if there is a problem. Refused, if the call could not be checked because of it."""
         if not problem:
             return
@@ -180,7 +185,7 @@ class ClaimChecks:
             holder = str(conflicts[0]["owner"])
             advice = holders.advice(self._state_env, holder, wait_for="PATH")
             text = f"{holders.as_holder(text, self._state_env, holder)}\n{advice}"
-        raise Objection(text, is_logged=True)
+        raise Objection(text, is_logged=is_logged)
 
     def _wait_for_news(self, namespace: str) -> None:
         if _is_shared(namespace):

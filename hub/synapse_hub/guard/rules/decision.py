@@ -196,6 +196,10 @@ def _against_committing(file: StagedFile, *, persons_index: bool) -> Owner | Non
 
 def _stash(command: str, stash: Stash) -> Verdict:
     others = [owner for owner in stash.owners if owner.kind in ("agent", "person")]
+    if stash.by_mistake and stash.push_may_fail:
+        why = f"If git stash fails, {command} takes what {_names(others) or 'the user'} has put aside."
+        way = "Go on only if it succeeds:  git stash push … && { COMMAND; git stash pop; }"
+        return Deny(_lines(why, way)) if others else Allow()
     if stash.by_mistake:
         why = "git stash has nothing to put aside now, so this would bring back older work. Leave both out."
         return Deny(_lines(why, "To see what is there:  git stash list")) if others else Allow()

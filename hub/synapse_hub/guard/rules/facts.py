@@ -86,6 +86,7 @@ class Loss:
     """``effect`` takes the uncommitted changes out of ``files``. ``by_name``: the command names each of them.
 
     ``uncopied``: the history cannot keep their content. ``conflicted``: where an operation has stopped.
+    ``by_tool``: it is no command, but a tool that writes or deletes a whole file.
     """
 
     effect: Writes | Removes | Discards | Cleans | GivesUp
@@ -94,6 +95,7 @@ class Loss:
     by_name: bool = False
     uncopied: bool = False
     conflicted: frozenset[str] = frozenset()
+    by_tool: bool = False
 
 
 @dataclass(frozen=True)
@@ -185,13 +187,15 @@ class Operation:
 class Stash:
     """``owners``: of the entries that are taken. ``own``: the agent's newest entry, if it has one.
 
-    ``by_mistake``: the stash before it on the same line finds nothing to put aside.
+    ``by_mistake``: it is meant for the entry of a push on the same line. That finds nothing to put aside, or, with
+    ``push_may_fail``, the line goes on even if it fails.
     """
 
     effect: TakesStash
     owners: frozenset[Owner]
     own: str = ""
     by_mistake: bool = False
+    push_may_fail: bool = False
 
 
 @dataclass(frozen=True)

@@ -63,7 +63,7 @@ def written(scene: Scene, effect: Writes) -> Iterator[Fact]:
         if not effect.in_place and os.path.isfile(effect.path):
             states = scene.work.states(here, files_in(scene.work.histories.of(here), here, [effect.path]))
             uncopied = any(state.pending for state in states.values())
-            files = _files(scene, here, states)
+            files = at_stake(scene, here, states)
             files = tuple(replacements.narrowed(scene, here, effect, file, states[file.path]) for file in files)
             yield Loss(effect, scene.place(here), files, by_name=True, uncopied=uncopied)
 
@@ -84,12 +84,12 @@ def removed(scene: Scene, effect: Removes) -> Iterator[Fact]:
             recorder.tree.objects.directory(recorder.head, path) for path in paths if f"{root}/{path}" in folders
         )
         by_name = effect.by_name and not (states and any(tracked))
-        yield Loss(effect, scene.place(here), _files(scene, here, _existing(states)), by_name)
+        yield Loss(effect, scene.place(here), at_stake(scene, here, _existing(states)), by_name)
     for here in nested:
         states = _existing({**scene.unfinished(here), **scene.ignored(here)})
         states = _without_outward_links(scene, here, states)
         scene.touch(here, [path for path in states if path in scene.unfinished(here)])
-        yield Loss(effect, scene.place(here), _files(scene, here, states))
+        yield Loss(effect, scene.place(here), at_stake(scene, here, states))
         if here.outer is here:
             yield from git_dir_lookups.operation(scene, here)
             if not effect.moved_to:
@@ -110,7 +110,7 @@ def discarded(scene: Scene, here: Checkout, directory: str, effect: Discards) ->
         return
     states = doomed(scene, here, directory, effect)
     scene.touch(here, [path for path, state in states.items() if not (state and state.ignored)])
-    files = _really_reset(here, _files(scene, here, states), effect)
+    files = _really_reset(here, at_stake(scene, here, states), effect)
     by_name = effect.spelled_out and pathspecs.name_files(directory, effect.pathspecs)
     yield Loss(effect, scene.place(here), files, by_name)
     if effect.files == "all" and here.outer is here:
@@ -142,7 +142,7 @@ def given_up(scene: Scene, here: Checkout, effect: GivesUp) -> Iterator[Fact]:
         staged = {*_staged(here), *_staged_on_the_line(scene, here), *conflicted}
         states = {path: state for path, state in states.items() if path in staged}
     scene.touch(here, [*states])
-    yield Loss(effect, scene.place(here), _files(scene, here, states), conflicted=conflicted)
+    yield Loss(effect, scene.place(here), at_stake(scene, here, states), conflicted=conflicted)
 
 
 def cleaned(scene: Scene, here: Checkout, directory: str, effect: Cleans) -> Iterator[Fact]:
@@ -158,14 +158,14 @@ def cleaned(scene: Scene, here: Checkout, directory: str, effect: Cleans) -> Ite
     states = {path: one for path, one in scene.work.states(here, paths, beneath=True).items() if path not in staged}
     scene.touch(here, [path for path, state in states.items() if not state.ignored] or paths)
     by_name = effect.spelled_out and bool(typed) and pathspecs.name_files(directory, typed)
-    yield Loss(effect, scene.place(here), _files(scene, here, states), by_name)
+    yield Loss(effect, scene.place(here), at_stake(scene, here, states), by_name)
     yield from git_dir_lookups.agent_hooks(here, full)
     if nested := [there.root for there in _checkouts_in(scene, [path for path in full if os.path.isdir(path)])]:
         yield from removed(scene, Removes(tuple(nested)))
 
 
-def _files(scene: Scene, here: Checkout, states: States) -> tuple[File, ...]:
-    """Ignored files that a program wrote, by their name or because a command made them, are nobody's work."""
+def at_stake(scene: Scene, here: Checkout, states: States) -> tuple[File, ...]:
+    """The files with their owners. Ignored files that a program wrote, by their name or their writer, have none."""
     files = []
     for path, state in sorted(states.items()):
         writers = state.ownership.owners if state else scene.work.owners(here, [path])[path]

@@ -15,6 +15,7 @@ from synapse_hub.guard.rules import (
     other_repositories,
     ref_lookups,
     resolve,
+    stash_lookups,
     unbranched_commits,
 )
 from synapse_hub.guard.rules.facts import Fact, Finding, Privileged, Setting
@@ -100,7 +101,7 @@ def _in_checkout(scene: Scene, here: Checkout, directory: str, effect: Effect) -
         case ForcePushes():
             yield from ref_lookups.pushed(scene, here, effect)
         case TakesStash():
-            yield from ref_lookups.stash_taken(scene, here, effect)
+            yield from stash_lookups.taken(scene, here, effect)
         case Configures():
             yield from _configured(scene, here, effect)
 

@@ -22,12 +22,10 @@ from synapse_hub.guard.rules.facts import (
     HeadMove,
     Owner,
     Rewind,
-    Stash,
 )
 from synapse_hub.guard.rules.resolve import setting
 from synapse_hub.guard.rules.scene import Scene, listed_paths
 from synapse_hub.guard.shell.effects import (
-    UNKNOWN_PATHSPEC,
     UNKNOWN_REVISION,
     Commits,
     Discards,
@@ -38,9 +36,6 @@ from synapse_hub.guard.shell.effects import (
     MovesHead,
     Rewinds,
     Stages,
-    Step,
-    TakesStash,
-    Writes,
 )
 
 _MAX_COMMITS = 1000
@@ -124,12 +119,12 @@ def _foreseen_head(scene: Scene, here: Checkout) -> _Head | None:
     head: _Head | None = _Head("HEAD", refs.branch(here.git_dir))
     for step, effect in scene.earlier_effects(here):
         match effect:
-            case MovesHead("new branch"):
+            case MovesHead("new branch") if scene.has_succeeded(step):
                 head = None
             case MovesHead("switch", target) if git.commit_id(here.root, f"refs/heads/{target}"):
                 head = _Head(f"refs/heads/{target}", target)
             case Commits() if head and not any(isinstance(one, Rewinds) for one in step.effects):
-                head = head._replace(made=head.made + 1)
+                head = head._replace(made=head.made + scene.has_succeeded(step))
     return head
 
 
@@ -145,8 +140,9 @@ def branch_moved(scene: Scene, here: Checkout, effect: MovesBranch) -> Iterator[
                 return
             yield from rewound(scene, here, Rewinds(effect.to))
             yield HeadMove(MovesHead("switch"), scene.place(here), scene.at_work(here, _out_of_the_way(scene, here)))
-    if any(isinstance(one, Merges) and effect.branch in one.revisions for _, one in scene.earlier_effects(here)):
-        return
+    for step, one in scene.earlier_effects(here):
+        if isinstance(one, Merges) and effect.branch in one.revisions and scene.has_succeeded(step):
+            return
     yield from branch_left(scene, here, effect.branch, tip, to)
 
 
@@ -203,46 +199,6 @@ def _rewritten(here: Checkout, commits: Sequence[str], old: str, new: str) -> se
 def _files_of(here: Checkout, revisions: str) -> set[str]:
     options = ("--name-only", "-z", "--format=", "--no-renames", "--no-show-signature", f"--max-count={_MAX_COMMITS}")
     return set(listed_paths(here.root, "log", *options, revisions, "--")) - {""}
-
-
-def stash_taken(scene: Scene, here: Checkout, effect: TakesStash) -> Iterator[Fact]:
-    """The stash is one for all worktrees."""
-    stashing = [
-        (step, one) for step, one in scene.earlier_effects(here) if isinstance(one, Discards) and one.source == "stash"
-    ]
-    takes_newest = bool(stashing) and effect.entry == "stash@{0}" and effect.verb != "clear"
-    if takes_newest and _puts_aside(scene, here, *stashing[-1]):
-        return
-    entries = refs.stash(here.common_dir)
-    owners = {entry: scene.maker(here, "stash", entry) for entry in entries}
-    taken = entries if effect.verb == "clear" else [one for one in [git.commit_id(here.root, effect.entry)] if one]
-    own = next((f"stash@{{{at}}}" for at, entry in enumerate(entries) if owners[entry] == OWN), "")
-    yield Stash(effect, frozenset(owners[entry] for entry in taken if entry in owners), own, by_mistake=takes_newest)
-    for entry in taken:
-        paths = stashed_files(here, entry)
-        if effect.verb in ("pop", "apply"):
-            scene.touch(here, paths)
-        if owners.get(entry) == PERSON:  # it may be the work of somebody without hooks, whose claims tell
-            for there in scene.checkouts.worktrees(here):
-                claims = scene.hub.claims_in(there.tree())
-                if any(not scene.sessions.has_hooks(claim.owner) for claim in claims):
-                    scene.touch(there, paths)
-
-
-def stashed_files(here: Checkout, entry: str) -> list[str]:
-    commit = git.commit_id(here.root, entry)
-    if commit not in refs.stash(here.common_dir):
-        return []
-    return listed_paths(here.root, "stash", "show", "--include-untracked", "--name-only", "-z", commit)
-
-
-def _puts_aside(scene: Scene, here: Checkout, step: Step, effect: Discards) -> bool:
-    """Will there be something to stash? Steps before it that are not Git's may write it."""
-    before = scene.earlier[: scene.earlier.index(step)]
-    writes = any(isinstance(one, Writes) for earlier in before for one in earlier.effects)
-    return (
-        writes or UNKNOWN_PATHSPEC in effect.pathspecs or bool(file_lookups.doomed(scene, here, step.directory, effect))
-    )
 
 
 def _out_of_the_way(scene: Scene, here: Checkout) -> set[str]:

@@ -80,7 +80,8 @@ def _meaning(command: Command, directory: str, alias: RunsAlias) -> list[Command
         return []
     if text.startswith("!"):
         typed = " ".join('"$1"' if word is None else shlex.quote(word) for word in alias.arguments)
-        return read(f"{text[1:]} {typed}", checkout.root_around(directory), asks_git=True)
+        script = read(f"{text[1:]} {typed}", checkout.root_around(directory), asks_git=True)
+        return [inner._replace(order=command.order) for inner in script]
     try:
         words = shlex.split(text)
     except ValueError:

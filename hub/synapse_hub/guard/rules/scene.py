@@ -51,7 +51,8 @@ class Scene:
 
     ``earlier``: the steps of the command line that are looked up already, without those that Git will refuse;
     ``git_refuses``: there is such a step. ``current``: the step that is being looked up. ``touched``: by root, the
-    checkouts and the paths that the call changes, as claims spell them. Methods may raise `CheckoutError`.
+    checkouts and the paths that the call changes, as claims spell them. ``doubted``: the names of the steps for which
+    `has_succeeded` has said no. Methods may raise `CheckoutError`.
     """
 
     def __init__(
@@ -75,6 +76,7 @@ class Scene:
         self.earlier: list[Step] = []
         self.current = Step("", "", ())
         self.git_refuses = False
+        self.doubted: dict[str, None] = {}
         self.touched: dict[str, tuple[Checkout, dict[str, None]]] = {}
         self.authorship = guard.authorship
         self._directory = directory
@@ -102,10 +104,18 @@ class Scene:
         steps = [step for step in steps if (there := self.checkout(step.directory)) and there.root == here.root]
         return [(step, effect) for step in steps for effect in step.effects]
 
+    def has_succeeded(self, step: Step) -> bool:
+        """Can the current step rely on the earlier ``step``? Only ``&&`` keeps it from running after a failure."""
+        if self.current.order.requires(step.order):
+            return True
+        self.doubted[step.name] = None
+        return False
+
     def kept_commits(self) -> list[str]:
         """The commits at which the command line has made a branch or a tag, or that it has pushed, by now."""
         steps = (step for step in self.earlier if os.path.isdir(step.directory) and self.checkout(step.directory))
         kept = ((step, one) for step in steps for one in step.effects if isinstance(one, Keeps))
+        kept = ((step, one) for step, one in kept if _is_new_ref(step, one) or self.has_succeeded(step))
         return [commit for step, one in kept if (commit := git.commit_id(step.directory, one.revision))]
 
     def deleted_branches(self) -> list[str]:
@@ -165,6 +175,11 @@ class Scene:
     def sessions_in(self, here: Checkout) -> list[str]:
         """The other agents that have a session open in ``here``."""
         return [one for one in self.sessions.in_checkout(here.root) if not agent_names.related(one, self.agent)]
+
+
+def _is_new_ref(step: Step, effect: Keeps) -> bool:
+    """Making a branch or a tag fails only if its name is taken."""
+    return bool(effect.ref) and not step.order.succeeded and not git.commit_id(step.directory, effect.ref)
 
 
 def hidden_files(here: Checkout, paths: Collection[str]) -> dict[str, str]:

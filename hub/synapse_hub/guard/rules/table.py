@@ -45,7 +45,7 @@ def step_of(command: Command) -> Step:
     else:
         unknown = () if writes_besides(command) == "nothing" else (Unknown(),)
         step = Step(command.program or "this redirection", command.directory, unknown)
-    return Step(step.name, step.directory, (*files, *step.effects))
+    return Step(step.name, step.directory, (*files, *step.effects), command.order)
 
 
 def endangered(step: Step) -> list[str]:

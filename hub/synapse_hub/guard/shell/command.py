@@ -35,6 +35,17 @@ class FileChange(NamedTuple):
 UNKNOWN_CHANGE = FileChange("overwrites", "", named=False)
 
 
+class Order(NamedTuple):
+    """``number``: a command's index in its line. ``succeeded``: a bit for each command that it follows with ``&&``."""
+
+    number: int = 0
+    succeeded: int = 0
+
+    def requires(self, earlier: Order) -> bool:
+        """Does this command run only if the ``earlier`` one has succeeded?"""
+        return bool(self.succeeded >> earlier.number & 1)
+
+
 class Command(NamedTuple):
     """One program that a line runs, without its wrappers. Redirections are a command of their own, without words.
 
@@ -43,6 +54,7 @@ class Command(NamedTuple):
     for it; None is an unknown value, '' an unset one. ``new_checkouts``: those that earlier commands of the line make.
     ``input``: what is typed for its standard input: here-documents, the file after ``<``, and the words of earlier
     stages of its pipeline. For a redirection, the same of the command whose output it takes, and its words.
+    ``order``: its place in the line, and which commands have succeeded if it runs.
     """
 
     words: list[Word]
@@ -52,6 +64,7 @@ class Command(NamedTuple):
     env: Mapping[str, str | None] = MappingProxyType({})
     new_checkouts: tuple[str, ...] = ()
     input: tuple[str, ...] = ()
+    order: Order = Order()
 
     @property
     def program(self) -> str:

@@ -9,6 +9,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Literal, TypeAlias
 
+from synapse_hub.guard.shell.command import Order
+
 # The pathspec for the whole checkout.
 EVERYTHING = (":/",)
 # A revision that only the shell knows.
@@ -153,9 +155,10 @@ class Requires:
 
 @dataclass(frozen=True)
 class Keeps:
-    """A new branch, a tag or a push holds on to ``revision``."""
+    """A new branch, a tag or a push holds on to ``revision``. ``ref``: the new one's full name, '' for a push."""
 
     revision: str
+    ref: str = ""
 
 
 @dataclass(frozen=True)
@@ -293,6 +296,7 @@ class Step:
     name: str
     directory: str
     effects: tuple[Effect, ...]
+    order: Order = Order()  # noqa: RUF009 - it is immutable
 
     @property
     def is_git(self) -> bool:

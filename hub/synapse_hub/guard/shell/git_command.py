@@ -360,12 +360,12 @@ def _branch(words: GitWords) -> Effects:
     elif forced and names:
         yield MovesBranch(names[0], words.revision(1) or "HEAD")
     elif names and words.options <= {"q", "quiet", "no-track"}:
-        yield Keeps(words.revision(1) or "HEAD")
+        yield Keeps(words.revision(1) or "HEAD", f"refs/heads/{names[0]}")
 
 
 def _tag(words: GitWords) -> Effects:
     if words.operands and words.options <= {"a", "m", "message", "f", "force"}:
-        yield Keeps(words.revision(1) or "HEAD")
+        yield Keeps(words.revision(1) or "HEAD", f"refs/tags/{words.revision(0)}")
 
 
 def _update_ref(words: GitWords) -> Effects:

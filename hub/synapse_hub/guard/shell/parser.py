@@ -27,7 +27,7 @@ from synapse_hub.guard.shell import (
     text_filters,
     wrappers,
 )
-from synapse_hub.guard.shell.command import Command, FileChange, TooComplex, Word, joined, program_of
+from synapse_hub.guard.shell.command import Command, FileChange, Order, TooComplex, Word, joined, program_of
 from synapse_hub.guard.shell.disk import Disk, OutOfTime
 from synapse_hub.guard.shell.limits import Budget, Limit
 from synapse_hub.guard.shell.new_checkouts import made_checkout
@@ -73,10 +73,11 @@ def _unknown() -> None:
 
 
 class _Outcome(NamedTuple):
-    """``succeeds``: None if it is not known."""
+    """``succeeds``: None if it is not known. ``proves``: if it does, so have these commands; see `Order`."""
 
     succeeds: bool | None = None
     output: Output = _unknown
+    proves: int = 0
 
 
 _SILENT = _Outcome(None, str)
@@ -84,7 +85,10 @@ _SILENT = _Outcome(None, str)
 
 @dataclass
 class _Line:
-    """What all shells of one line share. ``patterns``: the words that wildcards and searches have given."""
+    """What all shells of one line share. ``patterns``: the words that wildcards and searches have given.
+
+    ``succeeded``: see `Order`, for the commands that are being read.
+    """
 
     asks_git: bool
     budget: Budget
@@ -92,6 +96,7 @@ class _Line:
     commands: list[Command] = field(default_factory=list)
     patterns: set[str] = field(default_factory=set)
     stages: int = 0
+    succeeded: int = 0
 
     def count_stage(self) -> None:
         self.stages += 1
@@ -167,29 +172,34 @@ class _Shell:
 
     def _sequence(self, parts: Sequence[Node]) -> _Outcome:
         """``parts``: statements, and the punctuation between them."""
-        outcome = _SILENT
+        outcome, proves = _SILENT, 0
         outputs = []
         for statement, following in zip_longest(parts, parts[1:]):
             if statement.is_named:
                 in_background = following is not None and following.type == "&"
                 outcome = (self._subshell() if in_background else self)._list(statement)
+                proves = 0 if in_background else outcome.proves
                 outputs.append(outcome.output)
-        return _Outcome(outcome.succeeds, lambda: _concatenated(outputs))
+        return _Outcome(outcome.succeeds, lambda: _concatenated(outputs), proves)
 
     def _list(self, statement: Node) -> _Outcome:
         succeeds: bool | None = True
         outputs = []
+        before, proves = self._line.succeeded, 0
         for operator, stages in syntax.pipelines(statement):
             if (operator, succeeds) in (("&&", False), ("||", True)):
                 continue
             skipped = self._scope.copy() if operator == "||" and succeeds is None else None
+            self._line.succeeded = before if operator == "||" else before | proves
             outcome = self._pipeline(stages)
+            proves = 0 if operator == "||" else proves | outcome.proves
             if skipped:
                 self._scope.merge(skipped)
             certain = succeeds is not None or outcome.succeeds is (operator == "||")
             succeeds = outcome.succeeds if certain else None
             outputs.append(_unknown if skipped else outcome.output)
-        return _Outcome(succeeds, lambda: _concatenated(outputs))
+        self._line.succeeded = before
+        return _Outcome(succeeds, lambda: _concatenated(outputs), proves)
 
     def _pipeline(self, stages: Sequence[Stage]) -> _Outcome:
         Limit.PIPELINE.check(len(stages))
@@ -485,7 +495,8 @@ class _Shell:
         self._add(words, directory, env)
         stdin = self._stdin
         position = len(self._line.commands) - 1
-        return outcome or _Outcome(None, cache(lambda: self._output(position, stdin)))
+        outcome = outcome or _Outcome(None, cache(lambda: self._output(position, stdin)))
+        return outcome._replace(proves=outcome.proves | 1 << position)
 
     def _output(self, position: int, stdin: Output) -> Word:
         """What the command at ``position`` in the line prints."""
@@ -539,7 +550,8 @@ class _Shell:
     def _add(self, words: list[Word], directory: str, env: dict[str, Word]) -> None:
         patterns = frozenset(word for word in words if word and word in self._line.patterns)
         changes = file_changes.changes_of(words, directory, self._disk, patterns)
-        command = Command(words, directory, changes, patterns, env, self._disk.new_checkouts, self._typed)
+        order = Order(len(self._line.commands), self._line.succeeded)
+        command = Command(words, directory, changes, patterns, env, self._disk.new_checkouts, self._typed, order)
         self._line.commands.append(command)
         self._line.count_stage()
         if made := made_checkout(command):

@@ -9,7 +9,7 @@ import time
 from collections.abc import Mapping
 from contextlib import suppress
 
-from synapse_git.agents import agent_tasks
+from synapse_git.agents import agent_names, agent_tasks
 from synapse_git.agents.agent_tasks import AgentTask
 from synapse_git.base import files
 from synapse_git.base.errors import CheckoutError
@@ -58,6 +58,8 @@ class AgentTurns:
         shown = home is not None and guard_settings.read(home).policy.show_task
         task = (known.task or agent_tasks.summary(prompt)) if shown else ""
         agent_tasks.put(self._env, agent, AgentTask(task if home else known.task, working=True, since=now))
+        if is_turn:
+            self._forget_named_files(agent)
         if home and is_turn:
             with suppress(CheckoutError):  # a broken history must not keep the call from being checked
                 store, root = self._histories.of(home).store, os.fsencode(os.path.realpath(home.outer.root))
@@ -65,6 +67,14 @@ class AgentTurns:
                     turns.forget_prompts(store, agent)
                 start = agent_tasks.summary(prompt) if shown else ""
                 turns.record(store, agent, now, prompt=start, session=event.session, root=root)
+
+    def _forget_named_files(self, agent: str) -> None:
+        """Naming one of the person's files lets it into the agent's commits of that turn only."""
+        for history in self._histories.running():
+            for checkout in history.checkouts():
+                for path, namer in [*checkout.named.items()]:
+                    if agent_names.related(namer, agent):
+                        checkout.named.pop(path, None)
 
 
 def _last_prompt(transcript: str) -> str:

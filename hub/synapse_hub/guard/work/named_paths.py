@@ -30,3 +30,8 @@ def relative(root: str, paths: Iterable[str]) -> list[str]:
         repo_paths.from_bytes(os.fsencode(path[len(root) + 1 :])) for path in paths if path.startswith(root + "/")
     )
     return [path for path in inside if path and ".git" not in path.split("/")]
+
+
+def is_same(here: Checkout, typed: str, full: str) -> bool:
+    """Does the absolute path ``typed`` lead to the file ``full`` of ``here``, whose links are resolved?"""
+    return here.fold(full) in map(here.fold, resolved([os.path.normpath(typed)]))

@@ -114,7 +114,7 @@ class WorkOwners:
         self.checkout(here).named.update(dict.fromkeys(paths, agent))
 
     def named(self, agent: str, here: Checkout, paths: Sequence[str]) -> list[str]:
-        """Those of ``paths`` that it has named, and that nobody else has written since."""
+        """Those of ``paths`` that it has named in this turn, and that nobody else has written since."""
         known = self.checkout(here).named
         return [path for path in paths if known.get(path) == agent]
 

@@ -303,7 +303,7 @@ def test_what_an_agent_writes_over_at_once_can_be_brought_back(box: Box, repo: P
     """No watcher has seen it yet, and both contents are of the same second."""
     agent = SimulatedAgent(box, repo)
     file = box.write("src/a.py", "by hand\n", cwd=repo)
-    assert agent.write("src/a.py").ok
+    assert agent.write("src/a.py", yes=True).ok
     first = box.synapse("recover", "--list", "src/a.py", "--json", cwd=repo).json()["versions"][-1]
     box.done(
         "synapse-git", "recover", "src/a.py", "--at", time.strftime("%T", time.localtime(first["since"])), cwd=repo
@@ -889,7 +889,7 @@ def test_nobody_is_told_to_unstage_what_a_merge_brings(box: Box, repo: Path, nam
     agent = _edit_what_is_brought(box, repo, "merge", name)
     refused = agent.dry_run("git add -A && git commit -qm merged").reason
     assert f"of others: {name}" in refused and "reset" not in refused
-    assert agent.run(refused.rpartition(":  ")[2]).ok and agent.run("git commit -qam merged").ok
+    assert agent.run(refused.rpartition(":  ")[2].splitlines()[0]).ok and agent.run("git commit -qam merged").ok
     assert box.done("git", "show", f"HEAD:{name}", cwd=repo) == "brought\nunfinished\n"
 
 
@@ -905,7 +905,7 @@ def test_an_agent_formats_what_a_persons_merge_brings(box: Box, repo: Path) -> N
 def test_a_persons_edit_of_what_a_merge_brings_outlives_its_abort(box: Box, repo: Path) -> None:
     agent = _edit_what_is_brought(box, repo, "merge")
     assert agent.run("git add -A").ok
-    why, way = agent.dry_run("git merge --abort").reason.splitlines()
+    why, way, _ = agent.dry_run("git merge --abort").reason.splitlines()
     assert why.endswith("git merge --abort would take away unfinished work: src/b.py (your edit)")
     assert agent.run(way.rpartition(":  ")[2]).ok and agent.run("git merge --abort").ok
     assert (repo / "src/b.py").read_text() == "brought\nunfinished\n"

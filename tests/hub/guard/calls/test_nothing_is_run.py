@@ -143,7 +143,7 @@ def test_a_filtered_file_of_a_submodule_is_not_undone_and_is_committed_through_i
     box.done("synapse-git", "install")
     box.done("synapse-git", "agents", "install", "claude", "--user")
     sh(box, root, FILTERED_SUBMODULE)
-    assert SimulatedAgent(box, root, env={ATTENDED: "1"}).write("lib/f", "NEW\n").ok
+    assert SimulatedAgent(box, root, env={ATTENDED: "1"}).write("lib/f", "NEW\n", yes=True).ok
     undone = box.synapse("undo", "claude-1", cwd=root / "lib")
     assert undone.code and "runs none in a submodule" in undone.text
     assert (root / "lib/f").read_text() == "NEW\n"

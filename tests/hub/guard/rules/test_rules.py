@@ -53,7 +53,10 @@ def effects_of(line):
         ("git pull --autostash origin x", [STASH, e.MovesHead("pull", "origin/x")]),
         ("git branch --del --force x", [e.MovesBranch("x")]),
         ("git branch -d x", []),
-        ("git branch y x; git tag -a v1 -m text; git tag -d v1", [e.Keeps("x"), e.Keeps("HEAD")]),
+        (
+            "git branch y x; git tag -a v1 -m text; git tag -d v1",
+            [e.Keeps("x", "refs/heads/y"), e.Keeps("HEAD", "refs/tags/v1")],
+        ),
         ("git branch -f x", [e.MovesBranch("x", "HEAD")]),
         ("git worktree add -B x ../x", [e.MovesBranch("x", "HEAD")]),
         ("git update-ref refs/heads/x y", [e.MovesBranch("x", "y", unchecked=True)]),

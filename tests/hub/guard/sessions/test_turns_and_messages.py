@@ -5,6 +5,8 @@ from __future__ import annotations
 import json
 from contextlib import closing
 
+import pytest
+
 from synapse_git.agents import agent_tasks
 from synapse_git.history.storage import location, turns
 from synapse_git.history.storage.store import Store
@@ -110,3 +112,27 @@ def test_a_message_comes_once_as_a_quotation_and_a_long_one_stays_in_the_inbox(b
     assert "synapse-git inbox" in told
     assert reader.run("true").text == ""
     assert "y" * 3000 in box.done("synapse-git", "inbox", agent="claude-2")
+
+
+def test_naming_your_file_lets_it_into_the_commits_of_that_turn_only(box, repo):
+    agent = SimulatedAgent.started(box)
+    box.write("src/b.py", "half = 'done'\n")
+    agent.event("UserPromptSubmit", prompt="look at it")
+    agent.run("git add src/b.py && git restore --staged src/b.py")
+    assert not agent.dry_run("git add -A && git commit -m all").refusal
+    agent.event("Stop")
+    agent.event("UserPromptSubmit", prompt="something else")
+    agent.write("src/a.py")
+    assert "src/b.py" in agent.dry_run("git add -A && git commit -m all").refusal
+
+
+@pytest.mark.parametrize("by_hand", [False, True])
+@pytest.mark.parametrize("command", ["git stash", "git checkout .", "rm src/a.py"])
+def test_a_refused_discard_is_logged_once_and_is_no_refused_edit(box, repo, command, by_hand):
+    holder, other = SimulatedAgent.started(box), SimulatedAgent.started(box)
+    if by_hand:
+        box.done("synapse-git", "claim", "--agent", holder.name, "src/a.py")
+    holder.write("src/a.py")
+    assert other.dry_run(command).decision == "deny"
+    assert "refused" not in holder.run("true").text
+    assert box.synapse("log").out.count("was refused") == 1

@@ -1,0 +1,90 @@
+"""What a tool takes from the person when it writes or deletes a whole file, without quoting what is there."""
+
+from __future__ import annotations
+
+import os
+import stat
+from collections import Counter
+from collections.abc import Iterator, Sequence
+
+from synapse_git.history.lines import conflict_markers, line_matching, line_owners
+from synapse_git.history.lines.line_matching import fingerprint, is_significant, unwrapped
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.writers import NOBODY, Writers
+from synapse_git.history.storage.records import FileState
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.calls import edit_preview
+from synapse_hub.guard.calls.edit_preview import Overwrite
+from synapse_hub.guard.calls.intent import Intent
+from synapse_hub.guard.rules import file_lookups
+from synapse_hub.guard.rules.facts import Loss
+from synapse_hub.guard.rules.scene import Scene
+from synapse_hub.guard.shell.effects import Writes
+from synapse_hub.guard.work import named_paths
+
+# Other agents' lines are for `SharedFiles` and the claims to protect.
+_PERSONS = ("person", "either")
+
+
+def losses(scene: Scene, here: Checkout, intent: Intent, arguments: object) -> Iterator[Loss]:
+    """``arguments``: the tool's input. The history is up to date. Raises: CheckoutError."""
+    recorder = scene.work.checkout(here).recorder
+    for path in scene.work.files(here, intent.edits):
+        state = recorder.store.file(recorder.id, path)
+        if not state or not state.copy.mode:
+            continue
+        if not any(owner.kind in _PERSONS for owner in scene.owners(state.ownership.owners)):
+            continue
+        full = recorder.tree.full(path)
+        hurt = _hurt(scene, here, path, state, intent.edit_directory, arguments)
+        if owners := frozenset(owner for owner in scene.owners(hurt) if owner.kind in _PERSONS):
+            [file] = file_lookups.at_stake(scene, here, {path: state})
+            file = file._replace(owners=owners & file.owners)
+            yield Loss(
+                Writes(full), scene.place(here), (file,), by_name=True, uncopied=bool(state.pending), by_tool=True
+            )
+
+
+def _hurt(scene: Scene, here: Checkout, path: str, state: FileState, directory: str, arguments: object) -> Writers:
+    """The writers whose changes in ``path`` the tool would drop."""
+    recorder = scene.work.checkout(here).recorder
+
+    def is_this_file(typed: str) -> bool:
+        return named_paths.is_same(here, os.path.join(directory, os.path.expanduser(typed)), recorder.tree.full(path))
+
+    if edit_preview.deletes(arguments, is_this_file):
+        return state.ownership.owners
+    edit = edit_preview.steps(arguments, is_this_file) or ()
+    if stat.S_ISLNK(state.copy.mode) or not any(isinstance(step, Overwrite) for step in edit):
+        return NOBODY
+    lines = recorder.owned(state).lines
+    if lines is None:
+        return state.ownership.owners
+    return _undone_by(lines, line_matching.split(edit_preview.result(lines, edit)))
+
+
+def _undone_by(lines: Sequence[Line], texts: Sequence[bytes]) -> Writers:
+    """Those whose added lines ``texts`` lacks, or whose removed lines it has again. Order and layout do not matter."""
+    old = line_owners.current(lines)
+    gained = Counter(map(fingerprint, texts))
+    gained.subtract(map(fingerprint, old))
+    # Git has both sides of a conflict, and whoever resolves it has to choose.
+    in_conflict = conflict_markers.scaffolding(old, with_sides=True)
+    old_text, new_text = unwrapped(b"".join(old)), unwrapped(b"".join(texts))
+
+    def is_gone(text: bytes) -> bool:
+        """Otherwise it is only broken or joined differently."""
+        return new_text.count(unwrapped(text)) < old_text.count(unwrapped(text))
+
+    hurt = NOBODY
+    for line in lines:
+        if not is_significant(line.text) or fingerprint(line.text) in in_conflict:
+            continue
+        if hurt >= line.added_by | line.removed_by:
+            continue
+        change = gained[fingerprint(line.text)]
+        if line.removed_by and change > 0:
+            hurt |= line.removed_by
+        elif not line.removed_by and change < 0 and is_gone(line.text):
+            hurt |= line.added_by
+    return hurt

@@ -1,0 +1,78 @@
+"""Whose entry of the stash a command takes. The stash is one for all worktrees."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from synapse_git.repo import git, refs
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.rules import file_lookups
+from synapse_hub.guard.rules.facts import OWN, PERSON, Fact, Stash
+from synapse_hub.guard.rules.scene import Scene, listed_paths
+from synapse_hub.guard.shell.effects import UNKNOWN_PATHSPEC, Discards, Step, TakesStash, Writes
+
+_NUMBERED = re.compile(r"stash@\{(\d{1,6})\}")
+
+
+def taken(scene: Scene, here: Checkout, effect: TakesStash) -> Iterator[Fact]:
+    pushes, gone = _earlier_changes(scene, here)
+    real = [step for step, push in pushes if _puts_aside(scene, here, step, push)]
+    certain = [step for step in real if scene.has_succeeded(step)]
+    name = effect.entry
+    numbered = _NUMBERED.fullmatch(name) if effect.verb != "clear" else None
+    if numbered:
+        if int(numbered[1]) < len(certain):
+            return  # the line has made that entry itself
+        name = f"stash@{{{int(numbered[1]) - len(certain) + gone}}}"
+    entries = refs.stash(here.common_dir)
+    owners = {entry: scene.maker(here, "stash", entry) for entry in entries}
+    chosen = entries if effect.verb == "clear" else [one for one in [git.commit_id(here.root, name)] if one]
+    own = next((f"stash@{{{at}}}" for at, entry in enumerate(entries) if owners[entry] == OWN), "")
+    yield Stash(
+        effect,
+        frozenset(owners[entry] for entry in chosen if entry in owners),
+        own,
+        by_mistake=numbered is not None and int(numbered[1]) < len(pushes),
+        push_may_fail=len(certain) < len(real),
+    )
+    for entry in chosen:
+        paths = stashed_files(here, entry)
+        if effect.verb in ("pop", "apply"):
+            scene.touch(here, paths)
+        if owners.get(entry) == PERSON:  # it may be the work of somebody without hooks, whose claims tell
+            for there in scene.checkouts.worktrees(here):
+                claims = scene.hub.claims_in(there.tree())
+                if any(not scene.sessions.has_hooks(claim.owner) for claim in claims):
+                    scene.touch(there, paths)
+
+
+def stashed_files(here: Checkout, entry: str) -> list[str]:
+    commit = git.commit_id(here.root, entry)
+    if commit not in refs.stash(here.common_dir):
+        return []
+    return listed_paths(here.root, "stash", "show", "--include-untracked", "--name-only", "-z", commit)
+
+
+def _earlier_changes(scene: Scene, here: Checkout) -> tuple[list[tuple[Step, Discards]], int]:
+    """The line's earlier pushes whose entries are still there, and how many older entries it has taken off the top."""
+    pushes: list[tuple[Step, Discards]] = []
+    gone = 0
+    for step, effect in scene.earlier_effects(here):
+        match effect:
+            case Discards(source="stash") if step.name.startswith("git stash"):
+                pushes.append((step, effect))
+            case TakesStash("stash@{0}", "pop" | "drop") if pushes:
+                pushes.pop()
+            case TakesStash("stash@{0}", "pop" | "drop"):
+                gone += 1
+    return pushes, gone
+
+
+def _puts_aside(scene: Scene, here: Checkout, step: Step, effect: Discards) -> bool:
+    """Will there be something to stash? Steps before it that are not Git's may write it."""
+    before = scene.earlier[: scene.earlier.index(step)]
+    writes = any(isinstance(one, Writes) for earlier in before for one in earlier.effects)
+    return (
+        writes or UNKNOWN_PATHSPEC in effect.pathspecs or bool(file_lookups.doomed(scene, here, step.directory, effect))
+    )

@@ -1,0 +1,129 @@
+"""Keep the work of a dropped stash entry that the history has never seen, such as one from before the guard."""
+
+from __future__ import annotations
+
+import stat
+import time
+from collections import Counter
+from collections.abc import Sequence
+
+from synapse_git.base import repo_paths
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.history.lines.line_owners import Undone
+from synapse_git.history.lines.writers import PERSON, Cause, Writer
+from synapse_git.history.recording.drafts import recorded_content
+from synapse_git.history.recording.git_objects import GITLINK, TreeEntry
+from synapse_git.history.recording.recorder import Recorder
+from synapse_git.history.recording.stashes import Commit, read_commit
+from synapse_git.history.recording.survival import Survival, divide, fingerprints
+from synapse_git.history.storage import file_owners, makers
+from synapse_git.history.storage.file_owners import Content, content_of
+from synapse_git.history.storage.records import STASH_DROP, Copy, Entry
+from synapse_git.history.storage.store import Store
+from synapse_git.repo import refs, uncommitted
+
+_KNOWN = ("stash list", "")
+_MAX_FILES = 1000
+
+
+def newly_dropped(store: Store, entries: Sequence[str]) -> list[str]:
+    """The entries that the stash had at the last `remember`, and that are not among ``entries``."""
+    known = (store.fact(*_KNOWN) or b"").decode("ascii").split()
+    return [entry for entry in known if entry not in entries]
+
+
+def remember(store: Store, entries: Sequence[str]) -> None:
+    listed = " ".join(entries).encode("ascii") or None
+    if listed != store.fact(*_KNOWN):
+        store.put_fact(*_KNOWN, listed)
+
+
+def keep(recorders: Sequence[Recorder], entry: str, cause: Cause) -> None:
+    """Record as removed each file of the dropped ``entry`` whose changes are nowhere else. Raises: CheckoutError.
+
+    ``recorders``: those of all worktrees, the main one first. They must have been synced since the drop, or the work
+    of a pop would count as lost.
+    """
+    commit = read_commit(recorders[0].tree.objects, entry)
+    if commit is None:  # Git has pruned it
+        return
+    home = next((one for one in recorders if _was_made_in(one, commit)), recorders[0])
+    maker = makers.of(home.store, "stash", entry)
+    owner = Writer((maker.agent,)) if maker and maker.agent else PERSON
+    survival = Survival(home.tree, home.head, home.head)
+    excluded = home.tree.selection().excluded
+    for path in _paths(home, commit)[:_MAX_FILES]:
+        stashed = commit.entry(home.tree.objects, path)
+        if stashed is None or stashed.mode == GITLINK or excluded.cover(path):
+            continue
+        raw = home.tree.objects.read(stashed.id, HISTORY_MAX_FILE_BYTES)
+        content = content_of(raw, stashed.mode)
+        if raw is None or any(home.store.had_content(one.id, path, content.blob) for one in recorders):
+            continue
+        base = _content(home, home.tree.objects.entry(commit.parent, path))
+        lost = _changes(base, content, owner)
+        for one in recorders:
+            lost = _not_in_file(one, path, lost, base)
+        lost = survival.in_stash(path, lost, content.whole)[1].missing
+        lost = survival.not_committed(path, lost, base.parts(), commit.at, content.whole)
+        if any(hunk.size for hunk in lost):
+            mode = stashed.mode if stat.S_ISREG(stashed.mode) else stashed.mode | 0o777
+            _record(home, path, Copy(mode, len(raw), home.store.blobs.put(raw), commit.at), lost, owner, cause)
+
+
+def _was_made_in(recorder: Recorder, commit: Commit) -> bool:
+    """Git names the branch in the entry's message."""
+    branch = refs.branch(recorder.tree.git_dir)
+    message = (recorder.tree.objects.read(commit.id, HISTORY_MAX_FILE_BYTES) or b"").partition(b"\n\n")[2]
+    return bool(branch) and message.partition(b":")[0].endswith(b" " + repo_paths.to_bytes(branch))
+
+
+def _paths(recorder: Recorder, commit: Commit) -> list[str]:
+    paths = recorder.tree.between(commit.parent, commit.id)
+    if commit.untracked:
+        listed = uncommitted.ask(recorder.tree.root, ["ls-tree", "-r", "-z", "--name-only", commit.untracked])
+        paths += map(repo_paths.from_bytes, listed.split(b"\0")[:-1])
+    return paths
+
+
+def _content(recorder: Recorder, entry: TreeEntry | None) -> Content:
+    if entry is None:
+        return Content()
+    return content_of(recorder.tree.objects.read(entry.id, HISTORY_MAX_FILE_BYTES), entry.mode)
+
+
+def _changes(base: Content, content: Content, owner: Writer) -> list[Undone]:
+    """What ``content`` adds to ``base``."""
+    owned = file_owners.settle(file_owners.first_write(base, content, owner).owned, frozenset({owner}))
+    return file_owners.all_added(owned, content)
+
+
+def _not_in_file(recorder: Recorder, path: str, changes: list[Undone], base: Content) -> list[Undone]:
+    """Those of ``changes`` that the file in this worktree lacks."""
+    state = recorder.store.file(recorder.id, path)
+    if state:
+        present = recorded_content(state, recorder.store.blobs)
+    else:
+        present = _content(recorder, recorder.tree.objects.entry(recorder.head, path))
+    return divide(changes, fingerprints(present.parts() - base.parts()), Counter()).missing
+
+
+def _record(recorder: Recorder, path: str, copy: Copy, lost: list[Undone], owner: Writer, cause: Cause) -> None:
+    """The file itself stays as it is, so the entry ends with its present state."""
+    state = recorder.store.file(recorder.id, path)
+    committed = _content(recorder, recorder.tree.objects.entry(recorder.head, path))
+    now = time.time()
+    entry = Entry(
+        at=now,
+        writer=cause.writer,
+        call=cause.call,
+        reason=STASH_DROP,
+        before=copy,
+        after=state.copy if state else Copy(committed.mode, committed.size, committed.blob, now),
+        clean=state is None,
+        owners=frozenset({owner}),
+        removal=True,
+        lost=tuple(lost),
+        late=True,
+    )
+    recorder.store.put_entry(recorder.id, path, entry)

@@ -1,0 +1,60 @@
+"""A tool that writes or deletes a whole file gets the verdict that ``>`` and ``rm`` get."""
+
+import pytest
+
+from tests.simulated_agent.agent import SimulatedAgent
+
+PAGE = ".card {\n  color: black;\n  border-radius: 4px;\n}\n"
+DARK = ".dark {\n  color: white;\n}\n"
+
+
+@pytest.fixture
+def agent(box, repo):
+    agent = SimulatedAgent.started(box)
+    agent.write("page.css", PAGE)
+    return agent
+
+
+@pytest.mark.parametrize(
+    "by_hand", [PAGE.replace("4px", "12px"), PAGE + "/* keep me */\n", PAGE.replace("black", "navy")]
+)
+def test_a_write_from_memory_asks_before_it_drops_your_change(box, repo, agent, by_hand):
+    box.write("page.css", by_hand)
+    asked = agent.write("page.css", PAGE + DARK, check=False)
+    assert (asked.decision, "page.css (the user's edit)" in asked.refusal.replace("your", "the user's")) == (
+        "ask",
+        True,
+    )
+    assert (repo / "page.css").read_text() == by_hand
+    agent.write("page.css", DARK + by_hand.replace("\n", "\r\n").replace("  ", "\t").rstrip())
+
+
+def test_it_asks_before_it_brings_back_what_you_have_removed(box, repo):
+    agent = SimulatedAgent.started(box)
+    committed = (repo / "src/a.py").read_text()
+    box.write("src/a.py", "")
+    assert agent.write("src/a.py", committed + "more = 1\n", check=False).decision == "ask"
+
+
+@pytest.mark.parametrize("content", ["TOKEN=secret\n", "TOKEN=\0binary"])
+def test_an_ignored_or_binary_file_of_yours_counts_too(box, repo, agent, content):
+    box.write(".git/info/exclude", ".env\n")
+    box.write(".env", content)
+    assert agent.write(".env", "PORT=1\n", check=False).decision == "ask"
+    agent.write(".env", "PORT=1\n", yes=True)
+    box.done("synapse-git", "recover", ".env")
+    assert (repo / ".env").read_text() == content
+
+
+def test_a_patch_that_deletes_your_file_needs_a_yes(box, repo):
+    codex = SimulatedAgent.started(box, program="codex")
+    box.write("notes.txt", "call the bank\n")
+    patch = "*** Begin Patch\n*** Delete File: notes.txt\n*** End Patch\n"
+    assert "synapse-git allow" in codex.begin("apply_patch", {"command": patch}).refusal
+
+
+def test_an_edit_that_quotes_your_line_runs_and_the_line_can_be_recovered(box, repo, agent):
+    box.write("page.css", PAGE + "/* keep me */\n")
+    assert "took away" not in agent.edit("page.css", "/* keep me */\n", "").text
+    box.done("synapse-git", "recover", "page.css")
+    assert "keep me" in (repo / "page.css").read_text()
