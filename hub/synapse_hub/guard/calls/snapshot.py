@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Sequence
+from contextlib import suppress
 from typing import NamedTuple
 
 from synapse_git.repo import checkout, refs
@@ -41,8 +42,12 @@ class Snapshot(NamedTuple):
         return other_processes.left_running(self.processes, os.path.realpath(self.home.root), agent_pid)
 
     def new_worktrees(self) -> list[str]:
-        git_dirs = checkout.every(self.home.common_dir)
-        return [checkout.linked(git_dir) for git_dir in git_dirs if git_dir not in self.git_dirs]
+        roots = []
+        for git_dir in checkout.every(self.home.common_dir):
+            if git_dir not in self.git_dirs:
+                with suppress(OSError):  # Claude Code renames the git dir of a worktree that it removes
+                    roots.append(checkout.linked(git_dir))
+        return roots
 
     def credit(self, agent: str, authorship: Authorship) -> None:
         """Record that ``agent`` has made the new stash entries, and begun the new rebases. Raises: CheckoutError."""

@@ -1,4 +1,4 @@
-"""What the agent programs log and report to no hook: that the person has declined a call, or has pressed Esc.
+"""What the agent programs log and report to no hook: a declined call, Esc, or a turn that ends in an error.
 
 A transcript that is missing or has an unknown format says nothing.
 """
@@ -18,6 +18,7 @@ from synapse_hub.guard.dialects.agent_event import AgentEvent
 _TAIL_BYTES = 256 << 10
 _CLAUDE_INTERRUPT = "[Request interrupted"
 _CODEX_INTERRUPT = "turn_aborted"
+_CODEX_TURN_END = "task_complete"
 _GEMINI_INTERRUPT = "Request cancelled."
 
 
@@ -48,8 +49,8 @@ def cancelled(transcript: str, call_id: str) -> Cancelled | None:
 
 
 def interrupted_at(transcript: str) -> float:
-    """The Unix time of the last interrupt; 0 if there is none."""
-    entries = _entries(transcript, _CLAUDE_INTERRUPT, _CODEX_INTERRUPT, _GEMINI_INTERRUPT)
+    """The Unix time at which the person or an error last cut a turn short; 0 if there is none."""
+    entries = _entries(transcript, _CLAUDE_INTERRUPT, _CODEX_INTERRUPT, _CODEX_TURN_END, _GEMINI_INTERRUPT)
     return max((_time(entry) for entry in entries if _is_interrupt(entry)), default=0.0)
 
 
@@ -57,8 +58,8 @@ def _is_interrupt(entry: dict[str, Any]) -> bool:
     match entry:
         case {"type": "user", "message": {"content": [{"type": "text", "text": str(text)}]}}:
             return text.startswith(_CLAUDE_INTERRUPT)
-        case {"type": "event_msg", "payload": {"type": str(kind)}}:
-            return kind == _CODEX_INTERRUPT
+        case {"type": "event_msg", "payload": {"type": str(kind), **details}}:
+            return kind == _CODEX_INTERRUPT or (kind == _CODEX_TURN_END and bool(details.get("error")))
         case {"type": "info", "content": str(text)}:
             return text == _GEMINI_INTERRUPT
     return False

@@ -20,6 +20,7 @@ class Codex(Claude):
         "PreToolUse": Moment.BEFORE,
         "PostToolUse": Moment.AFTER,
         "SessionStart": Moment.START,
+        "UserPromptSubmit": Moment.PROMPT,
         "Stop": Moment.TURN_END,
         "Interrupt": Moment.INTERRUPT,
         "SubagentStop": Moment.SUBAGENT_END,

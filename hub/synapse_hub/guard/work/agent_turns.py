@@ -37,7 +37,7 @@ class AgentTurns:
         """Where no hook reports prompts, the first tool call after a stop begins the turn."""
         known = agent_tasks.of(self._env, agent)
         if not known or not known.working:
-            # Codex has its user trust each hook anew, so we add none for prompts.
+            # Codex skips the hook for prompts until its user has trusted it.
             prompt = _last_prompt(event.transcript) if event.harness == "codex" else ""
             self._work(agent, event, prompt, home, is_turn=True)
 

@@ -117,6 +117,38 @@ def test_an_agent_works_where_it_was_started_and_in_worktrees_that_it_made(box: 
     assert {str(linked), str(inner)} <= roots
 
 
+def test_leaving_a_worktree_is_judged_as_its_removal(box: Box, project: Path) -> None:
+    """The session's own work may go."""
+    linked = project / ".claude/worktrees/it's one"
+    box.done("git", "worktree", "add", "-q", "-b", "worktree-one", str(linked), cwd=project)
+    session = SimulatedAgent(box, linked / "src", "s1", route=InstalledHooks)
+    discard = {"action": "remove", "discard_changes": True}
+    session.write("own.py")
+    assert session.begin("ExitWorktree", discard).ok
+    box.write("src/a.py", "the person's\n", cwd=linked)
+    assert session.begin("ExitWorktree", {"action": "keep"}).ok
+    assert "src/a.py" in session.begin("ExitWorktree", discard).question
+
+
+def test_the_remains_of_a_removed_worktree_do_not_fail_the_check(box: Box, project: Path) -> None:
+    """Claude Code renames its git dir, and empties that afterwards."""
+    session = SimulatedAgent(box, project, "s1", route=InstalledHooks)
+    call = session.begin_command("./tidy")
+    (project / ".git/worktrees/claude-dropped-1").mkdir(parents=True)
+    session.end(call)
+    assert "claude-dropped" not in (box.state / "hub.log").read_text()
+
+
+def test_leaving_a_worktree_does_not_drop_the_persons_commits_unasked(box: Box, project: Path) -> None:
+    """The tool deletes the branch too."""
+    linked = project / ".claude/worktrees/two"
+    box.done("git", "worktree", "add", "-q", "-b", "worktree-two", str(linked), cwd=project)
+    box.write("src/a.py", "the person's\n", cwd=linked)
+    box.done("git", "commit", "-qam", "only here", cwd=linked)
+    session = SimulatedAgent(box, linked, "s1", route=InstalledHooks)
+    assert "worktree-two" in session.begin("ExitWorktree", {"action": "remove", "discard_changes": True}).question
+
+
 def test_what_no_guard_covers_passes(box: Box, project: Path, tmp_path: Path) -> None:
     """Files outside of repositories, in one without the guard, and Git's list of excludes are nobody's business."""
     other = box.init("other")

@@ -196,6 +196,30 @@ def test_an_interrupt_that_is_only_logged_makes_the_agent_idle(box, repo):
     assert all(is_working(box, agent.name) for agent in resumed)
 
 
+def test_a_turn_of_codex_ends_where_it_logs_an_error(box, repo):
+    """Without an error its Stop hook runs, and another hook may make the turn go on."""
+    agents = []
+    for error in (None, {"message": "429 Too Many Requests"}):
+        agent = SimulatedAgent(box, program="codex")
+        transcript = box.home / f"{agent.session}.jsonl"
+        agent.event("UserPromptSubmit", prompt="work", transcript_path=str(transcript))
+        assert is_working(box, agent.name)
+        log(transcript, type="event_msg", payload={"type": "task_complete", "error": error})
+        agents.append(agent)
+    until(lambda: not is_working(box, agents[1].name))
+    assert is_working(box, agents[0].name)
+
+
+def test_an_api_error_ends_the_turn_of_the_one_that_gets_it(box, claude):
+    session = claude("one")
+    session.event("UserPromptSubmit", prompt="work")
+    session.end(session.begin_command("true", agent_id="a1"))
+    session.event("StopFailure", error="rate_limit", agent_id="a1")
+    assert is_working(box, session.name)
+    session.event("StopFailure", error="rate_limit")
+    assert not is_working(box, session.name)
+
+
 @long_only
 def test_a_command_ends_with_its_process_where_nothing_else_reports_it(box, claude):
     session = claude("one")

@@ -33,6 +33,7 @@ def test_the_first_prompt_is_the_task_and_stays_out_of_the_journal(box, repo, cl
     session.event("Stop")
     assert not agent_tasks.of(box.env, "claude-1").working
     session.event("UserPromptSubmit", prompt="<task-notification>done</task-notification>")
+    session.event("UserPromptSubmit", prompt='<cross-session-message from="uds:/s">\nhello\n</cross-session-message>')
     session.event("UserPromptSubmit", prompt="Go on")
     assert agent_tasks.of(box.env, "claude-1").task == task.task
     assert len(turn_starts(box, repo, "claude-1")) == 2
