@@ -271,6 +271,8 @@ for tree in json.loads(sys.stdin.read() or "{}").get("worktrees", []):
             subprocess.run(agents, stdin=subprocess.DEVNULL, capture_output=True)
         done = subprocess.run([sys.argv[1], "-C", root, "uninstall"], stdin=subprocess.DEVNULL, capture_output=True)
         print("•", "could NOT take" if done.returncode else "took", "the guard out of", root)' "$program" || true
+    # This finds agents' settings that a variable has moved, too.
+    (cd / && "$program" uninstall --all) 2>/dev/null </dev/null | grep 'claude plugin uninstall' || true
 }
 
 # What knows where the guards are is gone already.
@@ -319,8 +321,9 @@ uninstall_program() {
     if [ -n "$removed" ]; then each_help_file remove_help; fi
     if [ "$by" = pipx ] && [ -d "$environment" ]; then quietly pipx uninstall synapse-git; fi
     for made in "$environment" "$home"; do
-        if [ -n "$(find "$made" -mindepth 1 -maxdepth 1 ! -name history 2>/dev/null)" ]; then
-            find "$made" -mindepth 1 -maxdepth 1 ! -name history -exec rm -rf {} +
+        rmdir "$made/repositories" 2>/dev/null || true # what is left there may be hooks of other tools
+        if [ -n "$(find "$made" -mindepth 1 -maxdepth 1 ! -name history ! -name repositories 2>/dev/null)" ]; then
+            find "$made" -mindepth 1 -maxdepth 1 ! -name history ! -name repositories -exec rm -rf {} +
             removed=yes
             step "removed $made"
         fi

@@ -50,6 +50,11 @@ def run(box: Box, verb: str, cwd: Path | None = None, *, strict: bool = False, *
     return called(installer, words, env=where, cwd=cwd or box.cwd)
 
 
+def hooks_dir(box: Box, cwd: Path | None = None) -> Path:
+    """Where Git says that hooks are, which is where other tools install theirs."""
+    return Path(box.done("git", "rev-parse", "--path-format=absolute", "--git-path", "hooks", cwd=cwd).strip())
+
+
 def script(path: Path, body: str) -> Path:
     """An executable ``sh`` script at ``path``."""
     path.parent.mkdir(parents=True, exist_ok=True)

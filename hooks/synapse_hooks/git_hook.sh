@@ -10,8 +10,10 @@ python='' # asks in the place of this script where the hub does not answer, and 
 ask=''
 git=''    # the program that a hub uses which is started from here, whatever PATH says by then
 release='' # the version of synapse-git that wrote this file
+# shellcheck disable=SC2034 # only other tools read it
+wraps=''  # the mark of the tool whose hook runs next, if that tool is to take this file for its own
 
-name=${0##*/} answer='' lines='' next='' aside='' place=''
+name=${0##*/} answer='' lines='' next='' aside='' place='' upload=''
 # Other tools move a hook aside under such a name, and run it.
 case $name in
 *.old | *.legacy) name=${name%.*} aside=yes ;;
@@ -155,10 +157,32 @@ push_to_checkout() {
 	exit 1
 }
 
+# Git LFS installs no pre-push where there is one already. Without it, a push sends pointers and no content.
+lacks_lfs_upload() {
+	[ -n "$(git config filter.lfs.clean)" ] || return
+	storage=$(git config --type=path lfs.storage)
+	case $storage in /*) ;; *) storage=$(git rev-parse --git-common-dir)/${storage:-lfs} ;; esac
+	set -- "$storage"/objects/??
+	[ -d "$1" ] && ! PATH=/usr/bin:/bin:$PATH grep -qs '^[^#]*lfs pre-push' "${next:-/dev/null}"
+}
+
+has_additions() {
+	case $(LC_ALL=C PATH=/usr/bin:/bin:$PATH tail -n 1 "$0") in '# End of synapse-git'*) return 1 ;; esac
+}
+
+rewind_input() {
+	[ -z "$lines" ] || exec <<-END
+		$lines
+	END
+}
+
 if [ -n "$here" ]; then
 	find_displaced
 	next=$displaced/$name
-elif [ -n "$kept" ]; then
+fi
+# Without the guard both would be one file, so the one that was written last counts.
+# shellcheck disable=SC3013 # dash, bash, ksh, zsh and busybox know -nt
+if [ -n "$kept" ] && [ -e "${0%/*}/$kept" ] && { [ ! -e "$next" ] || [ ! "$next" -nt "${0%/*}/$kept" ]; }; then
 	next=${0%/*}/$kept
 fi
 if [ ! -f "$next" ] || [ ! -x "$next" ] || ours "$next" || { [ -n "$aside" ] && of_pre_commit "$next"; }; then
@@ -176,12 +200,22 @@ commit-msg:*) [ "${GIT_EDITOR-}" = : ] || judge "$@" ;;
 reference-transaction:prepared) case $lines in *HEAD* | *refs/heads/*) judge "$@" ;; esac ;;
 esac
 
-if [ -n "$next" ] && [ -n "$lines" ]; then
-	exec "$next" "$@" <<-END
-		$lines
-	END
-elif [ -n "$next" ]; then
-	exec "$next" "$@"
+[ "$name" = pre-push ] && lacks_lfs_upload && upload=yes
+
+if [ -n "$next" ]; then
+	rewind_input
+	# With exec its parent is Git, whose command line some hooks read.
+	[ -n "$upload" ] || has_additions || exec "$next" "$@"
+	"$next" "$@" || exit
 elif [ -n "$here" ] && [ "$name" = push-to-checkout ]; then
 	push_to_checkout "$@"
 fi
+if [ -n "$upload" ]; then
+	rewind_input
+	git lfs pre-push "$@" || {
+		echo 'synapse-git: the push was stopped, since Git LFS could not upload its content.' >&2
+		exit 1
+	}
+fi
+[ "$name" != pre-push ] || rewind_input
+# End of synapse-git's hook. Lines that you add below run last, and survive upgrades.

@@ -7,7 +7,6 @@ that Git tracks and files of a newer release. Each change or failure is one line
 
 from __future__ import annotations
 
-import glob
 import os
 import sys
 from collections.abc import Iterator, Mapping, Sequence
@@ -19,10 +18,10 @@ from synapse_git.base.errors import SynapseError
 from synapse_git.cli.common import worktree_setup
 from synapse_git.cli.install import way_to_keep
 from synapse_git.repo import checkout, git
-from synapse_hooks.agents import configuration, json_hooks
+from synapse_hooks.agents import configuration
 from synapse_hooks.agents import install as agents_install
 from synapse_hooks.agents.coding_agents import CODING_AGENTS
-from synapse_hooks.git import hook_config, hook_files, install
+from synapse_hooks.git import hook_config, hook_files, install, stand_ins
 
 
 def refresh(directories: Sequence[str], env: Mapping[str, str]) -> None:
@@ -31,15 +30,14 @@ def refresh(directories: Sequence[str], env: Mapping[str, str]) -> None:
         return  # hooks must not point into a cache
     with _reported("the agents' hooks"):
         _refresh_agents(env)
-    shared = False
     with _reported("the shared Git hooks"):
-        shared = _refresh_shared_hooks(env)
+        _refresh_shared_hooks(env)
     roots = [root for root in map(checkout.root_around, directories) if root]
     with _reported("submodules"):
         roots += worktree_setup.submodules(roots, env)
     for common_dir, root in {checkout.shared(checkout.at(root)): root for root in roots}.items():
         with _reported(root):
-            _refresh_repository(root, common_dir, env, shared_changed=shared)
+            _refresh_repository(root, common_dir, env)
 
 
 @contextmanager
@@ -63,24 +61,19 @@ def _is_old(path: str) -> bool:
 # ---- Git hooks ----
 
 
-def _refresh_shared_hooks(env: Mapping[str, str]) -> bool:
-    """Update the hooks in the data directory; was that needed? On macOS, hubs before 0.3.0 deleted them."""
+def _refresh_shared_hooks(env: Mapping[str, str]) -> None:
+    """Update the hooks in the data directory that belong to no one repository."""
     if any(_is_old(f"{hook_config.configured_directory(env)}/{name}") for name in hook_files.DECISIVE):
         hook_config.write_configured(env)
-    directory = hook_config.directory(env)
-    decisive = f"{directory}/{hook_files.DECISIVE[0]}"
-    if not os.path.exists(hook_config.config(env)) or (os.path.exists(decisive) and not _is_old(decisive)):
-        return False
-    unused = [name for name in hook_files.FREQUENT if not os.path.exists(f"{directory}/{name}")]
-    hook_config.write_hooks(env, [name for name in hook_files.EVERY if name not in unused])
-    _say(f"updated the hooks in {directory}")
-    return True
+    stand_ins.refresh_shared(env)
 
 
-def _refresh_repository(root: str, common_dir: str, env: Mapping[str, str], *, shared_changed: bool) -> None:
-    old = any(_is_old(f"{common_dir}/hooks/{name}") for name in hook_files.OURS)
-    # The repository may need a shared hook that is only written on demand.
-    if old or (shared_changed and hook_config.switched_on(f"{common_dir}/config", hook_config.config(env))):
+def _refresh_repository(root: str, common_dir: str, env: Mapping[str, str]) -> None:
+    paths = [f"{common_dir}/hooks/{name}" for name in hook_files.OURS]
+    included = stand_ins.of(common_dir, env)
+    if included:
+        paths += [hook.path for hook in included.hooks()]
+    if any(map(_is_old, paths)):
         # The first release refused plumbing everywhere. An update that nobody asked for must not refuse less.
         strict = hook_files.read(f"{common_dir}/hooks/{hook_files.STRICT}") is not None
         if install.install(root, env, strict=strict)["changed"]:
@@ -100,7 +93,7 @@ def _refresh_agents(env: Mapping[str, str]) -> None:
         _say(f"updated {launcher}")
     if os.path.isdir(f"{configuration.folder(env)}/claude-plugin"):
         agents_install.plugin_path(env)
-    for path in sorted(glob.glob(f"{glob.escape(configuration.folder(env))}/agents/*.record")):
+    for path in configuration.records(env):
         with _reported(path):
             if record := configuration.RECORD.read(path):
                 _refresh_settings(record, env)
@@ -117,7 +110,7 @@ def _refresh_settings(record: Mapping[str, Any], env: Mapping[str, str]) -> None
             continue  # we wrote what we would write today, so the difference is the user's own edit
         if _is_tracked(path, env):
             _say(f"{path} is tracked by Git and stays as it is. To update it: synapse-git agents install {harness}")
-        elif harness == "codex" and _may_be_trusted(path, env) and not _stays_trusted(path):
+        elif harness == "codex" and _may_be_trusted(path, env) and not settings.only_lacks():
             _say(f"{path} stays as it is, or Codex would skip it. To update it: synapse-git agents install codex")
         elif settings.install():
             _say(f"updated {path}")
@@ -137,16 +130,6 @@ def _may_be_trusted(path: str, env: Mapping[str, str]) -> bool:
             return b"trusted_hash" in file.read()
     except FileNotFoundError:
         return path != os.path.realpath(users)
-
-
-def _stays_trusted(path: str) -> bool:
-    """Would an update only add entries? Codex trusts each by its text and position, and skips changed ones silently."""
-    with open(path, encoding="utf-8") as file:
-        text = file.read()
-    content = configuration.content("codex")
-    before = json_hooks.read(text)[json_hooks.HOOKS]
-    after = json_hooks.read(content.put(content.take(text)))[json_hooks.HOOKS]
-    return all(after.get(event, [])[: len(entries)] == entries for event, entries in before.items())
 
 
 if __name__ == "__main__":

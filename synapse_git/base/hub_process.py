@@ -45,7 +45,7 @@ def state_dir(env: Mapping[str, str]) -> str:
 
 
 def data_dir(env: Mapping[str, str]) -> str:
-    """What the installation writes for this user: the generic hooks of repositories that set ``core.hooksPath``."""
+    """What the installation writes for this user, such as the hooks of repositories that set ``core.hooksPath``."""
     return _named(env, "XDG_DATA_HOME") or _on_linux("XDG_DATA_HOME", ".local/share") or _usual().user_data_dir
 
 
@@ -240,9 +240,9 @@ def last_words(state: str) -> str:
     return f"the hub ended at once: {last.rpartition(' ERROR ')[2]} (whole log: {log_file(state)})"
 
 
-def is_older(version: str) -> bool:
-    """Is ``version`` older than this program's? An empty one is."""
-    return _numbers(version) < _numbers(__version__)
+def is_older(version: str, *, than: str = __version__) -> bool:
+    """Is ``version`` older than this program's, or than another? An empty one is."""
+    return _numbers(version) < _numbers(than)
 
 
 def is_newer(version: str) -> bool:

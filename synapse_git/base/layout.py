@@ -8,6 +8,9 @@ from contextlib import suppress
 
 from synapse_git.base import files
 
+STAND_INS_OWNER = "../repository"
+"""The file that `stand_ins_owner` reads, seen from the hooks directory."""
+
 _MAX_LINE_BYTES = 8192
 _MAX_CONFIG_BYTES = 1 << 20
 # Homebrew installs its programs into a checkout of itself.
@@ -58,6 +61,11 @@ def is_ours(hook: str) -> bool:
         return b"\n# synapse-git hook " in files.read(hook, 256)
     except OSError:
         return False
+
+
+def stand_ins_owner(hooks_dir: str) -> str:
+    """The common dir of the repository that a hooks directory of ours was made for; '' for any other directory."""
+    return _first_line(f"{hooks_dir}/{STAND_INS_OWNER}")
 
 
 def has_guard(git_dir: str) -> bool:

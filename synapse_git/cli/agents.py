@@ -62,6 +62,8 @@ def install(context: Context, which: tuple[str, ...], place: str | None) -> None
 def uninstall(context: Context, which: tuple[str, ...], place: str | None) -> None:
     """Take these hooks out again. The rest of the configuration stays as it is."""
     _change(context, "uninstall", which, place, "hooks removed")
+    if place == "user":
+        setup_scope.leave_out_agents(context.env, which)
 
 
 def _change(context: Context, verb: str, which: tuple[str, ...], place: str | None, done: str) -> None:

@@ -18,24 +18,22 @@ from synapse_git.agents import agent_names
 from synapse_git.base import hub_process, repo_paths, shared_mounts, texts
 from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS
 from synapse_git.base.errors import EXIT_REFUSED, AnotherHub, CheckoutError, SynapseError
-from synapse_git.cli import history_findings, self_test
+from synapse_git.cli import agent_findings, history_findings, self_test
 from synapse_git.cli.common import agent_setup, output, worktree_setup
-from synapse_git.cli.common.agent_setup import title
 from synapse_git.cli.common.command import command
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.finding import Finding
 from synapse_git.client import hub_client
-from synapse_git.repo import checkout, checkout_ids, git, guard_settings, setup_scope
+from synapse_git.repo import checkout, checkout_ids, git, guard_settings, lfs, setup_scope
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.setup_scope import LeftAlone
-from synapse_hooks.agents.coding_agents import CODING_AGENTS
-from synapse_hooks.agents.install import act, plugin_path
-from synapse_hooks.git import hook_config
+from synapse_hooks.git import hook_config, stand_ins
 from synapse_hooks.git import install as git_hooks
 
 _GIT = (2, 34)
 # Slower than this a database holds everybody up; longer a standby is not silent.
 _SLOW_S, _SILENT_S = 0.05, 10.0
+_UNGUARDED = "this repository is not protected"
 _NAMESPACES = {"mnt": "mounts", "pid": "processes", "user": "users"}
 
 
@@ -78,6 +76,8 @@ def doctor(context: Context, fix: bool) -> int:
         some = sum(one.repair is not None and one.what not in fixed for one in wrong)
         repairs = f"; this repairs {some} of them: synapse-git doctor --fix" if some else ""
         output.result(f"\n{len(wrong)} wrong{repairs}")
+    elif gaps := dict.fromkeys(finding.gap for finding in found if finding.gap):
+        output.result(f"\nnothing is broken, but {'; '.join(gaps)}")
     else:
         output.result("\nall is well")
     return EXIT_REFUSED if wrong else 0
@@ -103,11 +103,12 @@ def _findings(context: Context, *, with_trial: bool = False) -> Iterator[Finding
         seen = worktree_setup.hooks_of([here.root, *checkout.all_of(here.root, context.env)], context.env)
         yield from _hooks(context, seen, layers)
         yield from _policy(here)
-        yield from _agents(context, here)
+        yield from _other_tools(here, context.env)
+        yield from agent_findings.find(here.root, context.env)
         yield from _watchers(known, seen)
         yield from _shared_mounts(seen)
     else:
-        yield from _agents(context, None)
+        yield from agent_findings.find("", context.env)
     yield from history_findings.find(context.env, here)
     guarded = [root for root, names in layers.items() if worktree_setup.GUARD in names]
     others = [root for root in guarded if root not in seen and os.path.lexists(f"{root}/.git")]
@@ -161,7 +162,7 @@ def _hub(context: Context) -> Finding:
     if broken := health.get("team_broken"):
         return Finding(False, str(broken), "mend the file, then: synapse-git hub stop")
     if standing_by := health.get("stands_by"):
-        return Finding(None, f"{standing_by}. Here nothing else can be checked")
+        return Finding(None, f"{standing_by}. Here nothing else can be checked", gap="this hub only stands by")
     return Finding(
         True, f"the hub grants claims (pid {health['pid']}, version {health['version']}, {health['journal']})"
     )
@@ -267,7 +268,7 @@ def _hooks(
         repair = partial(git_hooks.install, root, context.env, strict=False)
         if not hooks.active:
             what = f"no hooks in {'the submodule ' if root in inner else ''}{root}: {hooks.wrong}"
-            yield Finding(False if wanted else None, what, install, repair if wanted else None)
+            yield Finding(False if wanted else None, what, install, repair if wanted else None, _UNGUARDED)
         elif skipped := _skipped_hooks(root, context.env):
             yield Finding(False, f"the project's own hooks do not run: {', '.join(skipped)}", install, repair)
         elif hooks.wrong:
@@ -292,7 +293,7 @@ def _unprotected(context: Context) -> Finding | None:
 def _includes_guard(context: Context) -> bool:
     """Does the repository's configuration lead to hooks of ours outside it, as beside husky? They may be gone."""
     repository = git_hooks.Repository(context.checkout.root, context.env)
-    return hook_config.switched_on(repository.config, hook_config.config(repository.env))
+    return hook_config.included(repository.config) == repository.stand_ins.config
 
 
 def _skipped_hooks(root: str, env: Mapping[str, str]) -> list[str]:
@@ -315,37 +316,19 @@ def _policy(here: Checkout) -> Iterator[Finding]:
             yield Finding(None, what, f"take it out, or set it for yourself: git config {key.typed} VALUE")
 
 
-def _agents(context: Context, here: Checkout | None) -> Iterator[Finding]:
-    """The coding agents of this machine: those that ask before they edit, and those that do not."""
-    explained = set()
-    directory = here.root if here else "/"
-    for place in ("checkout", "user") if here else ("user",):
-        for one in act("status", (), place, directory, context.env):
-            name, install = one["name"], f"synapse-git agents install {one['name']}"
-            if one["state"] == "installed":
-                explained.add(name)
-                yield Finding(True, f"{title(name)}: hooks installed ({one['file']})")
-                if name == "gemini" and not hook_config.git_reads_hooks(context.env):
-                    what = "Gemini CLI has Git run no hooks: its commits are checked, its merges, picks and rebases not"
-                    yield Finding(None, what, "install Git 2.54 or newer, which runs them there as well")
-            elif one["state"] == "off":
-                explained.add(name)
-                what = f"{title(name)}: the hooks do not run ({one['file']}): {one['detail']}"
-                yield Finding(None if name == "codex" and not _uses_codex(one, context.env) else False, what)
-            elif one["state"] in ("outdated", "broken"):
-                what = f"the hooks of {name} have to be installed again: {one['file']}: {one['detail']}"
-                if one["plugin"]:
-                    yield Finding(False, what, "synapse-git agents plugin-path", partial(plugin_path, context.env))
-                else:
-                    again = partial(act, "install", (name,), place, directory, context.env)
-                    yield Finding(False, what, install + " --user" * (place == "user"), again)
-            elif place == "user" and one["found"] and name not in explained:
-                yield Finding(None, f"{title(name)}: no hooks, so only its commits are checked", install)
-
-
-def _uses_codex(status: Mapping[str, Any], env: Mapping[str, str]) -> bool:
-    """Without the program or its settings nobody can have trusted the hooks, and nothing edits unchecked."""
-    return bool(status["found"]) or os.path.exists(f"{CODING_AGENTS['codex'].directory(env)}/config.toml")
+def _other_tools(here: Checkout, env: Mapping[str, str]) -> Iterator[Finding]:
+    if here.guarded("pre-push") and lfs.is_used(here.common_dir):
+        yield Finding(
+            True,
+            "Git LFS content is uploaded by the pre-push hook, so you need not run `git lfs install` here. "
+            'Its "Hook already exists" is harmless',
+        )
+    if strays := stand_ins.strays(env):
+        yield Finding(
+            None,
+            f"other tools wrote hooks where an earlier release shared them among repositories: {', '.join(strays)}",
+            "they no longer run. Install each again in its own project, then delete it there",
+        )
 
 
 def _watchers(known: Sequence[Mapping[str, Any]], seen: Mapping[str, object]) -> Iterator[Finding]:

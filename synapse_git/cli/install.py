@@ -58,6 +58,7 @@ def install(context: Context, strict: bool) -> None:
     lines = [f"{done} in {places(here, report)}: commits are checked against the unfinished work of others"]
     if chained := report.get("chained"):
         lines.append(f"hooks that were here keep running: {', '.join(map(os.path.basename, chained))}")
+    lines += stranded_hooks(report)
     if name:
         lines.append(f"whoever works here is called {name}, unless they say otherwise")
     lines.append(agent_setup.next_step(here.root, context.env))
@@ -104,6 +105,14 @@ def _roots(context: Context, here: Checkout) -> dict[str, None]:
 def places(here: Checkout, report: dict[str, Any]) -> str:
     inner = report["submodules"]
     return here.root + (f" and its submodules {output.listed(inner)}" if inner else "")
+
+
+def stranded_hooks(report: Mapping[str, Any]) -> list[str]:
+    """A line for each hook of another tool that could not be moved out of a directory of ours."""
+    return [
+        f"note: another tool's hook no longer runs. Install it again, or move it: {repo_paths.show(path)}"
+        for path in report["stranded"]
+    ]
 
 
 def _choose_hub(context: Context, here: Checkout) -> None:

@@ -58,7 +58,10 @@ def refused_commit(context: Context, here: Checkout | None) -> str:
         root = f"{place}/repository"
         must(["git", "init", "-q", "--template=", root], env, place)
         git_hooks.install(root, env)
-        return _try(context, root, env)
+        try:
+            return _try(context, root, env)
+        finally:
+            git_hooks.uninstall(root, env)  # under a global core.hooksPath, its hooks lie outside of it
 
 
 @contextmanager

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import os
-
 import click
 
 from synapse_git.base import repo_paths
@@ -15,7 +13,7 @@ from synapse_git.cli.install import check_it_stays
 from synapse_git.repo import setup_scope
 from synapse_git.repo.guard_settings import SETUP_EXCLUDE
 from synapse_hooks.agents.coding_agents import CODING_AGENTS
-from synapse_hooks.agents.install import USER, act, is_on_path
+from synapse_hooks.agents.install import USER, act, is_present
 
 
 @command()
@@ -34,9 +32,7 @@ def setup(context: Context, yes: bool) -> int:
     """
     check_it_stays(context.env)
     env = context.env
-    names = [
-        name for name, agent in CODING_AGENTS.items() if is_on_path(name, env) or os.path.isdir(agent.directory(env))
-    ]
+    names = [name for name in CODING_AGENTS if is_present(name, env)]
     if not names:
         raise UsageError(
             f"no coding agent was found, neither on PATH nor by its settings ({', '.join(CODING_AGENTS)}). "

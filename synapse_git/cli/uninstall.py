@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import shutil
+from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
 
@@ -13,17 +14,18 @@ from synapse_git.agents import agent_names
 from synapse_git.base import files, repo_paths, texts
 from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, HubUnreachable, Refused, SynapseError
 from synapse_git.cli.common import output, worktree_setup
-from synapse_git.cli.common.command import command
+from synapse_git.cli.common.command import command, run_program
 from synapse_git.cli.common.context import Context
-from synapse_git.cli.install import in_submodules_too, places
+from synapse_git.cli.install import in_submodules_too, places, stranded_hooks
 from synapse_git.client import hub_client
 from synapse_git.history.storage import location
 from synapse_git.isolation import places as private_copies
 from synapse_git.landing import state as landing_state
-from synapse_git.repo import checkout, checkout_ids, setup_scope
+from synapse_git.repo import checkout, checkout_ids, git, lfs, setup_scope
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.setup_scope import LeftAlone
 from synapse_hooks.agents import install as agent_hooks
+from synapse_hooks.agents.agent_settings import PLUGIN
 from synapse_hooks.git import install as git_hooks
 
 _IDS = ("worktree", "repository", checkout_ids.HUB)
@@ -64,7 +66,10 @@ def _uninstall_everywhere(context: Context) -> int:
             repositories.append(report)
             lines.append(told)
     lines += [f"NOT removed: {failure}" for failure in failed]
-    document = {"agents": agents, "repositories": repositories, "failed": failed}
+    plugin = PLUGIN if agent_hooks.leaves_plugin(context.env) else ""
+    if plugin:
+        lines.append(f"Only Claude Code can remove our plugin. If you installed it: claude plugin uninstall {plugin}")
+    document = {"agents": agents, "repositories": repositories, "failed": failed, "plugin": plugin}
     context.answer(document, "\n".join(lines) or "there were no hooks of ours: nothing to do")
     return EXIT_REFUSED if failed else 0
 
@@ -81,7 +86,7 @@ def _guarded_roots(context: Context) -> list[str]:
 def _uninstall_here(context: Context) -> tuple[dict[str, Any], str]:
     """The answer as a document and as text."""
     here = context.checkout
-    report = in_submodules_too(context, here, git_hooks.uninstall)
+    report = in_submodules_too(context, here, _remove_hooks)
     agent_names.forget_default_agent(here.outer.git_dir)
     if here.tree():
         try:
@@ -93,6 +98,7 @@ def _uninstall_here(context: Context) -> tuple[dict[str, Any], str]:
     told = f"there were no hooks of ours in {here.root}: nothing to do"
     if report["changed"]:
         told = f"uninstalled in {places(here, report)}. To undo this: synapse-git install"
+    told = "\n".join([told, *stranded_hooks(report)])
     if kept:
         why = why or "copies of unfinished work are in it: synapse-git recover. Remove it if you need none"
         told += f"\nkept: {', '.join(map(repo_paths.show, kept))}\n{why}"
@@ -103,6 +109,20 @@ def _uninstall_here(context: Context) -> tuple[dict[str, Any], str]:
     if history:
         told += f"\nThe edit history stays for `synapse-git recover`. To erase it: rm -r {texts.shell(history)}"
     return report | {"root": here.root, "kept": kept, "history": history}, told
+
+
+def _remove_hooks(root: str, env: Mapping[str, str]) -> dict[str, Any]:
+    """Where our pre-push has uploaded for Git LFS, LFS now gets the hook that it could not install."""
+    report = git_hooks.uninstall(root, env)
+    repository = git_hooks.Repository(root, env)
+    if report["changed"] and lfs.has_content(repository.common_dir) and not repository.has_lfs_hook():
+        run_program(["git", "lfs", "update"], git.scrubbed(env), root)
+        if not repository.has_lfs_hook():
+            output.message(
+                f"note: check that pushes from {repo_paths.show(root)} still upload the content of Git LFS files. "
+                'Its pre-push hook needs this line: git lfs pre-push "$@"'
+            )
+    return report
 
 
 def _forget_ids(context: Context, here: Checkout) -> tuple[list[str], str]:

@@ -195,14 +195,19 @@ class Checkout:
 
     def installed(self) -> bool:
         """Was the guard put in here, wherever Git is led by now, and whoever has displaced some of it?"""
-        return is_ours(self.common_dir + "/hooks/pre-applypatch") or self.guarded()
+        return is_ours(self.common_dir + "/hooks/pre-applypatch") or self.guarded() or self.guarded("pre-applypatch")
 
     def displaced(self) -> str:
         """What keeps Git from a guard that was put in here, in words; '' if nothing does, or there is none."""
-        if (self.guarded() and self.guarded("pre-push")) or not self.installed():
-            return ""
         hooks = self.settings.get("core.hookspath", "")
-        return f"core.hooksPath leads to {hooks}, past the guard" if hooks else "hooks of the guard were displaced here"
+        if self.guarded() and self.guarded("pre-push"):
+            is_elsewhere = bool(hooks) and layout.stand_ins_owner(hooks) not in ("", os.path.realpath(self.common_dir))
+            return "the guard did not follow when this repository was copied or moved" if is_elsewhere else ""
+        if not self.installed():
+            return ""
+        if hooks and not self.guarded("pre-applypatch"):
+            return f"core.hooksPath leads to {hooks}, past the guard"
+        return "hooks of the guard were displaced here"
 
     def folds(self) -> bool:
         """Does `fold` change anything in this tree?"""

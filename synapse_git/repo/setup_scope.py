@@ -6,7 +6,7 @@ import glob
 import math
 import os
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from enum import StrEnum
 from fnmatch import fnmatchcase
 
@@ -50,6 +50,22 @@ def switch(env: Mapping[str, str], *, on: bool) -> None:
         _FILE.write(_switch(env), {})
     else:
         _FILE.remove(_switch(env))
+
+
+def covers_agent(env: Mapping[str, str], name: str) -> bool:
+    """Was `setup` run, and the coding agent ``name`` not left out since? Raises: NewerFormat."""
+    return is_set_up(env) and name not in _agents_left_out(env)
+
+
+def leave_out_agents(env: Mapping[str, str], names: Iterable[str]) -> None:
+    """Remember until the next `setup` that the user wants no hooks in these. Raises: NewerFormat, OSError."""
+    if is_set_up(env):
+        _FILE.write(_switch(env), {"agents_left_out": sorted({*_agents_left_out(env), *names})})
+
+
+def _agents_left_out(env: Mapping[str, str]) -> list[str]:
+    names = _FILE.read(_switch(env)).get("agents_left_out")
+    return [*map(str, names)] if isinstance(names, list) else []
 
 
 def mark(env: Mapping[str, str], common_dir: str, why: LeftAlone | None) -> None:

@@ -42,7 +42,7 @@ def test_a_guard_that_was_lost_is_put_back(repo: Path, box: Box, by: str) -> Non
         case "broken":
             hook.write_text(hook.read_text().replace("\npython='", "\npython='/gone"))
         case "outdated":
-            hook.write_text(hook.read_text() + "# of another time\n")
+            hook.write_text(hook.read_text().replace("\nkept=", "\n# of another time\nkept="))
     ended = box.synapse("doctor", "--fix")
     assert ended.code == 0, ended.text
     assert "fixed: " in ended.out

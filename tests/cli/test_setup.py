@@ -66,6 +66,50 @@ def test_the_guard_comes_with_the_first_agent_and_goes_with_uninstall_all(box, s
     assert not (second / ".gemini").exists()
 
 
+def test_hooks_go_where_variables_lead_and_come_out_without_them(box):
+    """One of the directories lies in a repository of dotfiles, which tracks the file."""
+    dotfiles = box.init("dotfiles")
+    moved = {"XDG_CONFIG_HOME": box.home / "x", "GEMINI_CLI_HOME": box.home / "g", "CODEX_HOME": dotfiles / "codex"}
+    plugin = box.home / "x/opencode/plugins/synapse-git.js"
+    plugin.parent.mkdir(parents=True)
+    gemini = box.write("g/.gemini/settings.json", "{}", cwd=box.home)
+    codex = box.write("codex/hooks.json", "{}", cwd=dotfiles)
+    box.done("git", "add", ".", cwd=dotfiles)
+    box.done("synapse-git", "setup", "--yes", env={name: str(path) for name, path in moved.items()})
+    assert all("synapse-git" in file.read_text() for file in (plugin, gemini, codex))
+    assert "claude plugin" not in box.done("synapse-git", "uninstall", "--all")
+    assert not plugin.exists() and gemini.read_text() == codex.read_text() == "{}"
+    assert not (box.home / ".local/share/synapse-git/agent-hook").exists()
+
+
+def test_uninstall_all_names_the_plugin_that_it_cannot_remove(box):
+    box.done("synapse-git", "agents", "plugin-path")
+    assert "claude plugin uninstall synapse-git@synapse-git" in box.done("synapse-git", "uninstall", "--all")
+
+
+def test_doctor_fails_for_an_agent_that_setup_no_longer_covers(box, set_up):
+    """Its hooks were wiped, it reads another directory, a variable turns hooks off, or it came later."""
+    box.cwd = box.init()
+    (box.home / ".claude/settings.json").write_text("{}")
+    wiped = box.synapse("doctor")
+    assert wiped.code == 1 and "hooks are gone" in wiped.out and "do: synapse-git setup" in wiped.out
+    assert box.done("synapse-git", "doctor", "--fix").endswith("all is well\n")
+    (box.home / "second").mkdir()
+    (box.home / ".gemini").mkdir()
+    others = box.synapse("doctor", env={"CLAUDE_CONFIG_DIR": str(box.home / "second")})
+    assert others.code == 1 and "second/settings.json" in others.out and "Gemini CLI would not" in others.out
+    box.done("synapse-git", "agents", "uninstall", "gemini", "--user")
+    assert box.synapse("doctor").code == 0
+    assert "off: CLAUDE_CODE_SIMPLE" in box.done("synapse-git", "agents", "status", env={"CLAUDE_CODE_SIMPLE": "1"})
+
+
+def test_doctor_does_not_call_it_well_where_nothing_would_stop_an_agent(box):
+    box.cwd = box.init()
+    box.write("bin/codex", "#!/bin/sh\n", cwd=box.home).chmod(0o755)
+    said = box.done("synapse-git", "doctor", env={"PATH": f"{box.home}/bin:{box.env['PATH']}"})
+    assert "but this repository is not protected; Codex would not be stopped" in said and "all is well" not in said
+
+
 def test_a_very_long_command_installs_where_it_begins(box, set_up):
     other = box.init("other")
     command = f"cd {other} && cat >big <<'END'\n" + "some text\n" * 20_000 + "END"

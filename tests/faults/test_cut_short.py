@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import signal
 import sys
 from itertools import count
@@ -45,7 +46,10 @@ def _cut(box: Box, verb: str, step: int) -> bool:
 
 
 def _hooks(repository: Path) -> dict[str, tuple[str, str]]:
+    """Without the random name that each installation gives its directory of stand-ins."""
     found = picture(repository / ".git")
+    mode, config = found["config"]
+    found["config"] = mode, re.sub(r"/repositories/\w+/", "/repositories/NAME/", config)
     return {path: entry for path, entry in found.items() if path.startswith(("hooks", "config", "synapse/made"))}
 
 

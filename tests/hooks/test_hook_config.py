@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 from synapse_git.base.errors import CheckoutError
 from synapse_hooks.git import hook_config
 
-ENV = {"HOME": "/home/ana", "XDG_DATA_HOME": '/home/ana/with "quotes" \\ and more'}
+INCLUDED = '/home/ana/with "quotes" \\ and more/hooks.gitconfig'
 LINES = st.sampled_from(
     ["[core]\n", "\tbare = false\n", "# a remark\n", "\n", "[include]\n", "\tpath = x\n", "[a", "é", "\r\n"]
 )
@@ -23,7 +23,7 @@ LINES = st.sampled_from(
 def _on(content: bytes, tmp_path: Path) -> bytes:
     file = tmp_path / "config"
     file.write_bytes(content)
-    assert hook_config.switch_on(str(file), hook_config.config(ENV))
+    assert hook_config.switch_on(str(file), INCLUDED)
     return file.read_bytes()
 
 
@@ -45,7 +45,7 @@ def test_git_reads_the_path_as_it_is_meant(tmp_path: Path) -> None:
     ended = subprocess.run(
         ["git", "config", "--file", tmp_path / "config", "include.path"], capture_output=True, text=True, check=True
     )
-    assert ended.stdout.removesuffix("\n") == hook_config.config(ENV)
+    assert ended.stdout.removesuffix("\n") == INCLUDED
 
 
 def test_switching_on_twice_leaves_one_include(tmp_path: Path) -> None:
@@ -53,7 +53,7 @@ def test_switching_on_twice_leaves_one_include(tmp_path: Path) -> None:
     once = _on(b"[core]\n", tmp_path)
     with (tmp_path / "config").open("ab") as file:
         file.write(b"[user]\n\tname = T\n")
-    assert hook_config.switch_on(str(tmp_path / "config"), hook_config.config(ENV))
+    assert hook_config.switch_on(str(tmp_path / "config"), INCLUDED)
     assert (tmp_path / "config").read_bytes() == b"[core]\n[user]\n\tname = T\n" + once.removeprefix(b"[core]\n")
 
 
@@ -72,7 +72,7 @@ def test_mode_and_link_are_kept(tmp_path: Path) -> None:
     real.write_text("[core]\n")
     real.chmod(0o640)
     (tmp_path / "config").symlink_to("real")
-    assert hook_config.switch_on(str(tmp_path / "config"), hook_config.config(ENV))
+    assert hook_config.switch_on(str(tmp_path / "config"), INCLUDED)
     assert (tmp_path / "config").is_symlink()
     assert real.stat().st_mode & 0o777 == 0o640
     assert sorted(os.listdir(tmp_path)) == ["config", "real"]
@@ -85,7 +85,7 @@ def test_a_lock_that_stays_is_respected(tmp_path: Path, monkeypatch: pytest.Monk
     file.write_text("[core]\n")
     (tmp_path / "config.lock").touch()
     with pytest.raises(CheckoutError, match="another git command"):
-        hook_config.switch_on(str(file), hook_config.config(ENV))
+        hook_config.switch_on(str(file), INCLUDED)
     assert file.read_text() == "[core]\n"
     assert (tmp_path / "config.lock").exists()
 
@@ -98,14 +98,13 @@ def test_a_lock_that_goes_is_waited_for(tmp_path: Path) -> None:
     lock.touch()
     timer = threading.Timer(0.1, lock.unlink)
     timer.start()
-    assert hook_config.switch_on(str(file), hook_config.config(ENV))
+    assert hook_config.switch_on(str(file), INCLUDED)
     timer.join()
     assert not lock.exists()
 
 
-def test_only_the_include_that_is_meant_counts(tmp_path: Path) -> None:
-    """Of the two files that can be included each is known by its name."""
-    _on(b"[core]\n", tmp_path)
-    assert hook_config.switched_on(str(tmp_path / "config"), hook_config.config(ENV))
-    assert not hook_config.switched_on(str(tmp_path / "config"), hook_config.configured_config(ENV))
-    assert not hook_config.switched_on(str(tmp_path / "none"), hook_config.config(ENV))
+def test_the_included_path_is_read_back(tmp_path: Path) -> None:
+    """Only ours counts, not one that the user has added."""
+    _on(b"[include]\n\tpath = theirs\n", tmp_path)
+    assert hook_config.included(str(tmp_path / "config")) == INCLUDED
+    assert hook_config.included(str(tmp_path / "none")) == ""

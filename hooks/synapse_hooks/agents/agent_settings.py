@@ -15,7 +15,9 @@ from synapse_hooks.agents import json_hooks
 from synapse_hooks.agents.coding_agents import CODING_AGENTS
 from synapse_hooks.agents.json_hooks import JsonHooks
 
-_PLUGIN = "synapse-git@synapse-git"
+PLUGIN = "synapse-git@synapse-git"
+# Upgrades have added these. Until the user trusts them, the hub reads the same from Codex's transcript.
+_OPTIONAL_IN_CODEX = ("Interrupt", "UserPromptSubmit")
 _CLAUDE_MANAGED = "/Library/Application Support/ClaudeCode" if sys.platform == "darwin" else "/etc/claude-code"
 _GEMINI_SYSTEM = (
     "/Library/Application Support/GeminiCli" if sys.platform == "darwin" else "/etc/gemini-cli"
@@ -27,6 +29,9 @@ def why_off(name: str, path: str, root: str, env: Mapping[str, str]) -> str:
 
     ``root``: the checkout that it is started in, '' for none.
     """
+    for variable in CODING_AGENTS[name].off_variables:
+        if env.get(variable, "").lower() in ("1", "true", "yes", "on"):
+            return f"{variable} is set in your environment. Unset it"
     if CODING_AGENTS[name].script:
         return ""
     if unread := _unread_syntax(name, _text(path)):
@@ -50,7 +55,7 @@ def why_off(name: str, path: str, root: str, env: Mapping[str, str]) -> str:
 
 def enables_claude_plugin(root: str, env: Mapping[str, str]) -> str:
     """The settings file that enables our plugin for Claude Code in the checkout at ``root``; '' if it is off."""
-    file, value = _effective("claude", _layers("claude", root, env), ["enabledPlugins", _PLUGIN])
+    file, value = _effective("claude", _layers("claude", root, env), ["enabledPlugins", PLUGIN])
     return file if value is True else ""
 
 
@@ -121,8 +126,7 @@ def _untrusted_in_codex(path: str, env: Mapping[str, str]) -> bool:
     for event, groups in json_hooks.read(_text(path))[json_hooks.HOOKS].items():
         label = re.sub(r"(?<=.)([A-Z])", r"_\1", event).lower()
         for number, group in enumerate(groups if isinstance(groups, list) else ()):
-            # An upgrade adds the Interrupt hook. Until it is trusted, the hub reads interrupts from the transcript.
-            if ours.owns(group) and event != "Interrupt":
+            if ours.owns(group) and event not in _OPTIONAL_IN_CODEX:
                 said = {**group, "event_name": label, "hooks": [{**group["hooks"][0], "async": False}]}
                 text = json.dumps(said, sort_keys=True, separators=(",", ":"), ensure_ascii=False)
                 _, known = _effective("codex", own, ["hooks", "state", f"{path}:{label}:{number}:0", "trusted_hash"])

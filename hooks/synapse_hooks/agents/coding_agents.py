@@ -24,8 +24,8 @@ class CodingAgent(NamedTuple):
     """``program``: its name on PATH.
 
     ``project``: its configuration below a project's root; ``untracked``: the same for one user only, '' where there is
-    none; ``home``, ``file``: its directory below the user's home, and its configuration in there; ``variable``: what
-    may name another directory.
+    none; ``home``, ``file``: its directory below the user's home, and its configuration in there; ``variables``: those
+    that move this directory, the strongest first, each with what follows its value in the path.
 
     ``events``: those that we are told of, each with the tools that it is for ('' for all, or where there are none);
     ``second_entries``: more tools for some events, in an entry of their own;
@@ -34,7 +34,7 @@ class CodingAgent(NamedTuple):
 
     ``tolerates``: what may be in its JSON files without it ignoring them; ``settings``: its general settings in its
     directory; ``project_settings``: those below a project's root, both the weakest first; ``switches``: settings
-    that turn all hooks off, each with the value that does.
+    that turn all hooks off, each with the value that does; ``off_variables``: the same in its environment.
     """
 
     program: str
@@ -45,7 +45,7 @@ class CodingAgent(NamedTuple):
     entry: Callable[[str, str, str], Entry]
     second_entries: Mapping[str, str] = {}
     untracked: str = ""
-    variable: str = ""
+    variables: Mapping[str, str] = {}
     root: Mapping[str, Any] = {}
     script: str = ""
     note: str = ""
@@ -53,6 +53,7 @@ class CodingAgent(NamedTuple):
     settings: tuple[str, ...] = ()
     project_settings: tuple[str, ...] = ()
     switches: Mapping[str, bool] = {}
+    off_variables: tuple[str, ...] = ()
 
     def entries(self, name: str) -> dict[str, list[Entry]]:
         """What is wanted under each event."""
@@ -67,9 +68,10 @@ class CodingAgent(NamedTuple):
 
     def directory(self, env: Mapping[str, str]) -> str:
         """Where the user's own files are."""
-        chosen = env.get(self.variable, "") if self.variable else ""
-        folder = chosen if chosen.startswith("/") else f"{hub_process.home(env).rstrip('/')}/{self.home}"
-        return folder.rstrip("/")
+        for variable, below in self.variables.items():
+            if env.get(variable, "").startswith("/"):
+                return env[variable].rstrip("/") + below
+        return f"{hub_process.home(env).rstrip('/')}/{self.home}"
 
 
 def command(name: str, event: str) -> str:
@@ -112,7 +114,7 @@ def _tools(before: str, after: str, *tools: str) -> dict[str, str]:
     return dict.fromkeys((before, after), "|".join(tools))
 
 
-_CLAUDE = ("Edit", "MultiEdit", "Write", "NotebookEdit", "Bash", "Monitor", "PowerShell", "mcp__.*")
+_CLAUDE = ("Edit", "MultiEdit", "Write", "NotebookEdit", "Bash", "Monitor", "PowerShell", "ExitWorktree", "mcp__.*")
 
 _CURSOR = ("Write", "Edit", "MultiEdit", "StrReplace", "Delete", "EditNotebook", "NotebookEdit", "search_replace")
 
@@ -125,26 +127,28 @@ CODING_AGENTS: dict[str, CodingAgent] = {
         untracked=".claude/settings.local.json",
         home=".claude",
         file="settings.json",
-        variable="CLAUDE_CONFIG_DIR",
+        variables={"CLAUDE_CONFIG_DIR": ""},
         events=_tools("PreToolUse", "PostToolUse", *_CLAUDE)
         | {"PostToolUseFailure": "|".join(_CLAUDE)}
         | dict.fromkeys(
-            ("PostToolBatch", "SessionStart", "UserPromptSubmit", "Stop", "SessionEnd", "SubagentStop"), ""
+            ("PostToolBatch", "SessionStart", "UserPromptSubmit", "Stop", "SessionEnd", "SubagentStop", "StopFailure"),
+            "",
         ),
         entry=_claude,
         tolerates=(BYTE_ORDER_MARK,),
         settings=("settings.json",),
         project_settings=(".claude/settings.json", ".claude/settings.local.json"),
         switches={"disableAllHooks": True},
+        off_variables=("CLAUDE_CODE_SIMPLE", "CLAUDE_CODE_SAFE_MODE"),
     ),
     "codex": CodingAgent(
         program="codex",
         project=".codex/hooks.json",
         home=".codex",
         file="hooks.json",
-        variable="CODEX_HOME",
+        variables={"CODEX_HOME": ""},
         events=_tools("PreToolUse", "PostToolUse", "apply_patch", "Edit", "Write", "Bash")
-        | dict.fromkeys(("SessionStart", "Stop", "SubagentStop", "SessionEnd", "Interrupt"), ""),
+        | dict.fromkeys(("SessionStart", "Stop", "SubagentStop", "SessionEnd", "Interrupt", "UserPromptSubmit"), ""),
         # Codex would skip a changed entry, and so check no edit, until its user has trusted it again.
         second_entries=_tools("PreToolUse", "PostToolUse", "mcp__.*"),
         entry=_codex,
@@ -159,6 +163,7 @@ CODING_AGENTS: dict[str, CodingAgent] = {
         project=".gemini/settings.json",
         home=".gemini",
         file="settings.json",
+        variables={"GEMINI_CLI_HOME": "/.gemini"},
         events=_tools("BeforeTool", "AfterTool", "write_file", "replace", "run_shell_command", "mcp_.*")
         | dict.fromkeys(("SessionStart", "BeforeAgent", "AfterAgent", "SessionEnd"), ""),
         entry=_gemini,
@@ -184,7 +189,7 @@ CODING_AGENTS: dict[str, CodingAgent] = {
         project=".github/hooks/synapse-git.json",
         home=".copilot",
         file="hooks/synapse-git.json",
-        variable="COPILOT_HOME",
+        variables={"COPILOT_HOME": ""},
         events=_tools("preToolUse", "postToolUse", *_COPILOT, "bash")
         | {"postToolUseFailure": "bash"}
         | dict.fromkeys(("sessionStart", "userPromptSubmitted", "agentStop", "sessionEnd", "subagentStop"), ""),
@@ -199,9 +204,10 @@ CODING_AGENTS: dict[str, CodingAgent] = {
         project=".opencode/plugins/synapse-git.js",
         home=".config/opencode",
         file="plugins/synapse-git.js",
-        variable="OPENCODE_CONFIG_DIR",
+        variables={"OPENCODE_CONFIG_DIR": "", "XDG_CONFIG_HOME": "/opencode"},
         events={},
         entry=_claude,
         script="opencode_plugin.js",
+        off_variables=("OPENCODE_PURE",),
     ),
 }

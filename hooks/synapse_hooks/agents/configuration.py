@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import glob
 import hashlib
 import os
 from collections.abc import Callable, Mapping
@@ -51,6 +52,11 @@ def launcher_works(env: Mapping[str, str]) -> bool:
     return files.holds(launcher(env), hook_files.text(env), 0o755)
 
 
+def records(env: Mapping[str, str]) -> list[str]:
+    """The paths of all records, one for each file that we have put hooks into."""
+    return sorted(glob.glob(f"{glob.escape(folder(env))}/agents/*.record"))
+
+
 class Configuration:
     """The file at ``path``, which may be missing, of ``harness``."""
 
@@ -74,6 +80,15 @@ class Configuration:
             return "outdated", f"{launcher(self._env)} is missing or of another installation"
         return found, "it is of another version" if found == "outdated" else ""
 
+    @property
+    def was_installed(self) -> bool:
+        """Did we put hooks there, and never take them out?"""
+        return os.path.exists(self._record)
+
+    def only_lacks(self) -> bool:
+        """Would `install` only add entries to a file that is outdated? Raises: CheckoutError."""
+        return isinstance(self._content, JsonHooks) and self._content.only_lacks(self._read() or "")
+
     def install(self) -> bool:
         """Have our entries in it; was that a change?
 
@@ -89,7 +104,9 @@ class Configuration:
                 return launched
             text = self._read()
             before = self._without(text, made)
-            after = self._understood(self._content.put, before or "")
+            # Codex trusts each entry by its text and position, the user's own too, and skips changed ones silently.
+            keeps_entries = self._understood(self._content.state, text or "") == "outdated" and self.only_lacks()
+            after = self._understood(self._content.put, (text if keeps_entries else before) or "")
             self._remember({"before": before, "after": after})
             os.makedirs(os.path.dirname(self._target), exist_ok=True)
             self._write(text, after)
@@ -108,11 +125,14 @@ class Configuration:
             if made and not os.path.lexists(self._target):
                 with suppress(OSError):  # as far as they are empty
                     os.removedirs(os.path.dirname(self._target))
-            files.remove(self._record)
-            others = (name.endswith(".record") for name in os.listdir(os.path.dirname(self._record)))
-            if not any(others) and not os.path.isdir(f"{folder(self._env)}/claude-plugin"):
-                files.remove(launcher(self._env))
+            self.forget()
             return changed
+
+    def forget(self) -> None:
+        """Delete the file's record, and with the last record the launcher. Raises: OSError."""
+        files.remove(self._record)
+        if not records(self._env) and not os.path.isdir(f"{folder(self._env)}/claude-plugin"):
+            files.remove(launcher(self._env))
 
     def _without(self, text: str | None, made: Mapping[str, Any]) -> str | None:
         """``text`` as it would be without us: to the byte as it was, if nobody wrote into it since."""

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import glob
 import json
 import os
 import shutil
@@ -24,6 +23,7 @@ from synapse_hooks.agents.configuration import (
     install_launcher,
     launcher,
     launcher_works,
+    records,
 )
 from synapse_hooks.agents.json_hooks import JsonHooks
 
@@ -71,13 +71,54 @@ def uninstall_everywhere(roots: Sequence[str], env: Mapping[str, str]) -> tuple[
                     reports += act("uninstall", [name], scope, root, env)
             except CheckoutError as error:
                 errors.append(str(error))
+    for path in _recorded_files(env):  # variables that are no longer set may have led there
+        try:
+            reports += _uninstall_recorded(path, env)
+        except CheckoutError as error:
+            errors.append(str(error))
     return [report for report in reports if report["changed"]], [*dict.fromkeys(errors)]
+
+
+def _uninstall_recorded(path: str, env: Mapping[str, str]) -> list[dict[str, Any]]:
+    """A record does not say whose settings the file holds, so the hooks in it decide. Raises: CheckoutError."""
+    if _is_projects_own(path):
+        return []
+    configurations = {name: Configuration(name, path, env) for name in CODING_AGENTS}
+    states = {name: configuration.state() for name, configuration in configurations.items()}
+    names = [name for name, (state, _) in states.items() if state in _THERE]
+    if not names and os.path.exists(path) and _mentions_us(path) and states["claude"][0] == "broken":
+        raise CheckoutError(states["claude"][1])
+    if not names:
+        configurations["claude"].forget()
+    reports = []
+    for name in names:
+        changed = configurations[name].uninstall()
+        reports.append(
+            {"name": name, "scope": USER, "file": path, "changed": changed, "copy": configurations[name].copy}
+        )
+    return reports
+
+
+def _is_projects_own(path: str) -> bool:
+    """Is it an agent's configuration in a project, and tracked there?"""
+    root = next(layout.projects_around(os.path.dirname(path)), "")
+    names = {name for agent in CODING_AGENTS.values() for name in (agent.project, agent.untracked)}
+    return bool(root) and os.path.exists(path) and os.path.relpath(path, root) in names and _is_tracked(path)
+
+
+def leaves_plugin(env: Mapping[str, str]) -> bool:
+    """May Claude Code have our plugin? Only Claude Code can remove that."""
+    return os.path.isdir(f"{folder(env)}/claude-plugin") or bool(agent_settings.enables_claude_plugin("", env))
+
+
+def _recorded_files(env: Mapping[str, str]) -> list[str]:
+    found = (RECORD.read(path) for path in records(env))
+    return [record["file"] for record in found if record.get("file")]
 
 
 def _recorded_roots(env: Mapping[str, str]) -> list[str]:
     """The checkouts in which `agents install` has changed a file."""
-    records = (RECORD.read(path) for path in glob.glob(f"{glob.escape(folder(env))}/agents/*.record"))
-    paths = (record["file"] for record in records if os.path.exists(record.get("file", "")))
+    paths = filter(os.path.exists, _recorded_files(env))
     return [root for path in paths if (root := next(layout.projects_around(os.path.dirname(path)), ""))]
 
 
@@ -95,6 +136,11 @@ def _mentions_us(path: str) -> bool:
 
 def is_on_path(name: str, env: Mapping[str, str]) -> bool:
     return shutil.which(CODING_AGENTS[name].program, path=env.get("PATH")) is not None
+
+
+def is_present(name: str, env: Mapping[str, str]) -> bool:
+    """Is it on this machine? One that runs inside an editor has settings, but no program on PATH."""
+    return is_on_path(name, env) or os.path.isdir(CODING_AGENTS[name].directory(env))
 
 
 def _one(verb: str, name: str, scope: str, here: Directories | None, env: Mapping[str, str]) -> dict[str, Any]:

@@ -40,8 +40,16 @@ class JsonHooks:
         found = {event: mine for event, entries in listed.items() if (mine := [*filter(self.owns, entries)])}
         return "missing" if not found else "installed" if found == self._wanted else "outdated"
 
+    def only_lacks(self, text: str) -> bool:
+        """Can it be brought up to date by adding entries, so that each one keeps its text and its position?"""
+        for event, entries in self._listed(text).items():
+            mine = [*filter(self.owns, entries)]
+            if mine != self._wanted.get(event, [])[: len(mine)]:
+                return False
+        return True
+
     def put(self, text: str) -> str:
-        """``text``, which has nothing of ours, with all that is wanted behind what is there."""
+        """``text`` with all that is wanted behind what is there. Any entries of ours must be such that `only_lacks`."""
         listed = self._listed(text)
         if _is_empty(text):
             # A lone byte order mark is dropped: most agents would ignore the file for it.
@@ -56,7 +64,8 @@ class JsonHooks:
             return _append(text, [], HOOKS, self._wanted)
         for event, entries in self._wanted.items():
             if event in listed:
-                for entry in entries:
+                present = sum(map(self.owns, listed[event]))
+                for entry in entries[present:]:
                     text = _append(text, [HOOKS, event], "", entry)
             else:
                 text = _append(text, [HOOKS], event, entries)

@@ -1,8 +1,7 @@
-"""Hooks of the user's own, to which a repository's configuration leads: ``core.hooksPath`` in a file that it includes.
+"""The include in a repository's configuration that leads Git to hooks in the user's data directory.
 
-``hooks`` stands in where ``core.hooksPath`` is set, and runs what it displaced. ``configured`` is for Git 2.54 and
-newer, which looks for hooks in its configuration too, whatever leads past the others. Neither knows a repository, so
-that moving one does not switch its guard off. Files that belong to the user or the machine are never written.
+It names either the file of the repository's `stand_ins`, which sets ``core.hooksPath``, or that of the ``configured``
+hooks, which Git 2.54 and newer runs wherever ``core.hooksPath`` leads. Global and system files are never written.
 """
 
 from __future__ import annotations
@@ -10,7 +9,7 @@ from __future__ import annotations
 import os
 import re
 import time
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 
 from synapse_git.base import files, hub_process
 from synapse_git.base.errors import CheckoutError
@@ -27,16 +26,6 @@ _BLOCK = re.compile(
 )
 # The next thing that Git would read in the section: anything but blank lines, comments and the end.
 _MORE = re.compile(rb"(?:[ \t]*(?:[#;][^\n]*)?\n)*[ \t]*[^\[\s#;]")
-
-
-def directory(env: Mapping[str, str]) -> str:
-    """The hooks that stand in for those of any repository of this user."""
-    return hub_process.data_dir(env) + "/hooks"
-
-
-def config(env: Mapping[str, str]) -> str:
-    """The file to include where ``core.hooksPath`` is set."""
-    return hub_process.data_dir(env) + "/hooks.gitconfig"
 
 
 def configured_directory(env: Mapping[str, str]) -> str:
@@ -68,25 +57,19 @@ def write_configured(env: Mapping[str, str]) -> list[str]:
         % (name.encode(), name.encode(), value(b'exec %s "$@"' % hook_files.quoted(f"{here}/{name}")))
         for name in hook_files.DECISIVE
     )
-    return _write(here, {name: hook_files.text(env) for name in hook_files.DECISIVE}, configured_config(env), settings)
-
-
-def write_hooks(env: Mapping[str, str], names: Iterable[str]) -> list[str]:
-    """Make the hooks ``names`` that stand in for others, and the file to include; what was written. Raises as above."""
-    here = directory(env)
-    settings = b"[core]\n\thooksPath = " + value(os.fsencode(here)) + b"\n"
-    settings += b"[include]\n" + _line(configured_config(env))
-    text = hook_files.text(env, here=here)
-    return write_configured(env) + _write(here, dict.fromkeys(names, text), config(env), settings)
-
-
-def _write(here: str, hooks: Mapping[str, bytes], included: str, settings: bytes) -> list[str]:
+    text, config = hook_files.text(env), configured_config(env)
     try:
         os.makedirs(here, mode=0o755, exist_ok=True)
-        names = [name for name, text in hooks.items() if files.write(f"{here}/{name}", text, 0o755)]
-        return names + ([included] if files.write(included, settings, 0o644) else [])
+        names = [name for name in hook_files.DECISIVE if files.write(f"{here}/{name}", text, 0o755)]
+        return names + ([config] if files.write(config, settings, 0o644) else [])
     except OSError as error:
         raise CheckoutError(f"cannot write {error.filename or here}: {error.strerror}") from error
+
+
+def leading_to(directory: str, env: Mapping[str, str]) -> bytes:
+    """The text of a configuration file that has Git run the hooks in ``directory``, and the configured ones."""
+    hooks_path = b"[core]\n\thooksPath = " + value(os.fsencode(directory)) + b"\n"
+    return hooks_path + b"[include]\n" + _line(configured_config(env))
 
 
 def switch_on(path: str, included: str) -> bool:
@@ -101,13 +84,17 @@ def switch_on(path: str, included: str) -> bool:
     return edit(path, append)
 
 
-def switched_on(path: str, included: str) -> bool:
-    """Does the config file ``path`` have that include?"""
+def included(path: str) -> str:
+    """The file that `switch_on` has made the config file ``path`` include; '' if there is none."""
     try:
         with open(path, "rb") as file:
-            return _line(included) in [line for *_, line in _BLOCK.findall(file.read())]
+            found = _BLOCK.search(file.read())
     except FileNotFoundError:
-        return False
+        return ""
+    if not found:
+        return ""
+    quoted = found[5].removeprefix(b"\tpath = ").strip()
+    return os.fsdecode(re.sub(rb'\\(.)|"', rb"\1", quoted))
 
 
 def switch_off(path: str) -> bool:

@@ -1,30 +1,33 @@
 """Put the guard into a repository, take it out again, and see how it stands.
 
 Hooks go beside those that are there where Git looks into the repository's own directory; where ``core.hooksPath`` sends
-it elsewhere, or is about to, they go into the user's own (`hooks_path`).
+it elsewhere, or is about to, they go into the user's data directory (`stand_ins`).
 """
 
 from __future__ import annotations
 
 import os
+import re
 import shutil
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
-from synapse_git.base import files
+from synapse_git.base import files, repo_paths
 from synapse_git.base.errors import CheckoutError, SynapseError
-from synapse_git.repo import checkout, checkout_ids
-from synapse_hooks.git import hook_config, hook_files
+from synapse_git.repo import checkout, checkout_ids, lfs
+from synapse_hooks.git import hook_config, hook_files, stand_ins
 from synapse_hooks.git.hook_files import Hook
 
 _MANIFEST_BYTES = 1_048_576
+# The settings of pre-commit and lefthook, which refuse to install their hooks where core.hooksPath is set.
+_REFUSE_HOOKS_PATH = re.compile(r"\.pre-commit-config\.yaml|\.?lefthook\.(ya?ml|toml|jsonc?)")
 
 
 class Repository:
     """``root``: the checkout it was found from; ``hooks_dir``: where Git looks unless ``core.hooksPath`` is set."""
 
-    __slots__ = ("common_dir", "config", "env", "hooks_dir", "root")
+    __slots__ = ("common_dir", "config", "env", "hooks_dir", "root", "stand_ins")
 
     def __init__(self, cwd: str, env: Mapping[str, str]) -> None:
         """Raises: CheckoutError, if there is none around ``cwd``."""
@@ -36,15 +39,28 @@ class Repository:
             self.env = checkout_ids.under(env, found.common_dir)
         self.hooks_dir = found.common_dir + "/hooks"
         self.config = found.common_dir + "/config"
+        self.stand_ins = stand_ins.of(found.common_dir, self.env) or stand_ins.new(self.env)
 
     @property
     def awaits_husky(self) -> bool:
         """Does the project carry husky, which sets ``core.hooksPath`` whenever the project's packages are installed?"""
         try:
+            if any(map(_REFUSE_HOOKS_PATH.fullmatch, os.listdir(self.root))):
+                return False
             manifest = files.read(self.root + "/package.json", _MANIFEST_BYTES)
             return b'"husky"' in manifest or os.path.isdir(self.root + "/.husky")
         except OSError:
             return os.path.isdir(self.root + "/.husky")
+
+    def needs_stand_ins(self) -> bool:
+        """Can our hooks not go into the repository's own directory, for all worktrees?"""
+        # The include is there before husky sets the key, and then counts for more.
+        return bool(self.displaced(everywhere=True)) or self.awaits_husky or self.shares_hooks_dir
+
+    @property
+    def shares_hooks_dir(self) -> bool:
+        """Is it a link? Then other repositories may use it, which have asked for no guard."""
+        return os.path.islink(self.hooks_dir)
 
     def hooks(self) -> list[Hook]:
         """In the repository's own directory, as far as we care."""
@@ -57,7 +73,7 @@ class Repository:
 
         ``everywhere``: what a single worktree has set for itself does not count.
         """
-        ours, found = hook_config.directory(self.env), hook_config.settings(self.root, self.env)
+        ours, found = self.stand_ins.directory, hook_config.settings(self.root, self.env)
         others = [path for scope, path in found if path != ours and not (everywhere and scope == "worktree")]
         return os.path.join(self.root, others[-1]) if others else ""
 
@@ -66,19 +82,23 @@ class Repository:
         found = hook_config.settings(self.root, self.env)
         if not found:
             return "hooks"
-        return "include" if found[-1][1] == hook_config.directory(self.env) else ""
+        return "include" if found[-1][1] == self.stand_ins.directory else ""
 
     def directory(self, mode: str) -> str:
         """The directory of hooks that belongs to a `mode`."""
-        return {"hooks": self.hooks_dir, "include": hook_config.directory(self.env)}.get(mode) or self.displaced()
+        return {"hooks": self.hooks_dir, "include": self.stand_ins.directory}.get(mode) or self.displaced()
 
     def others(self) -> list[str]:
         """The hooks that ours stand in for where ``core.hooksPath`` leads to them, as they are called."""
         displaced = self.displaced() or self.hooks_dir
-        # Husky has a stub for every hook, which starts the one beside its directory if that is there.
-        real = os.path.dirname(displaced) if os.path.isfile(displaced + "/h") else displaced
+        real = _scripts_of(displaced)
         paths = [f"{displaced}/{name}" for name in hook_files.EVERY if os.path.isfile(f"{real}/{name}")]
         return [path for path in paths if shutil.which(path) and not hook_files.read(path)]
+
+    def has_lfs_hook(self) -> bool:
+        """Does the pre-push hook that Git would run without us upload the content of Git LFS?"""
+        hook = f"{_scripts_of(self.displaced() or self.hooks_dir)}/pre-push"
+        return lfs.uploads(hook) or lfs.uploads(hook + ".legacy")  # pre-commit runs what it has moved there
 
     def strict(self) -> bool:
         """Was the guard asked to refuse plumbing as well? The first release did so everywhere."""
@@ -86,57 +106,70 @@ class Repository:
         return found is not None and found.version != "1"
 
 
+def _scripts_of(hooks_dir: str) -> str:
+    """Husky has a stub for every hook, which starts the one beside its directory if that is there."""
+    return os.path.dirname(hooks_dir) if os.path.isfile(hooks_dir + "/h") else hooks_dir
+
+
 def install(cwd: str, env: Mapping[str, str], *, strict: bool = False) -> dict[str, Any]:
     """Guard the repository around ``cwd`` in all its worktrees; what was done, as a JSON document.
 
     ``strict``: plumbing is refused as well; a guard that is strict stays so.
     The document has ``mode`` (`Repository.mode`), ``hooks_dir``, ``written`` (files), ``chained`` (hooks of others),
-    ``changed``, ``strict``, ``silenced`` (what ``core.hooksPath`` names if that is no directory, such as /dev/null).
+    ``changed``, ``strict``, ``silenced`` (what ``core.hooksPath`` names if that is no directory, such as /dev/null),
+    ``stranded`` (hooks of others that stay in a directory of ours where Git no longer looks).
 
     Raises: CheckoutError, where it cannot be guarded; the text says what to do.
     """
     repository = Repository(cwd, env)
     strict = strict or repository.strict()
     names = (*hook_files.USUAL, *((hook_files.STRICT,) if strict else ()))
+    stranded = []
     with hook_files.alone(repository.common_dir):
-        # The include is there before husky sets the key, and then counts for more.
-        elsewhere = repository.displaced(everywhere=True) or repository.awaits_husky
-        shared = os.path.islink(repository.hooks_dir)  # with others, who have asked for no guard
-        if elsewhere or shared:
-            written = _include(repository, repository.config, strict=strict)
-            written += _put_beside(repository, names[-1:] if strict and not shared else ())
+        repository = Repository(cwd, env)  # whoever held the lock may have made its stand-ins
+        own_files = [config for config in stand_ins.config_files(repository.common_dir) if config != repository.config]
+        including = [config for config in own_files if _sets_hooks_path(repository, config)]
+        if repository.needs_stand_ins():
+            including.insert(0, repository.config)
+        written = _include(repository, including, strict=strict) if including else []
+        if repository.config in including:
+            written += _put_beside(repository, names[-1:] if strict and not repository.shares_hooks_dir else ())
         else:
-            written = _put_beside(repository, names)
+            stranded = [] if including else _remove_stand_ins(repository, repository.hooks_dir)
+            written += _put_beside(repository, names)
             written += _configure(repository)
-        for git_dir in checkout.every(repository.common_dir):
-            written += _guard_worktree(repository, git_dir + "/config.worktree", strict=strict)
+        written += [config for config in own_files if config not in including and hook_config.switch_off(config)]
     mode = repository.mode()
     if not mode:
         raise CheckoutError(
             f"core.hooksPath still leads to {repository.displaced()}. "
             "See where it is set: git config --show-origin --get-all core.hooksPath"
         )
-    return {**_report(repository, mode, written), "strict": strict}
+    return {**_report(repository, mode, written), "strict": strict, "stranded": stranded}
 
 
 def uninstall(cwd: str, env: Mapping[str, str]) -> dict[str, Any]:
     """Leave the repository around ``cwd`` as if it had never been guarded; what was done, as `install` says it.
 
-    The user's own directory of hooks stays: other repositories may use it. So do ids, which claims go by.
+    Its ids stay, which claims go by.
 
     Raises: CheckoutError, where something cannot be written.
     """
     repository = Repository(cwd, env)
     mode = repository.mode()
     with hook_files.alone(repository.common_dir):
-        own = [git_dir + "/config.worktree" for git_dir in checkout.every(repository.common_dir)]
-        written = [*filter(hook_config.switch_off, [repository.config, *own]), *_put_beside(repository, ())]
-    return {**_report(repository, mode, written), "chained": []}
+        including = stand_ins.config_files(repository.common_dir)
+        written = _put_beside(repository, ())
+        stranded = _remove_stand_ins(repository, repository.displaced() or repository.hooks_dir)
+        written += filter(hook_config.switch_off, including)
+    return {**_report(repository, mode, written), "chained": [], "stranded": stranded}
 
 
 def _report(repository: Repository, mode: str, written: list[str]) -> dict[str, Any]:
     kept = [hook.path for hook in repository.hooks() if hook.chained()] if mode == "hooks" else []
-    chained = repository.others() if mode == "include" else kept
+    chained = kept
+    if mode == "include":
+        chained = repository.others() + [hook.path for hook in repository.stand_ins.hooks() if hook.chained()]
     named = repository.displaced()
     return {
         "mode": mode,
@@ -158,18 +191,24 @@ def _put_beside(repository: Repository, names: Sequence[str]) -> list[str]:
     return written
 
 
-def _guard_worktree(repository: Repository, config: str, *, strict: bool) -> list[str]:
+def _sets_hooks_path(repository: Repository, config: str) -> bool:
     """A worktree whose own configuration sets ``core.hooksPath`` needs an include of its own."""
-    ours = hook_config.directory(repository.env)
-    if any(value != ours for value in hook_config.in_file(config, repository.env)):
-        return _include(repository, config, strict=strict)
-    return [config] if hook_config.switch_off(config) else []
+    return any(value != repository.stand_ins.directory for value in hook_config.in_file(config, repository.env))
+
+
+def _remove_stand_ins(repository: Repository, destination: str) -> list[str]:
+    """Hooks of other tools move to ``destination``, unless other repositories may use that. Returns those that stay."""
+    if repository.stand_ins.belongs_to_another(repository.common_dir):
+        return []
+    places = map(os.path.realpath, (repository.root, repository.common_dir))
+    is_own = any(repo_paths.covers(place, os.path.realpath(destination)) for place in places)
+    return repository.stand_ins.remove(destination if is_own else "")
 
 
 def _configure(repository: Repository) -> list[str]:
     """Have the repository's configuration name hooks where Git looks for them there too; what was written."""
     wanted, env = hook_config.configured_config(repository.env), repository.env
-    if hook_config.switched_on(repository.config, wanted):
+    if hook_config.included(repository.config) == wanted:
         return hook_config.write_configured(env)
     if hook_config.git_reads_hooks(env):
         written = hook_config.write_configured(env)
@@ -177,16 +216,18 @@ def _configure(repository: Repository) -> list[str]:
     return [repository.config] if hook_config.switch_off(repository.config) else []
 
 
-def _include(repository: Repository, config: str, *, strict: bool) -> list[str]:
-    """Have ``config`` end with the include, unless what it says amounts to that; what was written."""
+def _include(repository: Repository, configs: Sequence[str], *, strict: bool) -> list[str]:
+    """Have each of ``configs`` end with the include, unless what it says amounts to that; what was written."""
     wanted = {*map(os.path.basename, repository.others())}
-    if strict or repository.strict():
+    if strict:
         wanted.add(hook_files.STRICT)
     names = [name for name in hook_files.EVERY if name in wanted or name not in hook_files.FREQUENT]
-    written = hook_config.write_hooks(repository.env, names)
-    values = hook_config.in_file(config, repository.env)
-    if not values or values[-1] != hook_config.directory(repository.env):
-        written += [config] if hook_config.switch_on(config, hook_config.config(repository.env)) else []
+    own = repository.stand_ins = repository.stand_ins.for_repository(repository.common_dir)
+    written = own.write(repository.common_dir, names)
+    for config in configs:
+        values = hook_config.in_file(config, repository.env)
+        if values[-1:] != [own.directory] and hook_config.switch_on(config, own.config):
+            written.append(config)
     return written
 
 
@@ -216,12 +257,8 @@ def status(cwd: str, env: Mapping[str, str]) -> dict[str, Any]:
 
 def _states(repository: Repository, mode: str) -> dict[str, str]:
     found = dict.fromkeys(hook_files.USUAL, "missing")
-    if mode == "hooks":
-        found |= {hook.name: hook.state() for hook in repository.hooks() if hook.name in found}
-    elif mode == "include":
-        here = hook_config.directory(repository.env)
-        text = hook_files.text(repository.env, here=here)
-        found = {name: hook_files.state(f"{here}/{name}", text) for name in found}
+    hooks = {"hooks": repository.hooks(), "include": repository.stand_ins.hooks()}.get(mode, [])
+    found |= {hook.name: hook.state() for hook in hooks if hook.name in found}
     return found
 
 
@@ -229,8 +266,7 @@ def _configured(repository: Repository) -> str:
     env = repository.env
     if not hook_config.git_reads_hooks(env):
         return ""
-    included = (hook_config.configured_config(env), hook_config.config(env))
-    if not any(hook_config.switched_on(repository.config, file) for file in included):
+    if hook_config.included(repository.config) not in (hook_config.configured_config(env), repository.stand_ins.config):
         return "missing"
     here, text = hook_config.configured_directory(env), hook_files.text(env)
     found = [hook_files.state(f"{here}/{name}", text) for name in hook_files.DECISIVE]
@@ -253,6 +289,10 @@ def _complaint(
         return f"its hooks are those of another installation, {hook.python}"
     if mode == "hooks" and repository.awaits_husky and "missing" not in states.values():
         return "husky is in this project, and would lead Git past it"
+    if mode == "include" and repository.stand_ins.belongs_to_another(repository.common_dir):
+        return "it shares its hooks with another repository"
+    if mode == "include" and not repository.displaced() and not repository.needs_stand_ins():
+        return "only the guard still sets core.hooksPath, which keeps pre-commit and lefthook from installing"
     if also not in ("", "current"):
         states = {**states, "what Git would find in its configuration": also}
     alike = dict[str, list[str]]()

@@ -72,6 +72,20 @@ def test_codex_is_seen_to_skip_what_nobody_has_trusted(box: Box, repo: Path) -> 
     assert state() == "off"
 
 
+def test_an_entry_that_a_release_adds_moves_none_that_codex_trusts(box: Box, repo: Path) -> None:
+    """Trust goes by position, also for the user's own entry behind ours."""
+    box.done("synapse-git", "agents", "install", "codex")
+    file = repo / ".codex/hooks.json"
+    settings = json.loads(file.read_text())
+    added = settings["hooks"].pop("UserPromptSubmit")
+    settings["hooks"]["Stop"].append({"hooks": [{"type": "command", "command": "say done"}]})
+    file.write_text(json.dumps(settings))
+    box.done("synapse-git", "agents", "install", "codex")
+    assert json.loads(file.read_text())["hooks"] == settings["hooks"] | {"UserPromptSubmit": added}
+    box.done("synapse-git", "agents", "uninstall", "codex")
+    assert json.loads(file.read_text())["hooks"] == {"Stop": settings["hooks"]["Stop"][1:]}
+
+
 def test_a_command_is_one_for_every_shell(box: Box, repo: Path) -> None:
     """Codex and Cursor take the user's shell, whose language may be another."""
     for name in ("codex", "cursor"):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import shutil
 from pathlib import Path
 
@@ -9,13 +10,7 @@ import pytest
 
 from synapse_hooks.git import hook_files
 from tests.box import Box
-from tests.hooking import act, allowed, claim, log, picture, refused, run, script
-
-
-@pytest.fixture
-def generic(box: Box) -> Path:
-    """Where the user's own hooks lie."""
-    return Path(box.env["XDG_DATA_HOME"]) / "synapse-git/hooks"
+from tests.hooking import act, allowed, claim, hooks_dir, log, picture, refused, run, script
 
 
 def _guard(box: Box, cwd: Path | None = None) -> None:
@@ -27,7 +22,7 @@ def _edit(box: Box, text: str, cwd: Path | None = None) -> None:
     box.write("src/b.py", text, cwd=cwd)
 
 
-def test_every_hook_is_passed_on(box: Box, bare: Path, generic: Path) -> None:
+def test_every_hook_is_passed_on(box: Box, bare: Path) -> None:
     """A directory with all of Git's hooks is made, and the repository's configuration includes it.
 
     Those that Git starts again and again are there only if somebody needs them.
@@ -35,10 +30,12 @@ def test_every_hook_is_passed_on(box: Box, bare: Path, generic: Path) -> None:
     box.done("git", "config", "core.hooksPath", ".husky/_")
     before = (bare / ".git/config").read_bytes()
     report = act(box, "install")
-    assert (report["mode"], report["hooks_dir"]) == ("include", str(generic))
-    assert {path.name for path in generic.iterdir()} == set(hook_files.EVERY) - set(hook_files.FREQUENT)
+    ours = hooks_dir(box)
+    assert ours.is_relative_to(box.env["XDG_DATA_HOME"])
+    assert (report["mode"], report["hooks_dir"]) == ("include", str(ours))
+    assert {path.name for path in ours.iterdir()} == set(hook_files.EVERY) - set(hook_files.FREQUENT)
     assert (bare / ".git/config").read_bytes().startswith(before)
-    assert box.done("git", "config", "core.hooksPath").strip() == str(generic)
+    assert box.done("git", "config", "core.hooksPath").strip() == str(ours)
     assert not act(box, "install")["changed"]
     assert act(box, "status")["guarded"]
     assert act(box, "install", strict=True)["written"] == [
@@ -109,7 +106,7 @@ def test_a_global_file_of_another_name_is_seen(box: Box, bare: Path) -> None:
     assert act(box, "install")["mode"] == "include"
 
 
-def test_a_worktree_with_hooks_of_its_own(box: Box, bare: Path, generic: Path) -> None:
+def test_a_worktree_with_hooks_of_its_own(box: Box, bare: Path) -> None:
     """Its configuration gets the include; the other worktrees are guarded beside their hooks."""
     linked = bare.parent / "linked"
     box.done("git", "worktree", "add", "-q", linked, "-b", "side")
@@ -133,7 +130,7 @@ def test_a_worktree_with_hooks_of_its_own(box: Box, bare: Path, generic: Path) -
         assert after[name] == before[name]
 
 
-def test_a_new_worktree_takes_the_include_along(box: Box, bare: Path, generic: Path) -> None:
+def test_a_new_worktree_takes_the_include_along(box: Box, bare: Path) -> None:
     """Git copies a worktree's configuration into worktrees added from it, and uninstall finds them all."""
     box.done("git", "config", "extensions.worktreeConfig", "true")
     box.done("git", "config", "--worktree", "core.hooksPath", "private")
@@ -270,18 +267,91 @@ def test_a_key_that_outweighs_the_include_is_followed(box: Box, bare: Path) -> N
     assert box.done("git", "config", "core.hooksPath").strip() == ".husky"
 
 
-def test_a_lost_directory_of_hooks_is_noticed(box: Box, bare: Path, generic: Path) -> None:
+def test_a_lost_directory_of_hooks_is_noticed(box: Box, bare: Path) -> None:
     """Without the user's directory nothing would be judged, and status says so."""
     box.done("git", "config", "core.hooksPath", ".githooks")
     _guard(box)
-    shutil.rmtree(generic)
+    ours = hooks_dir(box)
+    shutil.rmtree(ours)
     assert not act(box, "status")["guarded"]
     act(box, "install")
     assert act(box, "status")["guarded"]
-    shutil.rmtree(generic.parent)
+    shutil.rmtree(ours.parent)
     assert act(box, "status")["mode"] == ""
     act(box, "install")
     assert act(box, "status")["guarded"]
+
+
+def _hooks_of_a_commit(box: Box, cwd: Path | None = None) -> list[str]:
+    log(box)
+    box.done("git", "commit", "-q", "--allow-empty", "-m", "x", cwd=cwd)
+    return log(box)
+
+
+@pytest.mark.parametrize("name", ["pre-commit", "prepare-commit-msg"])
+def test_a_hook_installed_where_git_says_stays_in_its_repository(box: Box, bare: Path, name: str) -> None:
+    """It survives the next install, which puts the guard back. In the end it lies where it would have without us."""
+    other = box.init("other")
+    for root in (bare, other):
+        box.done("git", "config", "core.hooksPath", ".githooks", cwd=root)
+        act(box, "install", root)
+    script(hooks_dir(box) / name, "echo scanner >>$HOME/log")
+    assert (_hooks_of_a_commit(box), _hooks_of_a_commit(box, other)) == (["scanner"], [])
+    assert act(box, "status", other)["guarded"]
+    assert act(box, "install")["chained"]
+    assert act(box, "status")["guarded"] and _hooks_of_a_commit(box) == ["scanner"]
+    ours = hooks_dir(box)
+    assert act(box, "uninstall")["stranded"] == []
+    assert _hooks_of_a_commit(box) == ["scanner"] and not ours.parent.exists()
+
+
+def test_of_two_hooks_of_one_name_the_later_runs_and_neither_is_lost(box: Box, bare: Path) -> None:
+    """Without the guard, each would have overwritten the other."""
+    box.done("git", "config", "core.hooksPath", ".githooks")
+    own = script(bare / ".githooks/pre-commit", "echo own >>$HOME/log")
+    os.utime(own, (0, 0))
+    act(box, "install")
+    tool = script(hooks_dir(box) / "pre-commit", "echo tool >>$HOME/log")
+    os.utime(tool, (100, 100))
+    act(box, "install")
+    assert _hooks_of_a_commit(box) == ["tool"]
+    own.touch()
+    assert _hooks_of_a_commit(box) == ["own"]
+    assert str(tool) in box.done("synapse-git", "uninstall")
+    assert "tool" in tool.read_text() and "own" in own.read_text()
+
+
+def test_uninstall_moves_no_hook_into_a_global_directory(box: Box, bare: Path) -> None:
+    (box.home / "hooks").mkdir()
+    box.done("git", "config", "--global", "core.hooksPath", "~/hooks")
+    act(box, "install")
+    tool = script(hooks_dir(box) / "pre-commit", "exit 1")
+    assert act(box, "uninstall")["stranded"] == [str(tool)]
+    assert not os.listdir(box.home / "hooks")
+
+
+def test_a_copy_of_a_repository_gets_hooks_of_its_own(box: Box, bare: Path) -> None:
+    """They begin as copies of the original's, as they would in `.git/hooks`."""
+    box.done("git", "config", "core.hooksPath", ".githooks")
+    act(box, "install")
+    script(hooks_dir(box) / "post-commit", "echo both >>$HOME/log")
+    copy = box.copy(bare, "copy")
+    assert "another repository" in act(box, "status", copy)["detail"]
+    claim(box, "bob", "src/b.py", cwd=copy)
+    script(hooks_dir(box, copy) / "pre-commit", "echo copy >>$HOME/log")
+    assert (_hooks_of_a_commit(box), _hooks_of_a_commit(box, copy)) == (["both"], ["copy", "both"])
+    act(box, "uninstall")
+    assert act(box, "status", copy)["guarded"]
+
+
+def test_a_key_that_only_the_guard_still_sets_is_reported(box: Box, bare: Path) -> None:
+    """pre-commit and lefthook refuse to install while it is set, and `git config --unset` does not reach it."""
+    box.done("git", "config", "core.hooksPath", ".githooks")
+    act(box, "install")
+    box.done("git", "config", "--unset", "core.hooksPath")
+    assert "only the guard still sets core.hooksPath" in act(box, "status")["detail"]
+    act(box, "install")
+    assert hooks_dir(box) == bare / ".git/hooks"
 
 
 def test_a_configuration_that_cannot_be_read_is_reported(box: Box, bare: Path) -> None:

@@ -150,6 +150,25 @@ def test_a_hook_that_was_not_executable_does_not_run(box: Box, hooks: Path) -> N
     assert log(box) == []
 
 
+@pytest.mark.parametrize("first", [[], ["first"]])
+def test_lines_that_a_tool_appends_to_ours_run_and_stay(box: Box, hooks: Path, first: list[str]) -> None:
+    """They get the hook's input, also after the hook that was there before has read it."""
+    if first:
+        script(hooks / "pre-push", "cat >/dev/null; echo first >>$HOME/log")
+    act(box, "install")
+    with (hooks / "pre-push").open("a") as file:
+        file.write('echo "added $(cut -d" " -f3)" >>$HOME/log\n')
+    box.done("git", "init", "-q", "--bare", "../there.git")
+    assert not act(box, "install")["changed"]
+    (hooks / "pre-push").chmod(0o644)
+    assert act(box, "install")["changed"]
+    box.done("git", "push", "-q", "../there.git", "main")
+    assert log(box) == [*first, "added refs/heads/main"]
+    act(box, "uninstall")
+    box.done("git", "push", "-q", "../there.git", "main:again")
+    assert [line.split()[0] for line in log(box)] == [*first, "added"]
+
+
 def test_ours_is_mended(box: Box, hooks: Path) -> None:
     """A hook of ours that lost its mode, its content or itself is put right, and what it runs next is kept."""
     script(hooks / "prepare-commit-msg", "echo first >>$HOME/log")

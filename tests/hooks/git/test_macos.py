@@ -4,12 +4,12 @@ import json
 import os
 import shutil
 import stat
-from pathlib import Path
 
 import pytest
 
+from synapse_hooks.git import hook_config
 from tests.box import Box
-from tests.hooking import allowed, claim, log, refused, script
+from tests.hooking import allowed, claim, hooks_dir, log, refused, script
 
 # A real bash 3.2, if there is one to test with.
 BASH = os.environ.get("TEST_BASH") or shutil.which("bash")
@@ -51,12 +51,16 @@ def test_a_restart_of_the_hub_leaves_all_installed_files(mac):
 
 
 def _is_installed(path, state):
-    return path.is_file() and str(path.relative_to(state)).startswith(("hooks", "configured", "agent"))
+    return path.is_file() and str(path.relative_to(state)).startswith(("repositories", "configured", "agent"))
 
 
 def test_hooks_that_an_earlier_hub_replaced_by_its_pipes_come_back(mac):
+    """In those releases all repositories included one file."""
     mac.stop_hub()
-    shutil.rmtree(mac.state / "hooks")
+    shutil.rmtree(mac.state / "repositories")
+    shared = mac.state / "hooks.gitconfig"
+    shared.write_text(f'[core]\n\thooksPath = "{mac.state}/hooks"\n')
+    hook_config.switch_on(f"{mac.cwd}/.git/config", str(shared))
     (mac.state / "hooks/10").mkdir(parents=True)
     os.mkfifo(mac.state / "hooks/ring")
     mac.done("synapse-git", "hub", "start")
@@ -70,7 +74,7 @@ def test_bash_as_sh_asks_through_the_pipes_and_prints_nothing(mac):
     mac.done("synapse-git", "agents", "install", "claude", "--user")
     (mac.home / "sh").symlink_to(BASH)
     launcher = mac.state / "agent-hook"
-    for hook in (launcher, *Path(mac.state / "hooks").iterdir()):
+    for hook in (launcher, *hooks_dir(mac).iterdir()):
         text = hook.read_text().replace("#!/bin/sh", f"#!{mac.home}/sh", 1)
         hook.write_text(text.replace("\npython='", "\npython='/gone", 1))
     odd = {"my-var": "1", "a.b": "it's\n", "SYNAPSE_SESSION": ""}

@@ -185,6 +185,20 @@ def test_lefthook_after_us(box: Box, bare: Path, fetch: Fetch) -> None:
     _judged_and_run(box)
 
 
+def test_lefthook_installs_again_where_it_has_moved_a_hook_aside(box: Box, bare: Path, fetch: Fetch) -> None:
+    """It has only one name for that, and fails if it takes ours for a second stranger."""
+    program = fetch("lefthook") / "node_modules/.bin/lefthook"
+    script(bare / ".git/hooks/commit-msg", "exit 0")
+    box.write("lefthook.yml", "commit-msg:\n  commands:\n    theirs:\n      run: echo theirs >>$HOME/log\n")
+    box.done(program, "install")
+    before = picture(bare / ".git/hooks")
+    for _ in range(2):
+        act(box, "install")
+        box.done(program, "install")
+    act(box, "uninstall")
+    assert picture(bare / ".git/hooks") == before and not list(bare.glob(".git/hooks.*"))
+
+
 # ---- pre-commit ----
 
 CONFIG = """
@@ -228,3 +242,25 @@ def test_pre_commit_after_us(box: Box, bare: Path) -> None:
     box.done(program, "install")
     act(box, "install")
     _judged_and_run(box)
+
+
+def test_pre_commit_installed_again_keeps_the_hook_that_it_had_moved_aside(box: Box, bare: Path) -> None:
+    """It would move ours over that one."""
+    script(bare / ".git/hooks/commit-msg", "echo by-hand >>$HOME/log")
+    program = _pre_commit(box, "repos: []\n")
+    for _ in range(2):
+        box.done(program, "install", "-t", "commit-msg")
+        act(box, "install")
+    box.done("git", "commit", "-qm", "config")
+    assert log(box) == ["by-hand"]
+    box.done(program, "uninstall", "-t", "commit-msg")
+    assert "by-hand" in (bare / ".git/hooks/commit-msg").read_text()
+
+
+def test_a_trace_of_husky_does_not_keep_pre_commit_from_installing(box: Box, bare: Path) -> None:
+    (bare / ".husky").mkdir()
+    box.write(".pre-commit-config.yaml", CONFIG)
+    act(box, "install")
+    _pre_commit(box)
+    box.done("git", "commit", "-qm", "config")
+    assert log(box) == ["theirs"]

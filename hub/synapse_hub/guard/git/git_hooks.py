@@ -6,9 +6,9 @@ import os
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 
-from synapse_git.base import processes
+from synapse_git.base import hub_process, processes
 from synapse_git.base.errors import AnotherHub, SynapseError
-from synapse_git.repo import checkout, git, guard_settings
+from synapse_git.repo import checkout, git, guard_settings, lfs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths, stale_index
 from synapse_hub.checkouts.changed_paths import Changed
@@ -32,6 +32,8 @@ from synapse_hub.guard.shell.effects import ForcePushes, MovesBranch, Step
 from synapse_hub.guard.shell.git_command import git_step
 from synapse_hub.guard.transport.hook_call import HookCall
 from synapse_hub.guard.work import git_operation
+
+_UPLOADS_LFS_SINCE = "0.4.4"
 
 
 class GitHooks:
@@ -166,6 +168,7 @@ class GitHooks:
     def _push(self, call: HookCall) -> list[str]:
         """Check a push for dropped commits, and for claimed files as ``synapse.guard.prePush`` says."""
         here = self._guard.checkouts.of_git_hook(call)
+        _check_lfs_upload(call, here)
         policy = guard_settings.of(here)
         leaving, known = _pushed(call.lines)
         if known and not override_reason(call.env):
@@ -225,6 +228,17 @@ class GitHooks:
 
     def _author(self, call: HookCall, here: Checkout) -> Author:
         return authors.of_git_hook(call, here, self._guard.sessions.env)
+
+
+def _check_lfs_upload(call: HookCall, here: Checkout) -> None:
+    """Stop a push through a hook that an upgrade has not replaced yet, if it would send pointers without content."""
+    if not hub_process.is_older(call.release, than=_UPLOADS_LFS_SINCE) or not lfs.has_content(here.common_dir):
+        return
+    if not lfs.uploads(f"{here.common_dir}/hooks.kept-by-synapse-git/pre-push"):
+        raise Objection(
+            "this push was stopped: the hook of an earlier release may not upload the content of Git LFS files.\n"
+            "It is being updated, so push again. If this message comes back: synapse-git install"
+        )
 
 
 def _running(call: HookCall) -> Step:

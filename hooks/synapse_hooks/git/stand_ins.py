@@ -1,0 +1,148 @@
+"""The hooks directory that stands in where ``core.hooksPath`` is set. Each hook there runs the one that it displaces.
+
+Other tools install their hooks wherever Git says that hooks are, so each repository has a directory of its own. It lies
+in the user's data directory under a random name, so that moving the repository does not switch the guard off.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+from collections.abc import Collection, Mapping
+from contextlib import suppress
+
+from synapse_git.base import files, hub_process, layout
+from synapse_git.repo import checkout
+from synapse_hooks.git import hook_config, hook_files
+from synapse_hooks.git.hook_files import Hook
+
+_INCLUDED = "/hooks.gitconfig"
+_OWN_FOLDER = re.compile(r".*/synapse-git/repositories/[0-9a-f]{16}", re.DOTALL)
+# The last release in which all repositories shared one directory.
+_LAST_SHARING_RELEASE = "0.4.3"
+
+
+class StandIns:
+    """``directory``: the hooks; ``config``: the file that a repository includes to lead Git there.
+
+    Methods that write raise OSError.
+    """
+
+    def __init__(self, folder: str, env: Mapping[str, str]) -> None:
+        self._folder = folder
+        self._env = env
+        self.directory = folder + "/hooks"
+        self.config = folder + _INCLUDED
+        self._owner_file = os.path.normpath(f"{self.directory}/{layout.STAND_INS_OWNER}")
+
+    @property
+    def is_shared(self) -> bool:
+        """Is it the one directory that earlier releases made for all repositories?"""
+        return not _OWN_FOLDER.fullmatch(self._folder)
+
+    def hooks(self) -> list[Hook]:
+        return [Hook(self.directory, name, self._env, stands_in=True) for name in hook_files.EVERY]
+
+    def belongs_to_another(self, common_dir: str) -> bool:
+        """Does another repository use it too? A copy of a repository includes the same file as the original."""
+        if self.is_shared:
+            return True
+        owner = layout.stand_ins_owner(self.directory)
+        try:
+            if os.path.samefile(owner, common_dir):
+                return False
+            found = of(owner, self._env)
+        except OSError:  # the owner was moved or deleted
+            return False
+        return found is not None and found.config == self.config
+
+    def write(self, common_dir: str, names: Collection[str]) -> list[str]:
+        """Install the hooks ``names`` in front of what other tools have put there. Returns what was written."""
+        os.makedirs(self.directory, exist_ok=True)
+        files.write(self._owner_file, os.fsencode(os.path.realpath(common_dir)), 0o644)
+        written = hook_config.write_configured(self._env)
+        for hook in self.hooks():
+            if (hook.name in names or os.path.lexists(hook.path)) and hook.install():
+                written.append(hook.name)
+        hook_files.furnish(self.directory, hook_files.EVERY)
+        if files.write(self.config, hook_config.leading_to(self.directory, self._env), 0o644):
+            written.append(self.config)
+        return written
+
+    def remove(self, destination: str) -> list[str]:
+        """Delete our files, and move those of other tools to the directory ``destination``, unless that is ''.
+
+        Returns the paths of those that stay, such as one whose name is taken there.
+        """
+        files.remove(self.config)  # first, so that Git never looks into a directory that is half gone
+        if not os.path.isdir(self.directory):
+            return []
+        for hook in self.hooks():
+            hook.uninstall()
+        hook_files.furnish(self.directory, hook_files.EVERY)
+        for name in os.listdir(self.directory):
+            if destination and not os.path.lexists(f"{destination}/{name}"):
+                os.makedirs(destination, exist_ok=True)
+                shutil.move(f"{self.directory}/{name}", f"{destination}/{name}")
+        left = [f"{self.directory}/{name}" for name in sorted(os.listdir(self.directory))]
+        files.remove(self._owner_file)
+        with suppress(OSError):  # only if they are empty
+            os.rmdir(self.directory)
+            os.rmdir(self._folder)
+        return left
+
+    def for_repository(self, common_dir: str) -> StandIns:
+        """This directory if it is that repository's alone; else a new one. A copy gets copies of the hooks."""
+        if not self.belongs_to_another(common_dir):
+            return self
+        own = new(self._env)
+        if not self.is_shared:
+            shutil.copytree(self._folder, own._folder, symlinks=True)
+        return own
+
+
+def of(common_dir: str, env: Mapping[str, str]) -> StandIns | None:
+    """The directory that the repository's configuration leads to, in any of its worktrees."""
+    for config in config_files(common_dir):
+        included = hook_config.included(config)
+        if included.endswith(_INCLUDED):
+            return StandIns(included.removesuffix(_INCLUDED), env)
+    return None
+
+
+def new(env: Mapping[str, str]) -> StandIns:
+    """A directory that does not exist yet."""
+    return StandIns(f"{hub_process.data_dir(env)}/repositories/{os.urandom(8).hex()}", env)
+
+
+def config_files(common_dir: str) -> list[str]:
+    """The repository's configuration file, then those of its worktrees. They need not exist."""
+    return [common_dir + "/config", *(git_dir + "/config.worktree" for git_dir in checkout.every(common_dir))]
+
+
+# ---- the directory that earlier releases shared ----
+
+
+def refresh_shared(env: Mapping[str, str]) -> None:
+    """Keep it working for the repositories that the hub does not know. Raises: OSError.
+
+    Its hooks go on reporting an old release, so the hub gives each repository that runs one a directory of its own.
+    """
+    shared = StandIns(hub_process.data_dir(env), env)
+    if not os.path.exists(shared.config):
+        return
+    os.makedirs(shared.directory, exist_ok=True)
+    text = hook_files.text(env, here=shared.directory, release=_LAST_SHARING_RELEASE)
+    for hook in shared.hooks():
+        found = hook_files.read(hook.path)
+        is_ours = found is not None and not hub_process.is_newer(found.release) and not hook_files.additions(hook.path)
+        is_missing = not os.path.lexists(hook.path) and hook.name not in hook_files.FREQUENT
+        if is_ours or is_missing:
+            files.write(hook.path, text, 0o755)
+
+
+def strays(env: Mapping[str, str]) -> list[str]:
+    """The hooks that other tools have written or added to there. Nothing says which repository they were meant for."""
+    paths = [hook.path for hook in StandIns(hub_process.data_dir(env), env).hooks() if os.path.lexists(hook.path)]
+    return [path for path in paths if not hook_files.read(path) or hook_files.additions(path)]

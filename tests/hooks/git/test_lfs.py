@@ -1,0 +1,99 @@
+"""A push uploads the content of Git LFS files, whichever of the guard, LFS and other tools came first."""
+
+import hashlib
+import shutil
+
+import pytest
+
+from tests.box import Box
+from tests.hooking import act, hooks_dir, log, script
+from tests.releases import Installation
+from tests.waiting import until
+
+pytestmark = pytest.mark.skipif(not shutil.which("git-lfs"), reason="git-lfs is not installed")
+
+LAST_RELEASE_WITHOUT_UPLOAD = "23e5e1a"
+
+
+def commit_picture(box, content="picture\n"):
+    """Returns where a push to origin is to store its content."""
+    remote = box.home / "remote.git"
+    if not remote.exists():
+        box.done("git", "lfs", "install", "--skip-repo")
+        box.done("git", "init", "-q", "--bare", remote)
+        box.done("git", "remote", "add", "origin", f"file://{remote}")
+    box.write(".gitattributes", "*.psd filter=lfs -text\n")
+    box.write("a.psd", content)
+    box.done("git", "add", ".gitattributes", "a.psd")
+    box.done("git", "commit", "-qm", "picture")
+    name = hashlib.sha256(content.encode()).hexdigest()
+    return remote / "lfs/objects" / name[:2] / name[2:4] / name
+
+
+def push(box):
+    return box.git("push", "-q", "origin", "HEAD")
+
+
+@pytest.mark.parametrize("setting", [(), ("core.hooksPath", ".githooks"), ("lfs.storage", "elsewhere")])
+def test_lfs_after_the_guard_uploads_from_a_linked_worktree(box, bare, setting):
+    if setting:
+        box.done("git", "config", *setting)
+    act(box, "install")
+    box.done("git", "worktree", "add", "-q", "../linked")
+    box.cwd = bare.parent / "linked"
+    stored = commit_picture(box)
+    assert push(box).code == 0
+    assert list(box.home.glob(f"remote.git/*/objects/*/*/{stored.name}"))  # lfs.storage moves it there too
+
+
+def test_lfs_before_the_guard_uploads_once(box, bare):
+    stored = commit_picture(box)
+    act(box, "install")
+    trace = box.git("push", "-q", "origin", "HEAD", env={"GIT_TRACE": "1"}).err
+    assert stored.exists() and trace.count("exec: git-lfs pre-push") == 1
+
+
+def test_nothing_is_uploaded_before_the_projects_hook_agrees(box, bare):
+    script(bare / ".husky/pre-push", "cat >/dev/null; echo theirs >>$HOME/log\n# git lfs pre-push\n[ -e $HOME/yes ]")
+    box.done("git", "config", "core.hooksPath", ".husky")
+    act(box, "install")
+    stored = commit_picture(box)
+    assert push(box).code != 0 and not stored.exists()
+    (box.home / "yes").touch()
+    assert push(box).code == 0 and stored.exists()
+    assert log(box) == ["theirs", "theirs"]
+    assert 'git lfs pre-push "$@"' in box.synapse("uninstall").err
+
+
+def test_a_push_fails_with_its_upload(box, repo):
+    stored = commit_picture(box)
+    (repo / ".git/lfs" / stored.relative_to(box.home / "remote.git/lfs")).unlink()
+    assert "Git LFS could not upload" in push(box).err
+    assert box.done("git", "ls-remote", "origin") == ""
+
+
+def test_doctor_explains_and_uninstall_hands_the_upload_over(box, repo):
+    stored = commit_picture(box)
+    assert "you need not run `git lfs install`" in box.synapse("doctor").out
+    box.done("synapse-git", "uninstall")
+    assert push(box).code == 0 and stored.exists()
+
+
+def test_the_upgrade_mends_guarded_repositories(tmp_path):
+    """The first push meets the old hook, and is stopped. Each repository gets a hooks directory of its own."""
+    program = Installation(tmp_path / "program", LAST_RELEASE_WITHOUT_UPLOAD)
+    with Box(tmp_path) as box:
+        program.activate(box)
+        other, box.cwd = box.init("other"), box.init()
+        for root in (other, box.cwd):
+            box.done("git", "config", "core.hooksPath", ".githooks", cwd=root)
+            box.done("synapse-git", "install", cwd=root)
+        stray = script(hooks_dir(box) / "post-merge", "echo of either")
+        stored = commit_picture(box)
+        box.stop_hub()
+        program.upgrade()
+        assert "push again" in push(box).err
+        until(lambda: stray.parent not in (hooks_dir(box), hooks_dir(box, other)))
+        assert push(box).code == 0 and stored.exists()
+        assert hooks_dir(box) != hooks_dir(box, other)
+        assert str(stray) in box.synapse("doctor").out and "of either" in stray.read_text()
