@@ -7,9 +7,10 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+from synapse_git.merging import merged_branches
 from synapse_git.repo import git, refs
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.checkouts import merge_conflicts, merged_branches
+from synapse_hub.checkouts import merge_conflicts
 from synapse_hub.guard.rules import file_lookups, git_dir_lookups, unbranched_commits
 from synapse_hub.guard.rules.facts import (
     INHERITED,

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import pairwise, takewhile
 
+from synapse_git.merging import merged_branches
 from synapse_git.repo import git, refs
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.checkouts import merged_branches
 from synapse_hub.checkouts.head_moves import Action
 from synapse_hub.guard.rules.facts import OWN, DroppedCommits, Fact
 from synapse_hub.guard.rules.scene import Scene

@@ -1,0 +1,54 @@
+"""Has main a branch's changes? The test knows, because it has merged them or has not."""
+
+import random
+
+import pytest
+
+from synapse_git.merging import merged_branches
+
+CODE = "def a():\n    pass\n\n\ndef b():\n    pass\n\n\ndef c():\n    pass\n"
+
+
+def is_merged(box, root, script):
+    prelude = "c() { git add -A; git commit -q --allow-empty -m $1; }"
+    tip, main = box.done("sh", "-ec", f"{prelude}; {script}; git rev-parse topic main", cwd=root).split()[-2:]
+    return merged_branches.has_changes_of(str(root), main, tip)
+
+
+@pytest.mark.parametrize(
+    ("on_branch", "on_main"),
+    [
+        ("printf '@cached\\n' | cat - f >g; mv g f", "sed 's/^def b/@cached\\\n&/' f >g; mv g f"),
+        ("echo '    x = 1' >>f", "echo 'x = 1' >>f"),
+        ("echo x >>f; chmod +x f", "echo x >>f"),
+        ("printf '\\0a' >f", "printf '\\0b' >f"),
+        ("echo x >>f; : >empty", "echo x >>f"),
+        ("true", "echo x >>f"),
+    ],
+)
+def test_a_change_that_only_looks_the_same_is_not_merged(box, on_branch, on_main):
+    root = box.init()
+    box.write("f", CODE, cwd=root)
+    script = f"c base; git switch -qc topic; {on_branch}; c topic; git switch -q main; {on_main}; c main"
+    assert not is_merged(box, root, script)
+
+
+@pytest.mark.parametrize("seed", range(6))
+def test_a_squash_is_found_among_other_edits_and_a_commit_after_it_is_missed(box, seed):
+    chance, root = random.Random(seed), box.init()
+    places = chance.sample(range(2, 60, 3), 7)
+
+    def edit(line):
+        action = chance.choice(["next", 'print "new"; next', 'print "new"'])
+        return f"awk '$0 == {line} {{ {action} }} 1' f >g; mv g f; c {line}"
+
+    script = [
+        "seq 60 >f; c base; git switch -qc topic",
+        *map(edit, places[:3]),
+        "git switch -q main",
+        edit(places[3]),
+        chance.choice(["git merge -q --squash topic; c squash", "git cherry-pick ..topic"]),
+        edit(places[4]),
+    ]
+    assert is_merged(box, root, "; ".join(script))
+    assert not is_merged(box, root, f"git switch -q topic; {edit(places[5])}")
