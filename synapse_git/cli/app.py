@@ -32,7 +32,7 @@ SECTIONS = {
     "Set up": ("setup", "doctor", "uninstall"),
     "See and review": ("status", "diff", "turns", "log", "web"),
     "Keep or take back": ("commit", "undo", "recover", "allow"),
-    "Test and branch": ("alone", "split", "land", "conflicts"),
+    "Test and branch": ("alone", "split", "land", "tidy", "conflicts"),
     "One repository or agent": ("install", "agents"),
     "Claims by hand": ("claim", "release", "check", "renew", "handoff", "update", "checkpoint", "heartbeat", "with"),
     "Messages": ("send", "inbox"),

@@ -34,7 +34,7 @@ _People = Mapping[str, list[str]]
 
 @command()
 @click.option("--refs", metavar="PATTERN", type=text, help="Compare these references instead of recent branches.")
-@click.option("--only", metavar="REF", type=text, help="Only what concerns this branch or reference.")
+@click.option("--only", metavar="REF", type=text, help="Only what concerns this branch, reference or worktree.")
 def conflicts(context: Context, refs: str | None, only: str | None) -> int:
     """Show which worktrees and branches would conflict if they were merged now.
 
@@ -56,12 +56,16 @@ def conflicts(context: Context, refs: str | None, only: str | None) -> int:
     known = {main.branch, *(side.branch for side in sides)}
     sides += [side for side in branches if side.branch not in known]
 
+    only_root = os.path.realpath(os.path.join(context.directory, only)) if only and only not in known else None
+
     def is_wanted(side: Side) -> bool:
-        return not only or f"{side.branch}/".startswith(f"{only}/")
+        return not only or side.root == only_root or f"{side.branch}/".startswith(f"{only}/")
 
     if only and not any(map(is_wanted, (main, *sides))):
         _check_exists(here.root, only)
-    found = merging.find(here, main, sides, is_wanted)
+    # `land` takes only local branches, so a forge will merge all others.
+    are_remote = bool(refs) and not str(refs).startswith("refs/heads")
+    found = merging.find(here, main, sides, is_wanted, by_forge=are_remote or None)
     people = _who_is_where(context)
     document = {
         "main": main.branch,

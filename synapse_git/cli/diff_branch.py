@@ -18,7 +18,7 @@ from synapse_git.landing.branch_review import Comparison
 
 
 def show_branch(context: Context, work: Work, name: str | None, paths: Sequence[str], *, stat: bool) -> None:
-    """``name``: an agent or a branch; None for the branch of this worktree."""
+    """``name``: an agent, a branch or a worktree; None for the branch of this worktree."""
     comparison = _comparison(context, work, name)
     branch, main, base = comparison
     root = os.path.realpath(branch.root) if branch.root else work.tree.root
@@ -70,7 +70,7 @@ def _comparison(context: Context, work: Work, name: str | None) -> Comparison:
         return branch_review.of_worktree(here, work.tree.root)
     if comparison := branch_review.of_agent(work.store, here, name):
         return comparison
-    if comparison := branch_review.of_branch(here, name):
+    if comparison := branch_review.of_named(here, name, context.directory):
         return comparison
     if turns.of(work.store, name):
         fix = f"To see what it did: synapse-git turns {texts.shell(name)}"

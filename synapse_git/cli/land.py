@@ -1,32 +1,30 @@
-"""``land``: its options, its report and its progress line. The work is done in `synapse_git.landing`."""
+"""``land``: its options. The work is done in `synapse_git.landing`, and `land_report` prints it."""
 
 from __future__ import annotations
-
-import shutil
-import sys
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
-from typing import Any
 
 import click
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import EXIT_REFUSED, UsageError
-from synapse_git.cli.common import output, path_display, worktree_setup
+from synapse_git.cli import land_report
+from synapse_git.cli.common import output
 from synapse_git.cli.common.command import command, path
 from synapse_git.cli.common.context import Context
-from synapse_git.landing import branches, remarks, selection
+from synapse_git.landing import branches, checks, permission, remarks, selection, turn
+from synapse_git.landing.branches import Branch
 from synapse_git.landing.combine import Method
-from synapse_git.landing.invocation import Conflict, Invocation, Progress
-from synapse_git.landing.outcome import Outcome, Status
-from synapse_git.repo import guard_settings
-
-_PROGRESS_EVERY_S = 30.0
+from synapse_git.landing.destination import Destination
+from synapse_git.landing.invocation import Invocation
+from synapse_git.landing.local_main import LocalMain
+from synapse_git.landing.outcome import Status
+from synapse_git.repo import guard_settings, remotes
+from synapse_git.repo.checkout import Checkout
 
 
 @command()
 @click.argument("names", nargs=-1, metavar="[BRANCH…]", type=path)
 @click.option("--all", "everything", is_flag=True, help="Land every finished worktree, fewest conflicts first.")
+@click.option("--pr/--no-pr", default=None, help="Push the branch and open a pull request, instead of moving main.")
 @click.option("--merge", is_flag=True, help="Make a merge commit instead of rebasing.")
 @click.option("--squash", is_flag=True, help="Make one commit of the branch instead of rebasing.")
 @click.option("--into", metavar="BRANCH", type=path, help="Land on this branch instead of the main branch.")
@@ -36,20 +34,23 @@ def land(
     context: Context,
     names: tuple[str, ...],
     everything: bool,
+    pr: bool | None,
     merge: bool,
     squash: bool,
     into: str | None,
     remove: bool,
     dry_run: bool,
 ) -> int:
-    """Test a branch together with main, then move main to it.
+    """Test a branch together with main, then move main to it or open a pull request.
 
     It waits for its turn, rebases the branch in its worktree, runs the command in synapse.land.test there, and moves
-    main and its checkout to the commit that passed. A branch that fails is put back, and its agent is told. Nothing
-    is pushed. The exit status is 1 if a branch did not land.
+    main and its checkout to the commit that passed. With --pr, or if synapse.land.by is pr, it takes the remote's main
+    and pushes the branch instead. A branch that fails is put back, and its agent is told. A worktree's path may stand
+    for its branch. The exit status is 1 if a branch did not land.
 
     \b
       synapse-git land                  # the branch of this worktree
+      synapse-git land --pr             # test it, push it, open a pull request
       synapse-git land login search     # these, in this order
       synapse-git land --all --dry-run  # what would land, in which order
       synapse-git land --all --remove   # land all that are finished, and clean up
@@ -60,121 +61,65 @@ def land(
         raise UsageError("name the branches, or land them --all: one of them")
     here = context.checkout
     guard_settings.of(here)  # refuses invalid settings
+    by_pr = _defaults_to_pr(here) if pr is None else pr
     known = branches.read(here)
-    main = selection.named(known, into, context.directory).name if into else branches.main_name(here, known)
+    main = _into(context, known, into, by_pr=by_pr) if into else branches.main_name(here, known)
     chosen = [*dict.fromkeys(selection.named(known, name, context.directory).name for name in names)]
     if main in chosen:
         raise UsageError(f"{repo_paths.show(main)} is the branch to land on. Name another: synapse-git land BRANCH")
     if not chosen and not everything:
         chosen = [selection.own_branch(here, known, main)]
-    invocation = Invocation(context, context.agent_option, worktree_setup.registry(context), _Report(context))
+    invocation = land_report.invocation(context, by_pr=by_pr)
+    destination = _destination(invocation, main, by_pr=by_pr)
+    base = destination.main() if by_pr else known[main]
     if dry_run:
         from synapse_git.landing import planning  # loads pygit2
 
-        outcomes = planning.plan(invocation, chosen, main, predict=True)
+        outcomes = planning.plan(invocation, chosen, destination, predict=True)
         for outcome in outcomes:
-            invocation.reporter.outcome(outcome, main)
+            invocation.reporter.outcome(outcome, destination.name)
     else:
-        from synapse_git.landing import checks, permission, turn  # a dry run does not need them
-
-        request = permission.Request(everything, into is not None)
-        checks.check_approved(invocation, request, [known[name] for name in chosen], known[main])
+        request = permission.Request(everything, into is not None, by_pr)
+        checks.check_approved(invocation, request, [known[name] for name in chosen], base)
         method = Method.MERGE if merge else Method.SQUASH if squash else Method.REBASE
-        outcomes = turn.land_all(invocation, chosen, main, method, remove=remove)
-    notes = remarks.on_all(invocation, known[main], outcomes)
+        outcomes = turn.land_all(invocation, chosen, destination, method, remove=remove)
+    notes = remarks.on_all(invocation, base, outcomes)
     if context.json:
-        output.structure({"main": main, "branches": [*map(_document, outcomes)], "notes": notes})
+        output.structure({"main": main, "branches": [*map(land_report.document, outcomes)], "notes": notes})
     else:
         if not outcomes:
-            output.result(f"nothing to land: no worktree has commits that {repo_paths.show(main)} lacks")
+            output.result(f"nothing to land: no worktree has commits that {base.shown} lacks")
         for note in notes:
             output.message(f"note: {note}")
         if everything and outcomes and not dry_run:
-            output.result(_summary(outcomes, main))
+            output.result(land_report.summary(outcomes, destination.name, by_pr=by_pr))
     return EXIT_REFUSED if any(outcome.status is Status.FAILED for outcome in outcomes) else 0
 
 
-def _summary(outcomes: Sequence[Outcome], main: str) -> str:
-    """``2 landed, 1 failed (totals), 1 skipped (manual)``."""
-    labels = {Status.ALREADY: f"already in {repo_paths.show(main)}", Status.FAILED: "failed", Status.SKIPPED: "skipped"}
-    parts = [f"{sum(outcome.status is Status.LANDED for outcome in outcomes)} landed"]
-    for status, label in labels.items():
-        if names := [repo_paths.show(outcome.branch) for outcome in outcomes if outcome.status is status]:
-            parts.append(f"{len(names)} {label}" + ("" if status is Status.ALREADY else f" ({texts.few(names, 5)})"))
-    return ", ".join(parts)
+def _defaults_to_pr(here: Checkout) -> bool:
+    """A mistyped setting must not move main. Raises: UsageError."""
+    mode = remotes.landing_mode(here.settings)
+    if mode not in (remotes.BY_PULL_REQUEST, remotes.LOCALLY):
+        key = guard_settings.LAND_BY
+        raise UsageError(f"{key} = {texts.said(mode)} is neither pr nor local. Set it: git config {key} pr")
+    return mode == remotes.BY_PULL_REQUEST
 
 
-class _Report:
-    """The `Reporter` that prints."""
-
-    def __init__(self, context: Context) -> None:
-        self._context = context
-
-    def message(self, text: str) -> None:
-        output.message(text)
-
-    def spelled(self, conflicts: Sequence[Conflict]) -> Sequence[Conflict]:
-        return [*path_display.for_reader(self._context, {"conflicts": conflicts})["conflicts"]]
-
-    def outcome(self, outcome: Outcome, main_name: str) -> None:
-        if self._context.json:
-            return
-        name, main = repo_paths.show(outcome.branch), repo_paths.show(main_name)
-        headline = {
-            Status.LANDED: f"landed {name} on {main} at {outcome.commit[:7]}",
-            Status.ALREADY: f"{name} is already in {main}",
-            Status.PLANNED: f"would land {name}",
-            Status.FAILED: f"{name} did not land",
-            Status.SKIPPED: f"skipped {name}",
-        }[outcome.status]
-        lines = outcome.notes
-        if outcome.removed:
-            headline += "; removed its worktree and branch" if outcome.root else "; removed the branch"
-        if failure := outcome.failure:
-            headline += f": {failure.detail}"
-            lines = [*lines, *(failure.lines() if outcome.status is Status.FAILED else ())]
-        (output.message if outcome.status is Status.FAILED else output.result)("\n  ".join([headline, *lines]))
-        output.flush()
-
-    @contextmanager
-    def progress(self) -> Iterator[Progress]:
-        """On a terminal one line that is redrawn, elsewhere a new line now and then."""
-        redraws = sys.stderr is not None and output.on_terminal(sys.stderr, self._context.env)
-        due_s = _PROGRESS_EVERY_S
-
-        def draw(line: str) -> None:
-            with suppress(OSError):
-                sys.stderr.write(f"\r\x1b[K{line[: shutil.get_terminal_size().columns - 1]}")
-                sys.stderr.flush()
-
-        def show(seconds: float, line: str) -> None:
-            nonlocal due_s
-            if redraws:
-                draw(f"  {texts.span(seconds)}  {line}")
-            elif seconds >= due_s:
-                due_s += _PROGRESS_EVERY_S
-                output.message(f"  {texts.span(seconds)}  {line}")
-
-        try:
-            yield show
-        finally:
-            if redraws:
-                draw("")
+def _into(context: Context, known: dict[str, Branch], name: str, *, by_pr: bool) -> str:
+    """A pull request may go into a branch that only the remote has. Raises: UsageError."""
+    common_dir = context.checkout.common_dir
+    if by_pr and not selection.find(known, name, context.directory):
+        remote, _, rest = name.partition("/")
+        return rest if rest and remote in remotes.names(common_dir) else name
+    branch = selection.named(known, name, context.directory)
+    if branch.is_detached:
+        raise UsageError(f"--into needs a branch, and {branch.shown} is on none. See: git branch")
+    return branch.name
 
 
-def _document(outcome: Outcome) -> dict[str, Any]:
-    failure = outcome.failure
-    return {
-        "branch": outcome.branch,
-        "worktree": repo_paths.to_wire(outcome.root) if outcome.root else None,
-        "status": outcome.status,
-        "commit": outcome.commit or None,
-        "tested": outcome.tested,
-        "removed": outcome.removed,
-        "reason": failure and failure.reason,
-        "detail": failure and failure.detail,
-        "fix": failure and failure.fix,
-        "paths": repo_paths.paths_to_wire(failure.paths if failure else ()),
-        "output": failure.output if failure else [],
-        "notes": outcome.notes,
-    }
+def _destination(invocation: Invocation, main: str, *, by_pr: bool) -> Destination:
+    if by_pr:
+        from synapse_git.landing.pull_request import PullRequest  # a local landing starts sooner without it
+
+        return PullRequest(invocation, main)
+    return LocalMain(invocation, main)

@@ -16,7 +16,7 @@ from synapse_git.cli.common import output
 from synapse_git.cli.common.confirmation import confirm
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.live_selection import Part, Selected, root_of
-from synapse_git.cli.worktree_table import Document, Row
+from synapse_git.cli.worktree_table import Document, Row, operand
 from synapse_git.repo import git
 from synapse_git.views.reader import Reader
 from synapse_git.views.review import BRANCH
@@ -119,9 +119,9 @@ class Actions:
         return _NOTHING_DONE
 
     def _land(self, row: Row, _: Selected) -> str:
-        branch = row.worktree["branch"]
-        if not branch or not row.worktree["ahead"]:
-            return "Nothing to land: no commit is ahead of main" if branch else "Nothing to land: HEAD is on no branch"
+        branch = operand(row.worktree)
+        if not row.worktree["ahead"]:
+            return "Nothing to land: no commit is ahead of main"
         output.result("")
         if self._preview(row, "land", "--dry-run", "--", branch):
             _pause()

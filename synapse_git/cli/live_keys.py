@@ -75,7 +75,7 @@ def hints(worktrees: Sequence[Document], selected: Selected, width: int) -> Text
         "Tab next list": bool(part),
         "u undo": bool(part and part.name != BRANCH),
         "c commit": has_lines,
-        "L land": bool(row and row.worktree["ahead"] and row.worktree["branch"]),
+        "L land": bool(row and row.worktree["ahead"]),
         "d pager": bool(part or (agent and agent["tasks"])),
         "e events": bool(part),
         "s send": bool(agent and agent["name"] != "you" and not is_uncertain(agent["name"])),

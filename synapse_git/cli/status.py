@@ -17,6 +17,7 @@ from synapse_git.cli import (
     log,
     log_lines,
     status_agents,
+    status_conflicts,
     status_warnings,
     status_worktrees,
     team,
@@ -37,6 +38,7 @@ from synapse_git.views import worktree_rows
 from synapse_git.views.reader import Reader
 
 _MAX_CONFLICTS = 5
+_MAIN = "the main branch"
 
 
 @command()
@@ -161,11 +163,16 @@ def _rows(
         worktree for worktree in worktrees if worktree.root in writers or worktree.is_gone or worktree.branch.ahead
     ]
     names = worktree_rows.short_names({worktree.root for worktree in worktrees})
+    found = status_conflicts.find(worktrees, writers)
+    labels = {status_conflicts.key_of(one): texts.said(one.branch.branch) or names[one.root] for one in worktrees}
     rows = []
     for worktree in worktrees:
         is_gone = worktree.is_gone or worktree.root not in writers
         agents, is_slow = Writers([]) if is_gone else writers[worktree.root]
-        conflicts = worktree.listed["conflicts"] if worktree.listed else []
+        conflicts = [
+            conflict | {"name": labels.get(conflict["with"], _MAIN)} for conflict in found.get(worktree.root, ())
+        ]
+        rivals = [labels.get(conflict["with"], "main") for conflict in conflicts]
         has_losses = worktree.root in roots_with_losses
         rows.append(
             {
@@ -177,7 +184,7 @@ def _rows(
                 "slow": is_slow,
                 "agents": agents,
                 "conflicts": conflicts,
-                **worktree_rows.summary(worktree.branch, agents, conflicts=bool(conflicts), losses=has_losses),
+                **worktree_rows.summary(worktree.branch, agents, conflicts=rivals, losses=has_losses),
             }
         )
     return worktree_rows.by_urgency(rows)
@@ -190,11 +197,12 @@ def _print(context: Context, overview: Overview, here: Checkout | None, warnings
     reader, width = Reader.of(context), columns.output_width()
     listed = [item for item in overview.listed if item["worktree"] in overview.names]
     # A warning names a failed branch that has no worktree.
-    told = tuple(f"{texts.said(row['branch'])} did not land " for row in overview.rows)
+    told = tuple(f"{repo_paths.show(worktree_table.operand(row))} did not land " for row in overview.rows)
     attention = [
         *_questions(overview.rows, reader),
         *(f"{what} {way}" for what, way in worktree_table.failed_landings(overview.rows)),
         *_conflicts(overview.rows),
+        *worktree_table.merged(overview.rows),
         *(
             f"{texts.span(overview.now - edit['at'])} ago {log_lines.foreign_edit(edit, reader)}"
             for item in listed
@@ -237,11 +245,10 @@ def _questions(rows: Sequence[Mapping[str, Any]], reader: Reader) -> list[str]:
 
 
 def _conflicts(rows: Sequence[Mapping[str, Any]]) -> list[str]:
-    names = {row["worktree"]: texts.said(row["branch"]) or row["name"] for row in rows if row["worktree"]}
     lines = set()
     for row in rows:
         for conflict in row["conflicts"]:
-            pair = sorted((names[row["worktree"]], names.get(conflict["with"], "the main branch")))
+            pair = sorted((texts.said(row["branch"]) or row["name"], conflict["name"]))
             files = output.listed([*map(repo_paths.from_wire, conflict["paths"])], most=3)
             lines.add(f"{' and '.join(pair)} conflict in {files}. See: synapse-git conflicts")
     more = len(lines) - _MAX_CONFLICTS

@@ -12,7 +12,7 @@ from synapse_git.agents import agent_tasks, pending_calls, running_calls, unchec
 from synapse_git.base import repo_paths, texts
 from synapse_git.cli.common.context import Context
 from synapse_git.history.storage import location
-from synapse_git.landing import state as landing_state
+from synapse_git.landing import results as landing_results
 from synapse_git.repo import checkout, guard_settings
 from synapse_git.repo.checkout import Checkout
 from synapse_git.views.reader import Reader
@@ -31,7 +31,7 @@ def find(context: Context, here: Checkout | None) -> Warnings:
     of_history = _of_history(here, env, Reader.of(context)) if here else Warnings([])
     found = guard_settings.read(here).problems if here else []
     found += of_history.texts
-    found += landing_state.unattended_failures(here) if here else []
+    found += landing_results.unattended_failures(here) if here else []
     for stored in (agent_tasks, pending_calls, running_calls, unchecked_calls):
         found += stored.refusals(env)
     for one in unchecked_calls.recent(env):

@@ -7,8 +7,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from enum import StrEnum
 from typing import Any, NamedTuple
 
-from synapse_git.base import texts
+from synapse_git.base import repo_paths, texts
 from synapse_git.cli.common import columns
+from synapse_git.landing import results
+from synapse_git.views.branch_states import OnRemote
 from synapse_git.views.reader import Reader
 from synapse_git.views.worktree_rows import is_uncertain
 
@@ -81,6 +83,8 @@ def _cells(row: Row, reader: Reader, *, with_files: bool) -> dict[str, str]:
         cells[Column.STATE] = _state(agent)
         cells[Column.UNCOMMITTED] = _uncommitted(agent["work"], with_files=with_files)
         cells[Column.TASK] = texts.said(agent["prompt"], most=None) or _claimed(agent)
+    elif url := row.worktree.get("pull_request"):
+        cells[Column.TASK] = f"pull request #{url.rpartition('/')[2]}"
     elif subject := row.worktree.get("subject"):
         cells[Column.TASK] = f"last commit: {subject}"
     if row.worktree.get("slow"):
@@ -112,11 +116,22 @@ def _claimed(agent: Document) -> str:
     return "everything" if agent.get("everything") else texts.few(agent.get("paths", ()), 1, agent.get("files", 0))
 
 
+def operand(worktree: Document) -> str:
+    """What commands call its branch: the name, or the worktree's path if it has none."""
+    return str(worktree["branch"]) or repo_paths.from_wire(worktree["root"])
+
+
 def failed_landings(worktrees: Sequence[Document]) -> Iterator[tuple[str, str]]:
     """What happened, and the command that tries again."""
     for worktree in worktrees:
-        landing, branch = worktree["landing"], worktree["branch"]
+        landing = worktree["landing"]
         if landing and landing["current"] and not landing["landed"]:
             ago = texts.span(time.time() - landing["at"])
-            what = f"{texts.said(branch)} did not land {ago} ago: {landing['detail']}."
-            yield what, f"Try again: synapse-git land {texts.shell_operand(branch)}"
+            what = f"{texts.said(worktree['branch']) or worktree['name']} did not land {ago} ago: {landing['detail']}."
+            yield what, results.retry_advice(operand(worktree), by_pr=bool(landing.get("by_pr")))
+
+
+def merged(worktrees: Sequence[Document]) -> list[str]:
+    """A line that names `tidy`, if it would find something."""
+    number = sum(worktree.get("remote") == OnRemote.MERGED and not worktree["agents"] for worktree in worktrees)
+    return [f"To remove {texts.count(number, 'finished worktree')}: synapse-git tidy"] if number else []

@@ -15,9 +15,9 @@ from synapse_git.changes.work import Work, by
 from synapse_git.history.recording.git_objects import GitObjects, TreeEntry
 from synapse_git.history.recording.working_tree import WorkingTree
 from synapse_git.history.storage.store import Store
-from synapse_git.landing import branches
+from synapse_git.landing import branches, selection
 from synapse_git.landing.branches import Branch
-from synapse_git.repo import checkout, git, refs
+from synapse_git.repo import checkout, git, refs, remotes
 from synapse_git.repo.checkout import Checkout
 
 
@@ -33,13 +33,20 @@ def of_worktree(here: Checkout, root: str) -> Comparison:
     """For what the worktree at ``root`` has checked out. ``here``: any of the repository's. Raises: CheckoutError."""
     known, root = branches.read(here), os.path.realpath(root)
     checked_out = (branch for branch in known.values() if branch.root and os.path.realpath(branch.root) == root)
-    return _compare(here, next(checked_out, None) or Branch("", refs.head(checkout.at(root)), root, ""), known)
+    return _compare(here, next(checked_out, None) or Branch("", refs.head(checkout.at(root)), root, "", ""), known)
 
 
 def of_branch(here: Checkout, name: str) -> Comparison | None:
     """None if there is no such branch. Raises: CheckoutError."""
     known = branches.read(here)
     return _compare(here, known[name], known) if name in known else None
+
+
+def of_named(here: Checkout, name: str, directory: str) -> Comparison | None:
+    """`of_branch`, which also takes a worktree's name, or its path from ``directory``."""
+    known = branches.read(here)
+    branch = selection.find(known, name, directory)
+    return _compare(here, branch, known) if branch else None
 
 
 def of_agent(store: Store, here: Checkout, agent: str) -> Comparison | None:
@@ -65,8 +72,13 @@ def _compare(here: Checkout, branch: Branch, known: dict[str, Branch]) -> Compar
     if not known:
         raise CheckoutError("there is no branch with a commit yet. To see what is uncommitted: synapse-git diff")
     main = known[branches.main_name(here, known)]
-    base = git.output(here.common_dir, "merge-base", main.commit, branch.commit, ok=(0, 1)) if branch.commit else ""
-    return Comparison(branch, main, base)
+    mains = [main.commit]
+    # A branch on top of the remote's main has commits that the local main lacks, and that are not its own.
+    remote = remotes.counterpart(here.common_dir, main.name)
+    if remote and (fetched := git.commit_id(here.common_dir, remote.ref)):
+        mains.append(fetched)
+    base = git.output(here.common_dir, "merge-base", branch.commit, *mains, ok=(0, 1)) if branch.commit else ""
+    return Comparison(branch._replace(name="") if branch.is_detached else branch, main, base)
 
 
 def patch(

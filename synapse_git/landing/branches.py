@@ -1,33 +1,47 @@
-"""The local branches of a repository: which one is main, and where each is checked out."""
+"""The local branches of a repository: which one is main, and where each is checked out.
+
+A worktree with a detached HEAD counts as a branch whose name is its absolute path. No real branch can have such a name.
+"""
 
 from __future__ import annotations
 
 import os
+from collections.abc import Mapping
 from contextlib import suppress
 from typing import NamedTuple
 
 from synapse_git.base import files, repo_paths
 from synapse_git.base.errors import CheckoutError
+from synapse_git.landing import state
 from synapse_git.repo import checkout, git, refs
 from synapse_git.repo.checkout import Checkout
 
 _HEADS = "refs/heads/"
 _ORIGIN = "refs/remotes/origin/"
-_USUAL_MAINS = ("main", "master", "trunk", "develop")
+USUAL_MAINS = ("main", "master", "trunk", "develop")
 _MAX_REF_BYTES = 8192
 
 
 class Branch(NamedTuple):
-    """``root``: the worktree that has it checked out or is rebasing it, '' for none. ``upstream``: a full ref or ''."""
+    """``root``: the worktree that has it checked out or is rebasing it, '' for none. ``upstream``: a full ref or ''.
+
+    ``ref``: what Git calls it in any worktree, such as ``refs/heads/main`` or ``worktrees/one/HEAD``.
+    """
 
     name: str
     commit: str
     root: str
     upstream: str
+    ref: str
 
     @property
-    def ref(self) -> str:
-        return _HEADS + self.name
+    def is_detached(self) -> bool:
+        return os.path.isabs(self.name)
+
+    def is_checked_out_at(self, commit: str) -> bool:
+        """Is its worktree still on it, and at ``commit``? Raises: CheckoutError."""
+        git_dir = checkout.at(self.root)
+        return (refs.branch(git_dir) or self.root, refs.head(git_dir)) == (self.name, commit)
 
     @property
     def shown(self) -> str:
@@ -37,14 +51,46 @@ class Branch(NamedTuple):
 def read(here: Checkout) -> dict[str, Branch]:
     """All local branches by name. Raises: CheckoutError."""
     form = "%(refname)%00%(objectname)%00%(worktreepath)%00%(upstream)%00"
-    rebasing = _being_rebased(here)
+    detached = {root: git_dir for root, git_dir in git_dirs(here.common_dir).items() if not refs.branch(git_dir)}
+    away = _left_for_a_while(here, detached)
     found = {}
     for row in git.output(here.common_dir, "for-each-ref", f"--format={form}", _HEADS).split("\0\n"):
         if row:
             ref, commit, root, upstream = row.split("\0")[:4]
             name = ref.removeprefix(_HEADS)
-            found[name] = Branch(name, commit, _files_of(root, here) or rebasing.get(ref, ""), upstream)
+            found[name] = Branch(name, commit, _files_of(root, here) or away.get(ref, ""), upstream, ref)
+    taken = {branch.root for branch in found.values()}
+    for root, git_dir in detached.items():
+        if root not in taken and (commit := refs.head(git_dir)):
+            found[root] = Branch(root, commit, root, "", _head_ref(here.common_dir, git_dir))
     return found
+
+
+def git_dirs(common_dir: str) -> dict[str, str]:
+    """By the root of each worktree that Git lists, also if that is deleted."""
+    first = checkout.work_tree(common_dir, os.environ)
+    found = {} if first == common_dir else {first: common_dir}  # a bare repository has no files
+    for git_dir in checkout.every(common_dir)[1:]:
+        with suppress(OSError):  # it is being added or removed
+            found[checkout.linked(git_dir)] = git_dir
+    return found
+
+
+def head_refs(common_dir: str) -> dict[str, str]:
+    """By the root of each worktree: the name under which all worktrees find its HEAD."""
+    return {root: _head_ref(common_dir, git_dir) for root, git_dir in git_dirs(common_dir).items()}
+
+
+def _head_ref(common_dir: str, git_dir: str) -> str:
+    return "main-worktree/HEAD" if git_dir == common_dir else f"worktrees/{os.path.basename(git_dir)}/HEAD"
+
+
+def tip(common_dir: str, name: str) -> str:
+    """The commit of a branch, '' if there is no such branch. Raises: CheckoutError."""
+    if not os.path.isabs(name):
+        return git.commit_id(common_dir, _HEADS + name)
+    git_dir = git_dirs(common_dir).get(name)
+    return refs.head(git_dir) if git_dir else ""
 
 
 def current(here: Checkout, name: str) -> Branch:
@@ -66,7 +112,7 @@ def main_name(here: Checkout, branches: dict[str, Branch]) -> str:
     """
     default = git.output(here.common_dir, "symbolic-ref", "--quiet", f"{_ORIGIN}HEAD", ok=(0, 1))
     first = refs.branch(here.common_dir)
-    usual = sorted(_USUAL_MAINS, key=lambda name: name != first)
+    usual = sorted(USUAL_MAINS, key=lambda name: name != first)
     for name in (default.removeprefix(_ORIGIN), *usual, first):
         if name in branches:
             return name
@@ -111,12 +157,16 @@ def _files_of(root: str, here: Checkout) -> str:
     return here.root if here.git_dir == here.common_dir else checkout.work_tree(here.common_dir, os.environ)
 
 
-def _being_rebased(here: Checkout) -> dict[str, str]:
-    """HEAD is detached during a rebase, so Git lists no worktree for the branch."""
+def _left_for_a_while(here: Checkout, detached: Mapping[str, str]) -> dict[str, str]:
+    """Roots by ref. Git lists no worktree for a branch during a rebase, a bisection, or our test of main alone."""
     found = {}
-    for git_dir in checkout.every(here.common_dir):
-        for folder in ("rebase-merge", "rebase-apply"):
+    for root, git_dir in detached.items():
+        for file, prefix in (("rebase-merge/head-name", ""), ("rebase-apply/head-name", ""), ("BISECT_START", _HEADS)):
             with suppress(OSError):
-                ref = os.fsdecode(files.read(f"{git_dir}/{folder}/head-name", _MAX_REF_BYTES)).removesuffix("\n")
-                found[ref] = checkout.work_tree(git_dir, os.environ)
+                name = os.fsdecode(files.read(f"{git_dir}/{file}", _MAX_REF_BYTES)).removesuffix("\n")
+                found[prefix + name] = root
+    with suppress(CheckoutError):
+        running = state.read(here).running if detached else None
+        if running and running.detached_at and running.root in detached:
+            found[running.ref] = running.root
     return found

@@ -75,5 +75,6 @@ def check_main(invocation: Invocation, main: Branch, paths: Sequence[str], peopl
 
 def _check_idle(branch: Branch, place: str) -> None:
     if operation := uncommitted_files.operation(branch.root):
-        fix = f"Finish it, or give it up: git -C {texts.shell(branch.root)} {operation} --abort"
+        abort = "reset" if operation == "bisect" else "--abort"
+        fix = f"Finish it, or give it up: git -C {texts.shell(branch.root)} {operation} {abort}"
         raise NotLanded(Reason.BUSY, f"a {operation} is unfinished in {place}", fix)

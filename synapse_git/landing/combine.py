@@ -36,18 +36,25 @@ fi
 rm -f "$saved"
 false"""
 # On a detached HEAD, so that main is the first parent. A squash is that merge without its second parent.
+# A worktree without a branch has no $ref, and stays detached.
 _MERGE = f"""
+attach() {{ [ -z "$ref" ] || git symbolic-ref HEAD "$ref"; }}
 git checkout --quiet --detach --no-overwrite-ignore "$base" || exit
 if git merge --quiet --no-ff --no-edit --no-autostash --no-rerere-autoupdate $unchecked -m "$title" "$tip" >&2 &&
-    squash && git update-ref -m "land: $title" "$ref" HEAD "$tip"
+    squash && {{ [ -z "$ref" ] || git update-ref -m "land: $title" "$ref" HEAD "$tip"; }}
 then
-    git symbolic-ref HEAD "$ref"
+    attach
 else
     {_LIST_CONFLICTS}
     git reset --quiet --merge
-    git checkout --quiet --detach "$tip" && git symbolic-ref HEAD "$ref"
+    git checkout --quiet --detach "$tip" && attach
     false
 fi"""
+_MERGE_MAIN = f"""
+git merge --quiet --no-ff --no-edit --no-autostash --no-rerere-autoupdate -m "$title" "$base" >&2 && exit
+{_LIST_CONFLICTS}
+git reset --quiet --merge
+false"""
 _NO_SQUASH = "squash() { true; }"
 _SQUASH = """
 squash() {
@@ -55,13 +62,16 @@ squash() {
     [ "$sign" = true ] && sign=-S || sign=
     export GIT_AUTHOR_NAME="$name" GIT_AUTHOR_EMAIL="$email"
     commit=$(git commit-tree $sign -p "$base" -F "$message" 'HEAD^{tree}') &&
-        git update-ref --no-deref HEAD "$commit"
+        git update-ref --no-deref -m "commit (squash): $title" HEAD "$commit"
 }"""
 
 
 class Method(Enum):
+    """`MERGE` merges the branch into main, and `MERGE_MAIN` main into the branch."""
+
     REBASE = auto()
     MERGE = auto()
+    MERGE_MAIN = auto()
     SQUASH = auto()
 
 
@@ -96,11 +106,13 @@ def combine(here: Checkout, steps: Steps, branch: Branch, main: Branch, method: 
 
 def _run_git(here: Checkout, steps: Steps, branch: Branch, main: Branch, method: Method) -> str:
     """Returns the branch's new commit. Raises: NotLanded."""
-    given = {"base": main.commit, "tip": branch.commit, "ref": branch.ref}
-    title = f"Merge branch '{branch.name}'"
+    given = {"base": main.commit, "tip": branch.commit, "ref": "" if branch.is_detached else branch.ref}
+    title = f"Merge commit '{branch.commit[:10]}'" if branch.is_detached else f"Merge branch '{branch.name}'"
     saved = f"{state.folder(here)}/saved-{os.urandom(4).hex()}.patch"
     if method is Method.REBASE:
         done = steps.run(branch.root, _REBASE, **given, saved=saved)
+    elif method is Method.MERGE_MAIN:
+        done = steps.run(branch.root, _MERGE_MAIN, **given, title=f"Merge branch '{main.name}'")
     elif method is Method.MERGE:
         done = steps.run(branch.root, _NO_SQUASH + _MERGE, **given, title=title, unchecked="")
     else:
@@ -139,8 +151,7 @@ def put_back(steps: Steps, branch: Branch, combined: str) -> bool:
     """Return the branch from ``combined`` to where it was. False if newer commits or edits are in the way."""
     if combined == branch.commit:
         return True
-    git_dir = checkout.at(branch.root)
-    if (refs.branch(git_dir), refs.head(git_dir)) != (branch.name, combined):
+    if not branch.is_checked_out_at(combined):
         return False
     return steps.run(branch.root, 'git reset --quiet --keep "$tip" --', tip=branch.commit).ok
 
@@ -154,6 +165,12 @@ def attach(steps: Steps, root: str, ref: str) -> bool:
     """Check out the branch ``ref`` again. Unlike ``git switch``, this takes any name."""
     script = 'git checkout --quiet --detach --no-overwrite-ignore "$ref" -- && git symbolic-ref HEAD "$ref"'
     return steps.run(root, script, ref=ref).ok
+
+
+def create_branch(steps: Steps, root: str, name: str) -> bool:
+    """Put the detached worktree at ``root`` on a new branch. No file changes."""
+    script = 'git update-ref -m "branch: Created from HEAD" "$ref" HEAD "" && git symbolic-ref HEAD "$ref"'
+    return steps.run(root, script, ref=f"refs/heads/{name}").ok
 
 
 def add_temporary_worktree(here: Checkout, steps: Steps, branch: Branch) -> Branch:

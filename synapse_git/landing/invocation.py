@@ -40,12 +40,16 @@ class Reporter(Protocol):
 
 @dataclass(frozen=True)
 class Invocation:
-    """``agent_option``: the name that the user chose to act under, or ''. Git's hooks and the tests get it too."""
+    """``agent_option``: the name that the user chose to act under, or ''. Git's hooks and the tests get it too.
+
+    ``attended``: a person at a terminal can type a password.
+    """
 
     caller: Caller
     agent_option: str
     worktrees: WorktreeRegistry
     reporter: Reporter
+    attended: bool = False
 
     @property
     def checkout(self) -> Checkout:

@@ -1,33 +1,37 @@
-"""The course of a landing: check, combine, test, move main, and tell those concerned."""
+"""The course of a landing: check, combine, test, deliver, and tell those concerned."""
 
 from __future__ import annotations
 
 import os
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.base.errors import CheckoutError, SynapseError
+from synapse_git.base.errors import CheckoutError
 from synapse_git.base.interruptions import uninterrupted
-from synapse_git.landing import branches, claims, combine, move_main, remarks, results, state, submodules
+from synapse_git.landing import branches, claims, combine, results, state, submodules
 from synapse_git.landing.branches import Branch
-from synapse_git.landing.checks import check_finished, check_main
+from synapse_git.landing.checks import check_finished
 from synapse_git.landing.combine import Method
+from synapse_git.landing.destination import Candidate, Destination
 from synapse_git.landing.invocation import Invocation
 from synapse_git.landing.outcome import NotLanded, Outcome, Reason, Status
 from synapse_git.landing.people import people_in, tell
 from synapse_git.landing.steps import Steps
 from synapse_git.landing.tester import Tester
-from synapse_git.repo import checkout, guard_settings, refs
+from synapse_git.repo import guard_settings
 
 _MAX_ROUNDS = 10
+# The failures that a branch's agent can mend. The hub shows these words as its own, and quotes the rest of a report.
+_HEADLINES = {Reason.CONFLICT: "it has conflicts", Reason.TESTS: "the tests fail"}
 
 
 class Lander:
     """Lands branches one after the other. The caller has the turn in the queue, and ``lock``."""
 
-    def __init__(self, invocation: Invocation, lock: int, method: Method) -> None:
+    def __init__(self, invocation: Invocation, lock: int, method: Method, destination: Destination) -> None:
+        self._destination = destination
         self._invocation = invocation
         self._here = invocation.checkout
         self._method = method
@@ -43,27 +47,29 @@ class Lander:
         combine.remove_temporary_worktrees(self._here, self.steps)
         claims.release_abandoned(self._invocation)
 
-    def land(self, name: str, main_name: str) -> Outcome:
+    def land(self, name: str) -> Outcome:
         """Raises: HubUnreachable, Refused, KeyboardInterrupt; the branch is put back first."""
         outcome = Outcome(name, "")
         try:
-            known = branches.read(self._here)
-            branch, main = branches.pick(known, name), branches.pick(known, main_name)
+            branch = branches.current(self._here, name)
             outcome.root = branch.root
             people = people_in(self._invocation, branch.root)
             try:
                 check_finished(self._invocation, branch, self._state)
-                if branches.count(self._here, f"{main.commit}..{branch.commit}"):
+                self._destination.fetch(branch, self.steps)
+                main = self._destination.main()
+                if self._destination.has(branch, main):
+                    outcome.status = Status.ALREADY
+                else:
+                    self._destination.check_branch(branch)
                     with self._workplace(branch, people) as (checked_out, own_steps):
                         self._land(checked_out, main, own_steps, people, outcome)
-                else:
-                    outcome.status = Status.ALREADY
             except NotLanded as failure:
                 outcome.failure = failure
             self._remember(branch, outcome, people)
         except CheckoutError as error:  # other branches may still land
             outcome.failure = outcome.failure or NotLanded(Reason.GIT, texts.said(error, most=None))
-        results.record(self._here.common_dir, outcome, main_name)
+        results.record(self._here.common_dir, outcome, self._destination.name, by_pr=self._destination.by_pr)
         return outcome
 
     @contextmanager
@@ -91,14 +97,14 @@ class Lander:
                     outcome.status = Status.ALREADY
                     return
                 changes = branches.changes(self._here, main.commit, combined)
-                check_main(self._invocation, main, [*changes], people)
+                self._destination.check_paths(main, [*changes], people)
                 if self._has_tests:
                     self._tester.run_together(branch, main, outcome)
-                with uninterrupted():
-                    if self._move(main.name, main.commit, combined, [*changes], people):
-                        outcome.status, outcome.commit = Status.LANDED, combined
-                        self._after_landing(branch, main, changes, people, outcome)
-                        return
+                candidate = Candidate(branch, main, combined, changes, people, own_steps)
+                if self._destination.deliver(candidate, self.steps, outcome):
+                    if outcome.tested and outcome.status is Status.LANDED:
+                        self._tester.remember_green(combined)
+                    return
             except NotLanded as failure:
                 if failure.reason is Reason.TESTS and self._tester.is_red_alone(branch, main, combined):
                     outcome.notes.append(f"{main.shown} itself is red: the tests fail without this branch too")
@@ -109,7 +115,7 @@ class Lander:
                     if outcome.status is Status.FAILED:
                         self._put_back(branch, main, combined, own_steps, outcome)
             self._invocation.reporter.message(f"{main.shown} has moved meanwhile")
-            main = branches.current(self._here, main.name)
+            main = self._destination.main()
             if self._has_tests:
                 check_finished(self._invocation, branch, self._state)
         raise NotLanded(Reason.BUSY, f"{main.shown} moved during each of {_MAX_ROUNDS} test runs", "Land again later")
@@ -121,12 +127,11 @@ class Lander:
             outcome.notes.append(f"it has changed, so it stays on top of {main.shown}. It was at {branch.commit[:10]}")
 
     def _combine(self, branch: Branch, main: Branch, own_steps: Steps, outcome: Outcome) -> str:
-        git_dir = checkout.at(branch.root)
-        if (refs.branch(git_dir), refs.head(git_dir)) != (branch.name, branch.commit):
+        if not branch.is_checked_out_at(branch.commit):
             raise NotLanded(Reason.BUSY, f"both it and {main.shown} have changed meanwhile", "Land again")
-        method = self._method
+        method = self._destination.method(branch, main, self._method, outcome.notes)
         apart = branches.divergence(self._here, branch, main)
-        if method is Method.REBASE and not apart.behind:
+        if method in (Method.REBASE, Method.MERGE_MAIN) and not apart.behind:
             return branch.commit
         if apart.unrelated:
             raise NotLanded(
@@ -135,7 +140,7 @@ class Lander:
                 "A shallow clone needs: git fetch --unshallow",
             )
         if method is Method.REBASE and apart.has_merges:
-            method = Method.MERGE
+            method = self._destination.method(branch, main, Method.MERGE, outcome.notes)
             outcome.notes.append("it contains merges, whose resolutions a rebase would drop, so it is merged instead")
         combined, changelogs = combine.combine(self._here, own_steps, branch, main, method)
         outcome.notes += [
@@ -147,44 +152,16 @@ class Lander:
             return main.commit if dropped else combined
         return combined
 
-    def _move(self, main_name: str, base: str, combined: str, paths: Sequence[str], people: Sequence[str]) -> bool:
-        """False if main is no longer at ``base``. Raises: NotLanded."""
-        main = branches.current(self._here, main_name)
-        if main.commit != base:
-            return False
-        if self._has_tests:
-            check_main(self._invocation, main, paths, people)
-        done = move_main.fast_forward(self._here, self.steps, main, combined)
-        if done.ok or branches.current(self._here, main_name) != main:
-            return done.ok
-        raise NotLanded(Reason.GIT, f"Git could not move {main.shown}", output=done.errors)
-
-    def _after_landing(
-        self, branch: Branch, main: Branch, changes: dict[str, str], people: Sequence[str], outcome: Outcome
-    ) -> None:
-        """``main`` and ``branch`` are as they were before."""
-        if outcome.tested:
-            self._tester.remember_green(outcome.commit)
-        with suppress(SynapseError):  # it has landed, whatever fails now
-            names = texts.few([*map(repo_paths.show, changes)], 10) or "no file"
-            text = f"{branch.shown} has landed on {main.shown}, which changed {names} in {repo_paths.show(main.root)}."
-            tell(self._invocation, people_in(self._invocation, main.root), text)
-            if outcome.commit != branch.commit:
-                text = f"{branch.shown} has landed, and its worktree now has the changes of {main.shown} too."
-                tell(self._invocation, people, text)
-        with suppress(CheckoutError):
-            if main.root:
-                outcome.notes += submodules.follow(self._here, self.steps, main.root, main.commit)
-            outcome.notes += remarks.on_landed(self._invocation, branch, main, changes, outcome)
-
     def _remember(self, branch: Branch, outcome: Outcome, people: Sequence[str]) -> None:
         """Send a failure to the worktree's agents, and keep it for `status`."""
         self._state.failures.pop(branch.name, None)
         failure = outcome.failure
-        if failure and failure.reason in (Reason.CONFLICT, Reason.TESTS):
-            lines = [f"{branch.shown} did not land: {failure.detail}", *outcome.notes, *failure.lines()]
+        if failure and failure.reason in _HEADLINES:
+            headline = f"{branch.shown} did not land: {_HEADLINES[failure.reason]}"
+            lines = [headline, failure.detail, *outcome.notes, *failure.lines()]
             told = tell(self._invocation, people, "\n".join(lines))
-            self._state.failures[branch.name] = state.Failure(branch.commit, time.time(), failure.detail, told)
+            by_pr = self._destination.by_pr
+            self._state.failures[branch.name] = state.Failure(branch.commit, time.time(), failure.detail, told, by_pr)
         self._state.leftovers = {
             root: left for root, left in self._state.leftovers.items() if left and os.path.isdir(root)
         }

@@ -13,7 +13,8 @@ def predicted_conflicts(here: Checkout, main: Branch, waiting: Sequence[Branch])
     """For each branch the branches that it conflicts with, main among them. Raises: CheckoutError."""
     sides = [conflicts.Side(one.name, commit=one.commit) for one in waiting]
     found: dict[str, set[str]] = {one.name: set() for one in (*waiting, main)}
-    for conflict in conflicts.find(here, conflicts.Side(main.name, commit=main.commit), sides).conflicts:
+    base = conflicts.Side(main.name, commit=main.commit)
+    for conflict in conflicts.find(here, base, sides, by_forge=False).conflicts:
         first, second = (side.branch for side in conflict.sides)
         found[first].add(second)
         found[second].add(first)

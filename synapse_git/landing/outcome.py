@@ -11,6 +11,7 @@ class Status(StrEnum):
     """The values are those of ``land --json``."""
 
     LANDED = "landed"
+    PUSHED = "pushed"
     ALREADY = "already"
     FAILED = "failed"
     SKIPPED = "skipped"
@@ -27,6 +28,7 @@ class Reason(StrEnum):
     CLAIMED = "claimed"
     BUSY = "busy"
     GIT = "git"
+    REMOTE = "remote"
 
 
 class NotLanded(Exception):
@@ -49,7 +51,10 @@ class NotLanded(Exception):
 
 @dataclass
 class Outcome:
-    """``root``: the branch's worktree, '' if it has none. ``commit``: where main was moved to, '' if it was not."""
+    """``root``: the branch's worktree, '' if it has none. ``commit``: what main was moved to, or what was pushed.
+
+    ``pushed_to``: such as ``origin/one``. ``pull_request``: its URL. ``opened``: it is new.
+    """
 
     branch: str
     root: str
@@ -57,5 +62,8 @@ class Outcome:
     commit: str = ""
     tested: bool = False
     removed: bool = False
+    pushed_to: str = ""
+    pull_request: str = ""
+    opened: bool = False
     failure: NotLanded | None = None
     notes: list[str] = field(default_factory=list)

@@ -51,10 +51,10 @@ def against_request(here: Checkout, request: Request) -> str:
     """Why a yes is needed whichever branch is meant; '' if that depends on the branch."""
     if request.everything:
         return "--all includes the branches of others"
-    if request.into:
-        return "--into chooses the branch that moves"
     if request.pull_request:
         return ""  # an agent may run `git push` unasked too
+    if request.into:
+        return "--into chooses the branch that moves"
     if guard_settings.read(here).policy.land_agents == "ask":
         return "synapse.land.agents is set to ask"
     if not here.settings.get(guard_settings.LAND_TEST, "").strip():

@@ -7,35 +7,24 @@ from collections.abc import Sequence
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
-from synapse_git.landing import branches, order, state
+from synapse_git.landing import branches, order, own_commits, state
 from synapse_git.landing.branches import Branch
-from synapse_git.landing.checks import check_finished, check_main
+from synapse_git.landing.checks import check_finished
+from synapse_git.landing.destination import Destination
 from synapse_git.landing.invocation import Invocation
 from synapse_git.landing.outcome import NotLanded, Outcome, Reason, Status
 from synapse_git.landing.people import people_in
 from synapse_git.repo import git
 
 
-def plan(invocation: Invocation, chosen: Sequence[str], main_name: str, *, predict: bool) -> list[Outcome]:
+def plan(invocation: Invocation, chosen: Sequence[str], destination: Destination, *, predict: bool) -> list[Outcome]:
     """What would become of ``chosen``, or of all worktrees. ``predict``: note the conflicts that are to be expected."""
     here = invocation.checkout
-    known, remembered = branches.read(here), state.read(here)
-    main = known[main_name]
-    outcomes = {}
-    for branch in [known[name] for name in chosen] or [
-        other for other in known.values() if other.root and other != main
-    ]:
-        outcome = Outcome(branch.name, branch.root, Status.PLANNED)
-        if not branches.count(here, f"{main.commit}..{branch.commit}"):
-            outcome.status = Status.ALREADY
-        try:
-            check_finished(invocation, branch, remembered)
-            if not chosen and outcome.status is Status.PLANNED:
-                _check_not_first_checkout(branch)
-        except NotLanded as failure:
-            outcome.status, outcome.failure = Status.FAILED if chosen else Status.SKIPPED, failure
-        if chosen or outcome.status != Status.ALREADY or _had_commits(invocation, branch):
-            outcomes[branch.name] = outcome
+    known, main = branches.read(here), destination.main()
+    if chosen:
+        outcomes = _of_chosen(invocation, [branches.pick(known, name) for name in chosen], destination)
+    else:
+        outcomes = _of_all(invocation, known, destination)
     names = [name for name, outcome in outcomes.items() if outcome.status is Status.PLANNED]
     try:
         rivals = order.predicted_conflicts(here, main, [known[name] for name in names])
@@ -47,33 +36,58 @@ def plan(invocation: Invocation, chosen: Sequence[str], main_name: str, *, predi
     for name in names if predict else ():
         if against := sorted(rivals[name] & landed):
             outcomes[name].notes.append(f"it will conflict with {' and '.join(map(repo_paths.show, against))}")
-        elif obstacle := _obstacle(invocation, known[name], main):
+        elif obstacle := _obstacle(invocation, known[name], main, destination):
             outcomes[name].notes.append(f"not now: {obstacle}")
-        else:
+        elif not destination.by_pr:  # pull requests do not build on each other
             landed.add(name)
     return [outcomes[name] for name in dict.fromkeys([*names, *outcomes])]
 
 
-def _check_not_first_checkout(branch: Branch) -> None:
-    """The branch in the repository's own checkout is the person's, and may be far from done. Raises: NotLanded."""
-    if os.path.isdir(f"{branch.root}/.git"):
-        typed = f"synapse-git land {texts.shell_operand(branch.name)}"
-        raise NotLanded(Reason.BUSY, f"it is in the repository's first checkout. To land it, name it: {typed}")
+def _of_chosen(invocation: Invocation, chosen: Sequence[Branch], destination: Destination) -> dict[str, Outcome]:
+    main, remembered = destination.main(), state.read(invocation.checkout)
+    outcomes = {}
+    for branch in chosen:
+        outcome = Outcome(branch.name, branch.root, Status.ALREADY if destination.has(branch, main) else Status.PLANNED)
+        try:
+            check_finished(invocation, branch, remembered)
+        except NotLanded as failure:
+            outcome.status, outcome.failure = Status.FAILED, failure
+        outcomes[branch.name] = outcome
+    return outcomes
 
 
-def _obstacle(invocation: Invocation, branch: Branch, main: Branch) -> str:
-    """What in main's checkout would stop the branch now, '' for nothing."""
+def _of_all(invocation: Invocation, known: dict[str, Branch], destination: Destination) -> dict[str, Outcome]:
+    """Left out are worktrees whose work has not begun, and detached ones that only show some commit."""
+    others = [branch for branch in known.values() if branch.root and branch.name != destination.local_name]
+    begun = own_commits.having_any(invocation.checkout.common_dir, others)
+    candidates = [branch for branch in others if branch.name in begun or not branch.is_detached]
+    outcomes = {}
+    for name, outcome in _of_chosen(invocation, candidates, destination).items():
+        if outcome.status is Status.PLANNED:
+            outcome.failure = _in_first_checkout(known[name])
+        if outcome.failure:
+            outcome.status = Status.SKIPPED
+        if outcome.status is not Status.ALREADY or name in begun:
+            outcomes[name] = outcome
+    return outcomes
+
+
+def _in_first_checkout(branch: Branch) -> NotLanded | None:
+    """The branch in the repository's own checkout is the person's, and may be far from done."""
+    if not os.path.isdir(f"{branch.root}/.git"):
+        return None
+    typed = f"synapse-git land {texts.shell_operand(branch.name)}"
+    return NotLanded(Reason.BUSY, f"it is in the repository's first checkout. To land it, name it: {typed}")
+
+
+def _obstacle(invocation: Invocation, branch: Branch, main: Branch, destination: Destination) -> str:
+    """What at the destination would stop the branch now, '' for nothing."""
     try:
+        destination.check_branch(branch)
         paths = branches.changes(invocation.checkout, "--merge-base", main.commit, branch.commit)
-        check_main(invocation, main, [*paths], people_in(invocation, branch.root))
+        destination.check_paths(main, [*paths], people_in(invocation, branch.root))
     except NotLanded as failure:
         return failure.detail
     except git.GitFailed:  # no single merge base
         return ""
     return ""
-
-
-def _had_commits(invocation: Invocation, branch: Branch) -> bool:
-    """Tells a branch that has landed from a new one, whose work has not begun and which must not be removed."""
-    log = git.output(invocation.checkout.common_dir, "log", "--walk-reflogs", "--format=%gs", branch.ref, "--")
-    return any(line.startswith(("commit", "cherry-pick", "am:")) for line in log.splitlines())

@@ -11,31 +11,53 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.isolation import leads_back
 from synapse_git.landing import branches, uncommitted_files
 from synapse_git.landing.branches import Branch
+from synapse_git.landing.destination import Candidate
 from synapse_git.landing.invocation import Invocation
 from synapse_git.landing.outcome import Outcome, Status
 from synapse_git.merging import numbered_files
 from synapse_git.repo import checkout, guard_settings, refs
 
+_DONE = (Status.LANDED, Status.PUSHED)
 _PYTHONPATH = re.compile(r"""\bPYTHONPATH=['"]?([^\s'";&]+)""")
 _WORKING_DIRECTORY = re.compile(r"\$PWD\b|\$\{PWD\}|\$\(pwd\)")
 
 
 def on_landed(
-    invocation: Invocation, branch: Branch, main: Branch, changes: dict[str, str], outcome: Outcome
+    invocation: Invocation, branch: Branch, main: Branch, changes: Mapping[str, str], outcome: Outcome
 ) -> Iterator[str]:
     """``branch`` and ``main`` are as they were before the landing. Raises: CheckoutError."""
-    here = invocation.checkout
-    if outcome.tested:
-        moved = refs.head(checkout.at(branch.root)) != outcome.commit
-        if later := moved and branches.count(here, f"{outcome.commit}..{branch.ref}"):
-            yield f"{later} commit{'s' * (later > 1)} arrived during the tests, and did not land"
-        yield from changed_by_tests(outcome.root, {})
-        yield from _wrong_sources(invocation, outcome)
+    yield from _on_tests(invocation, branch, outcome)
     pushed = branch.upstream.startswith("refs/remotes/") and branch.upstream != main.upstream
-    if pushed and branches.count(here, branch.upstream, f"^{outcome.commit}"):
+    if pushed and branches.count(invocation.checkout, branch.upstream, f"^{outcome.commit}"):
         yield f"{repo_paths.show(branch.upstream.removeprefix('refs/remotes/'))} still has its earlier commits"
+    yield from _on_numbered_files(invocation, branch, main, changes)
+
+
+def on_pushed(invocation: Invocation, candidate: Candidate, local_main: str, outcome: Outcome) -> Iterator[str]:
+    """Raises: CheckoutError."""
+    here, branch, main = invocation.checkout, candidate.branch, candidate.main
+    yield from _on_tests(invocation, branch, outcome)
+    unmerged = f"{main.commit}..{branch.commit}"
+    if along := branches.count(here, unmerged) - branches.count(here, unmerged, f"^refs/heads/{local_main}"):
+        yield f"it includes {texts.count(along, 'commit')} of {repo_paths.show(local_main)} that {main.shown} lacks"
+    yield from _on_numbered_files(invocation, branch, main, candidate.changes)
+
+
+def _on_tests(invocation: Invocation, branch: Branch, outcome: Outcome) -> Iterator[str]:
+    if not outcome.tested:
+        return
+    moved = refs.head(checkout.at(branch.root)) != outcome.commit
+    if later := moved and branches.count(invocation.checkout, f"{outcome.commit}..{branch.ref}"):
+        yield f"{later} commit{'s' * (later > 1)} arrived during the tests, and did not land"
+    yield from changed_by_tests(outcome.root, {})
+    yield from _wrong_sources(invocation, outcome)
+
+
+def _on_numbered_files(
+    invocation: Invocation, branch: Branch, main: Branch, changes: Mapping[str, str]
+) -> Iterator[str]:
     if numbered_files.taken(changes):
-        of_main = branches.changes(here, "--merge-base", branch.commit, main.commit)
+        of_main = branches.changes(invocation.checkout, "--merge-base", branch.commit, main.commit)
         for pair in numbered_files.taken_twice(changes, of_main):
             yield f"{' and '.join(map(repo_paths.show, pair))} have the same number"
 
@@ -49,7 +71,7 @@ def changed_by_tests(root: str, leftovers: Mapping[str, int]) -> Iterator[str]:
 def on_all(invocation: Invocation, main: Branch, outcomes: Sequence[Outcome]) -> list[str]:
     """What concerns no single branch."""
     here, notes = invocation.checkout, []
-    if not invocation.test_command and any(outcome.status in (Status.LANDED, Status.PLANNED) for outcome in outcomes):
+    if not invocation.test_command and any(outcome.status in (*_DONE, Status.PLANNED) for outcome in outcomes):
         notes.append(
             f"no test command is set, so nothing is tested. Set one: git config {guard_settings.LAND_TEST} COMMAND"
         )
@@ -57,7 +79,7 @@ def on_all(invocation: Invocation, main: Branch, outcomes: Sequence[Outcome]) ->
         upstream = repo_paths.show(main.upstream.removeprefix("refs/remotes/"))
         notes.append(f"{main.shown} is {behind} commit{'s' * (behind > 1)} behind {upstream}. Pull before you push")
     for outcome in outcomes:
-        if outcome.tested and outcome.status is not Status.LANDED:
+        if outcome.tested and outcome.status not in _DONE:
             notes += _wrong_sources(invocation, outcome)
     return notes
 

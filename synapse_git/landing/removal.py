@@ -12,34 +12,45 @@ import psutil
 
 from synapse_git.base import files, process_table, processes, repo_paths, texts
 from synapse_git.history.storage import selection
-from synapse_git.landing import branches, uncommitted_files
+from synapse_git.landing import uncommitted_files
 from synapse_git.landing.branches import Branch
 from synapse_git.landing.steps import Steps
 from synapse_git.merging import worktree_changes
 from synapse_git.repo import checkout, git, refs
 from synapse_git.repo.checkout import Checkout
 
+# Untracked caches and submodules need --force.
 _REMOVE = """
+[ "$(git rev-parse "$ref")" = "$tip" ] || { echo "it has changed meanwhile" >&2; exit 1; }
 if [ -n "$unlock" ]; then git worktree unlock "$root" || exit; fi
-if [ -n "$root" ]; then git worktree remove $force "$root" || exit; fi
+if [ -n "$root" ]; then git worktree remove --force "$root" || exit; fi
+[ -n "$name" ] || exit 0
 git update-ref -d "$ref" "$tip" || exit
 git config --remove-section "branch.$name" 2>/dev/null || true"""
 # Claude Code locks its worktree with a reason such as "claude session NAME (pid 123 start 456)".
 _PID = re.compile(rb"\bpid[ :=]+([1-9]\d{0,8})\b", re.IGNORECASE)
 _MAX_LOCK_BYTES = 4096
+_MAX_SETTINGS_BYTES = 1 << 20
 
 
-def remove(here: Checkout, steps: Steps, branch: Branch, main: Branch, people: Sequence[str]) -> str:
-    """Returns why both are kept, '' if they are gone. ``people``: who is at work in the worktree."""
-    if branches.count(here, f"{main.commit}..{branch.commit}"):
-        return f"it has commits that {main.shown} lacks"
-    if branch.root and (why := _in_use(here, branch.root, people) or _has_work(branch.root, main.root)):
-        return why
-    # Untracked caches need --force, which would delete the repositories of submodules too.
-    force = "" if os.path.lexists(f"{branch.root}/.gitmodules") else "--force"
-    given = {"root": branch.root, "ref": branch.ref, "tip": branch.commit, "name": branch.name}
+def obstacle(here: Checkout, branch: Branch, main_root: str, people: Sequence[str]) -> str:
+    """Why the worktree of a merged branch must stay, '' if it need not. Raises: CheckoutError, OSError.
+
+    ``main_root``: the checkout of main, '' for the first one. ``people``: who is at work in the worktree.
+    """
+    if not branch.root:
+        return ""
+    if not os.path.isdir(branch.root):
+        return "its worktree is gone. Forget it: git worktree prune"
+    main_root = main_root or checkout.work_tree(here.common_dir, os.environ)
+    return _in_use(here, branch.root, people) or _has_work(branch.root, main_root)
+
+
+def remove(here: Checkout, steps: Steps, branch: Branch) -> str:
+    """Remove a branch that has no `obstacle`, with its worktree. Returns why they are kept, '' if they are gone."""
+    given = {"root": branch.root, "ref": branch.ref, "tip": branch.commit}
     unlock = "yes" if branch.root and _has_stale_lock(branch.root) else ""
-    done = steps.run(here.common_dir, _REMOVE, **given, force=force, unlock=unlock)
+    done = steps.run(here.common_dir, _REMOVE, **given, name="" if branch.is_detached else branch.name, unlock=unlock)
     return "" if done.ok else "".join(done.errors[:1]).removeprefix("fatal: ") or "Git refused"
 
 
@@ -71,15 +82,61 @@ def _has_stale_lock(root: str) -> bool:
 
 
 def _has_work(root: str, main_root: str) -> str:
+    if why := _has_own_files(root, main_root, "its worktree"):
+        return why
+    submodules = list(_submodules(root))
+    for path in submodules:
+        if why := _has_own_files(f"{root}/{path}", f"{main_root}/{path}", f"its submodule {repo_paths.show(path)}"):
+            return why
+    # The repositories of its submodules go with it, also of those that are no longer checked out.
+    modules = f"{checkout.at(root)}/modules"
+    inner = {checkout.at(f"{root}/{path}") for path in submodules}
+    for git_dir in sorted(inner.union(_repositories_in(modules))):
+        name = os.path.relpath(git_dir, modules)
+        if _has_own_commits(git_dir, f"{checkout.at(main_root)}/modules/{name}"):
+            return f"its submodule {repo_paths.show(name)} has commits that exist nowhere else"
+    return ""
+
+
+def _submodules(root: str) -> Iterator[str]:
+    """The paths of the repositories that are checked out in it, at any depth."""
+    for entry in git.output(root, "ls-files", "-z", "--stage").split("\0"):
+        path = entry.partition("\t")[2]
+        if entry.startswith("160000 ") and os.path.lexists(f"{root}/{path}/.git"):
+            yield path
+            yield from (f"{path}/{inner}" for inner in _submodules(f"{root}/{path}"))
+
+
+def _repositories_in(folder: str) -> Iterator[str]:
+    for directory, folders, names in os.walk(folder):
+        if "HEAD" in names and "objects" in folders:
+            yield directory
+            folders[:] = [name for name in folders if name == "modules"]
+
+
+def _has_own_commits(git_dir: str, other_git_dir: str) -> bool:
+    """Has it commits, stashed ones too, that are neither on its remotes nor on a ref of the other repository?"""
+
+    def listed(repository: str, *revisions: str) -> list[str]:
+        # Without --work-tree, Git fails if the submodule's directory is gone.
+        return git.output(repository, "--work-tree=.", "rev-list", "--ignore-missing", *revisions, "--").split()
+
+    unpushed = listed(git_dir, "HEAD", "--branches", "refs/stash", "--not", "--remotes", "--tags")
+    if not unpushed or not os.path.isdir(other_git_dir):
+        return bool(unpushed)
+    return not set(listed(other_git_dir, "--all")).issuperset(unpushed)
+
+
+def _has_own_files(root: str, main_root: str, place: str) -> str:
     if operation := uncommitted_files.operation(root):
-        return f"a {operation} is unfinished in its worktree"
+        return f"a {operation} is unfinished in {place}"
     changed = [one.path for one in worktree_changes.find(root) if one.mode is not None]
     # Edits that `git status` hides: skip-worktree is S, assume-unchanged is in lower case.
     listed = git.output(root, "ls-files", "-z", "-v").split("\0")[:-1]
     hidden = [entry[2:] for entry in listed if entry[0] != "H" and os.path.lexists(f"{root}/{entry[2:]}")]
     unique = (path for path in (*hidden, *_untracked(root)) if not _has_twin(root, main_root, path))
     if paths := [*changed, *unique]:
-        return f"its worktree has files that exist nowhere else: {texts.few([*map(repo_paths.show, paths)])}"
+        return f"{place} has files that exist nowhere else: {texts.few([*map(repo_paths.show, paths)])}"
     return ""
 
 
@@ -103,7 +160,14 @@ def _untracked(root: str) -> Iterator[str]:
 
 
 def _has_twin(root: str, main_root: str, path: str) -> bool:
+    """Has main's checkout the same file? In a copy of its settings, paths may lead into the worktree instead."""
+    ours, theirs = f"{root}/{path}", f"{main_root}/{path}"
     try:
-        return bool(main_root) and filecmp.cmp(f"{root}/{path}", f"{main_root}/{path}", shallow=False)
+        if filecmp.cmp(ours, theirs, shallow=False):
+            return True
+        if max(os.path.getsize(ours), os.path.getsize(theirs)) > _MAX_SETTINGS_BYTES:
+            return False
+        content = files.read(ours, _MAX_SETTINGS_BYTES).replace(os.fsencode(root), os.fsencode(main_root))
+        return content == files.read(theirs, _MAX_SETTINGS_BYTES)
     except OSError:
         return False

@@ -6,7 +6,6 @@ import os
 
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import UsageError
-from synapse_git.landing import state
 from synapse_git.landing.branches import Branch
 from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
@@ -17,22 +16,26 @@ def named(known: dict[str, Branch], name: str, directory: str) -> Branch:
 
     A relative path starts at ``directory``.
     """
+    if branch := find(known, name, directory):
+        return branch
+    shown = repo_paths.show(name)
+    raise UsageError(f"there is no local branch {shown}. See: git branch    For worktrees: git worktree list")
+
+
+def find(known: dict[str, Branch], name: str, directory: str) -> Branch | None:
+    """`named`, with None for no such branch."""
     if branch := known.get(name) or known.get(name.removeprefix("refs/heads/")):
         return branch
     root = os.path.realpath(os.path.join(directory, name))
-    fitting = [branch for branch in known.values() if branch.root == root or os.path.basename(branch.root) == name]
-    if len(fitting) == 1:
-        return fitting[0]
-    raise UsageError(f"there is no local branch {repo_paths.show(name)}. See: git branch")
+    at_path = [branch for branch in known.values() if branch.root and os.path.realpath(branch.root) == root]
+    fitting = at_path or [branch for branch in known.values() if os.path.basename(branch.root) == name]
+    return fitting[0] if len(fitting) == 1 else None
 
 
 def own_branch(here: Checkout, known: dict[str, Branch], main: str) -> str:
-    """The name of the branch in the current worktree. Raises: UsageError, if that is main or none."""
+    """The name of the branch in the current worktree. Raises: UsageError, if that is main or has no commit."""
     name = refs.branch(here.git_dir) or next((branch.name for branch in known.values() if branch.root == here.root), "")
-    running = state.read(here).running
-    if not name and running and running.root == here.root:  # a landing tests main here, or was killed while it did
-        name = running.ref.removeprefix("refs/heads/")
     if name in known and name != main:
         return name
-    what = f"this is the checkout of {repo_paths.show(main)}" if name == main else "this worktree is on no branch"
+    what = f"this is the checkout of {repo_paths.show(main)}" if name == main else "this worktree has no commit yet"
     raise UsageError(f"{what}. Name a branch: synapse-git land BRANCH    Or land all: synapse-git land --all")

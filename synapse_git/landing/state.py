@@ -4,16 +4,13 @@ from __future__ import annotations
 
 import json
 import os
-import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import asdict, dataclass, field
 from typing import NamedTuple
 
-from synapse_git.agents import agent_names
-from synapse_git.base import files, repo_paths, texts
+from synapse_git.base import files
 from synapse_git.base.errors import CheckoutError
-from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
 
 _FORMAT = 1
@@ -29,12 +26,16 @@ class Running(NamedTuple):
 
 
 class Failure(NamedTuple):
-    """The branch did not land when it was at ``commit``. ``told``: the agents that got a message about it."""
+    """The branch did not land when it was at ``commit``. ``told``: the agents that got a message about it.
+
+    ``by_pr``: it was to be pushed for a pull request.
+    """
 
     commit: str
     at: float
     detail: str
     told: list[str]
+    by_pr: bool = False
 
 
 @dataclass
@@ -100,18 +101,3 @@ def locked(here: Checkout, on_wait: Callable[[], None]) -> Iterator[int]:
         yield descriptor
     finally:
         os.close(descriptor)
-
-
-def unattended_failures(here: Checkout) -> list[str]:
-    """For `status`: branches that did not land and have not changed since, with no agent left to mend them."""
-    try:
-        failures = read(here).failures
-    except CheckoutError as error:
-        return [str(error)]
-    return [
-        f"{repo_paths.show(name)} did not land {texts.span(time.time() - one.at)} ago: {one.detail}. "
-        f"Try again: synapse-git land {texts.shell_operand(name)}"
-        for name, one in failures.items()
-        if not agent_names.at_work(one.told, os.environ)
-        and git.commit_id(here.common_dir, f"refs/heads/{name}") == one.commit
-    ]

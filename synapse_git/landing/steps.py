@@ -38,7 +38,7 @@ class Steps:
     """``env``: the user's environment, for identity, signing and hooks. ``lock``: the descriptor of the lock."""
 
     def __init__(self, env: Mapping[str, str], lock: int) -> None:
-        self.env = {name: value for name, value in env.items() if name not in _LOCATING}
+        self.env = without_location(env)
         self._lock = lock
 
     def acting_for(self, agent: str) -> Steps:
@@ -68,6 +68,11 @@ class Steps:
             )
             printed.seek(0)
             return Done(status == 0, printed.read(), last_lines(errors))
+
+
+def without_location(env: Mapping[str, str]) -> dict[str, str]:
+    """The user's environment for Git in any worktree."""
+    return {name: value for name, value in env.items() if name not in _LOCATING}
 
 
 def last_lines(file: IO[bytes]) -> list[str]:

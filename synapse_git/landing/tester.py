@@ -50,6 +50,8 @@ class Tester:
         """Is main known to fail without the branch too? One more run, unless that commit's result is known."""
         if self._red_commit == main.commit:
             return True
+        if branch.is_detached:  # no ref would hold its commits meanwhile
+            return False
         if self._state.green == [main.commit, self._command] or refs.head(checkout.at(branch.root)) != combined:
             return False
         try:

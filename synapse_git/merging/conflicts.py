@@ -9,16 +9,17 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from functools import partial
 from itertools import combinations
 from typing import NamedTuple
 
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history import sharing
-from synapse_git.merging import changelogs, hunks, numbered_files, trial_merge, worktree_changes
+from synapse_git.merging import changelogs, hunks, merged_branches, numbered_files, trial_merge, worktree_changes
 from synapse_git.merging.hunks import Hunk
 from synapse_git.merging.trial_merge import Entry, Merger, NewCommit
-from synapse_git.repo import checkout, git, refs
+from synapse_git.repo import checkout, git, refs, remotes
 from synapse_git.repo.checkout import Checkout
 
 RECENT_S = 14 * 86_400.0
@@ -81,13 +82,18 @@ class Found(NamedTuple):
 
 
 def main_branch(here: Checkout) -> Side:
-    """The main branch: the remote's, or the local one where that is ahead. Raises: CheckoutError, if there is none."""
+    """The remote's main, or the local one where that is ahead and branches land on it. Raises: CheckoutError."""
     remote, local = "refs/remotes/origin/", "refs/heads/"
     known = {name: (commit, leads_to) for name, commit, _, leads_to in _references(here.root, remote, local)}
     usual = [known.get(f"{remote}HEAD", ("", ""))[1], f"{remote}main", f"{remote}master"]
     theirs = next((name for name in usual if name in known), "")
     own = [local + theirs.removeprefix(remote)] if theirs else [f"{local}main", f"{local}master"]
     ours = next((name for name in own if name in known), "")
+    upstream = remotes.counterpart(here.root, _short(ours)) if ours else None
+    if upstream and upstream.ref != theirs and (commit := git.commit_id(here.root, upstream.ref)):
+        theirs, known[upstream.ref] = upstream.ref, (commit, "")
+    if theirs and remotes.uses_pull_requests(here.settings):
+        ours = ""
     if theirs and ours:
         status, _, _ = git.ask(["-C", here.root, "merge-base", "--is-ancestor", theirs, ours], git.scrubbed(os.environ))
         ours = "" if status else ours
@@ -140,23 +146,36 @@ def worktree(root: str) -> Side:
 # ---- merging ----
 
 
-def find(here: Checkout, main: Side, sides: Sequence[Side], concerns: Callable[[Side], bool] = lambda _: True) -> Found:
+def find(
+    here: Checkout,
+    main: Side,
+    sides: Sequence[Side],
+    concerns: Callable[[Side], bool] = lambda _: True,
+    *,
+    by_forge: bool | None = None,
+    timeout_s: float = _DEADLINE_S,
+) -> Found:
     """Conflicts of ``sides`` with ``main`` and with each other, of those that one side ``concerns``.
 
+    ``by_forge``: GitHub or the like will merge them, which unlike `land` does not resolve a changelog. None asks the
+    repository's settings.
     Raises: CheckoutError, where Git fails or cannot merge without a checkout.
     """
     unknown = [side for side in sides if side.problem]
-    with git.deadline(_DEADLINE_S), trial_merge.opened(here.root, here.common_dir, here.settings) as merger:
+    if by_forge is None:
+        by_forge = remotes.uses_pull_requests(here.settings)
+    with git.deadline(timeout_s), trial_merge.opened(here.root, here.common_dir, here.settings) as merger:
+        merge = partial(_merge, merger, keeps_entries=not by_forge)
         known = _with_changes_committed(merger, [side for side in sides if not side.problem])
         with_main = []
-        for side, merged in zip(known, _merge(merger, [(side.commit, main.commit) for side in known]), strict=True):
+        for side, merged in zip(known, merge([(side.commit, main.commit) for side in known]), strict=True):
             if isinstance(merged, str):
                 unknown.append(side._replace(problem=merged))
-            else:
+            elif not (merged.conflicts and _is_merged(here, side, main)):
                 with_main.append((side, merged))
         clashes = [_Clash((side, main), merged.conflicts) for side, merged in with_main if concerns(side)]
         ahead = _ahead(merger, main, with_main)
-        clashes += _between_sides(merger, ahead, concerns)
+        clashes += _between_sides(merge, ahead, concerns)
         conflicts = _described(merger, [clash for clash in clashes if clash.blobs])
         for pair, file in _numbers_taken_twice(merger, main, ahead, concerns):
             if not (same := next((one for one in conflicts if one.sides == pair), None)):
@@ -193,15 +212,23 @@ class _Merged(NamedTuple):
     resolved: list[Entry]
 
 
-def _merge(merger: Merger, pairs: Sequence[tuple[str, str]]) -> Iterator[_Merged | str]:
-    """`Merger.merge`, which also keeps the entries that both sides add to a changelog."""
+_Merge = Callable[[Sequence[tuple[str, str]]], Iterator[_Merged | str]]
+
+
+def _is_merged(here: Checkout, side: Side, main: Side) -> bool:
+    """After a squash, Git sees a conflict wherever main has changed the branch's lines again."""
+    return not side.changes and merged_branches.has_changes_of(here.common_dir, main.commit, side.commit)
+
+
+def _merge(merger: Merger, pairs: Sequence[tuple[str, str]], *, keeps_entries: bool) -> Iterator[_Merged | str]:
+    """`Merger.merge`, which can also keep the entries that both sides add to a changelog."""
     for merged in merger.merge(pairs):
         if isinstance(merged, str):
             yield merged
             continue
         conflicts, resolved = dict(merged.conflicts), []
         for path, stages in merged.conflicts.items():
-            if _kind(stages) == CHANGED and sharing.is_changelog(path):
+            if keeps_entries and _kind(stages) == CHANGED and sharing.is_changelog(path):
                 base, ours, theirs = merger.read([stages[1], stages[2], stages[3]])
                 if base is None or ours is None or theirs is None:
                     continue
@@ -234,10 +261,10 @@ def _ahead(merger: Merger, main: Side, with_main: Sequence[tuple[Side, _Merged]]
     return ahead
 
 
-def _between_sides(merger: Merger, ahead: Sequence[_Ahead], concerns: Callable[[Side], bool]) -> Iterator[_Clash]:
+def _between_sides(merge: _Merge, ahead: Sequence[_Ahead], concerns: Callable[[Side], bool]) -> Iterator[_Clash]:
     pairs = [(a, b) for a, b in combinations(ahead, 2) if concerns(a.side) or concerns(b.side)]
     pairs = [(a, b) for a, b in pairs if a.paths.meet(b.paths)]
-    for (a, b), merged in zip(pairs, _merge(merger, [(a.commit, b.commit) for a, b in pairs]), strict=True):
+    for (a, b), merged in zip(pairs, merge([(a.commit, b.commit) for a, b in pairs]), strict=True):
         if isinstance(merged, str):
             names = " and ".join(one.side.branch or one.side.root for one in (a, b))
             raise CheckoutError(f"cannot merge {names}: {merged}")

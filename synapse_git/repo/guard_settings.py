@@ -54,6 +54,7 @@ KEYS = (
 SHARE = "synapse.guard.share"
 HISTORY_EXCLUDE = "synapse.history.exclude"
 HISTORY_REBUILDABLE = "synapse.history.rebuildable"
+LAND_BY = "synapse.land.by"
 LAND_TEST = "synapse.land.test"
 SETUP_EXCLUDE = "synapse.setup.exclude"
 _OTHER_KEYS = (
@@ -63,6 +64,7 @@ _OTHER_KEYS = (
     SHARE,
     HISTORY_EXCLUDE,
     HISTORY_REBUILDABLE,
+    LAND_BY,
     LAND_TEST,
 )
 

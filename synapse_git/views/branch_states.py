@@ -1,4 +1,4 @@
-"""The branch of each worktree: how far it is ahead of main, and how its last landing ended.
+"""The branch of each worktree: its commits ahead of main, its state on the remote, and its last landing.
 
 All of it is in the shared git dir, so a worktree on a slow disk delays nothing here.
 """
@@ -6,15 +6,17 @@ All of it is in the shared git dir, so a worktree on a slow disk delays nothing 
 from __future__ import annotations
 
 import os
-from collections.abc import Collection, Mapping
+from collections.abc import Collection
 from contextlib import suppress
+from enum import StrEnum
 from typing import Any, NamedTuple
 
 from synapse_git.base import files, repo_paths, texts
 from synapse_git.base.errors import CheckoutError
-from synapse_git.landing import branches, results, state
+from synapse_git.landing import branches, merged, results, state
+from synapse_git.landing.branches import Branch
 from synapse_git.landing.results import Result
-from synapse_git.repo import checkout, git, refs
+from synapse_git.repo import checkout, git, refs, remotes
 from synapse_git.repo.checkout import Checkout
 
 _OPERATIONS = {
@@ -26,10 +28,20 @@ _OPERATIONS = {
 }
 
 
-class BranchState(NamedTuple):
-    """``branch``: '' for a detached HEAD. ``ahead``: its commits that main lacks. ``operation``: such as rebasing.
+class OnRemote(StrEnum):
+    """As last fetched. `UNKNOWN`: there is no remote, or the branch has nothing of its own."""
 
-    ``subject``: that of its last commit, if it is ahead.
+    UNKNOWN = ""
+    NOT_PUSHED = "not pushed"
+    PUSHED = "pushed"
+    MERGED = "merged"
+
+
+class BranchState(NamedTuple):
+    """``branch``: '' for a detached HEAD. ``operation``: such as rebasing.
+
+    ``ahead``: its commits that main lacks, here and on the remote; none once it is merged.
+    ``subject``: that of its last commit, if it is ahead. ``pull_request``: the URL that `land` was given for it.
     """
 
     branch: str = ""
@@ -39,6 +51,8 @@ class BranchState(NamedTuple):
     operation: str = ""
     landing: Result | None = None
     subject: str = ""
+    remote: OnRemote = OnRemote.UNKNOWN
+    pull_request: str = ""
 
     @property
     def has_landed(self) -> bool:
@@ -50,9 +64,9 @@ class BranchState(NamedTuple):
         return bool(self.landing and self.landing.failure and self.landing.tip == self.head)
 
     def document(self) -> dict[str, Any]:
-        """`{head, main, ahead, operation, subject, landing}`.
+        """`{head, main, ahead, operation, subject, remote, pull_request, landing}`.
 
-        ``landing``: null, or `{landed, current, into, at, detail}`.
+        ``landing``: null, or `{landed, current, into, at, detail, by_pr}`.
         """
         landing = self.landing and {
             "landed": not self.landing.failure,
@@ -60,49 +74,88 @@ class BranchState(NamedTuple):
             "into": repo_paths.show(self.landing.into),
             "at": int(self.landing.at),
             "detail": texts.said(self.landing.failure, most=None),
+            "by_pr": self.landing.by_pr,
         }
         known = {"head": self.head, "main": self.is_main, "ahead": self.ahead, "operation": self.operation}
-        return known | {"subject": texts.said(self.subject), "landing": landing}
-
-
-class _Commit(NamedTuple):
-    parents: list[str]
-    subject: str
+        on_remote = {"remote": self.remote, "pull_request": texts.said(self.pull_request, most=None)}
+        return known | on_remote | {"subject": texts.said(self.subject), "landing": landing}
 
 
 def read(common_dir: str) -> dict[str, BranchState]:
     """By the root of each worktree that Git lists, also if that is deleted. Raises: CheckoutError."""
     first = Checkout(checkout.work_tree(common_dir, os.environ), common_dir, common_dir, {})
-    git_dirs = {} if first.root == common_dir else {first.root: common_dir}  # a bare repository has no files
-    for git_dir in checkout.every(common_dir)[1:]:
-        with suppress(OSError):  # it is being added or removed
-            git_dirs[checkout.linked(git_dir)] = git_dir
+    git_dirs = branches.git_dirs(common_dir)
     known = branches.read(first)
     # During a rebase HEAD is detached, and only this list knows the branch.
     names = {branch.root: name for name, branch in known.items()}
-    heads = {root: refs.head(git_dir) for root, git_dir in git_dirs.items()}
-    main = _main(first, known)
-    commits = _commits_ahead(common_dir, {*heads.values()} - {"", main.commit}, main.commit) if main else {}
-    landings = _last_landings(first)
-    states = {}
+    checked_out = {}
     for root, git_dir in git_dirs.items():
         name = refs.branch(git_dir) or names.get(root, "")
-        head, is_main = heads[root], bool(main and name == main.name)
-        subject = commits[head].subject if head in commits else ""
-        branch = BranchState(name, head, is_main, _reachable(head, commits), subject=subject)
-        operation = next((word for marker, word in _OPERATIONS.items() if refs.exists(git_dir, marker)), "")
-        states[root] = _with_landing(branch._replace(operation=operation), landings.get(name))
+        branch = known.get(name) or Branch(name, "", root, "", "")
+        checked_out[root] = branch._replace(commit=refs.head(git_dir), root=root)
+    main = _main(first, known)
+    progress = _Progress(common_dir, checked_out.values(), main) if main else None
+    landings = _last_landings(first)
+    states = {}
+    for root, branch in checked_out.items():
+        operation = next((word for marker, word in _OPERATIONS.items() if refs.exists(git_dirs[root], marker)), "")
+        shown = BranchState("" if branch.is_detached else branch.name, branch.commit, operation=operation)
+        if progress:
+            shown = progress.added_to(shown, branch)
+        states[root] = _with_landing(shown, landings.get(branch.name))
     return states
+
+
+class _Progress:
+    """Compares all worktrees with main and the remote at once, in few Git processes. Raises: CheckoutError."""
+
+    def __init__(self, common_dir: str, checked_out: Collection[Branch], main: Branch) -> None:
+        self._main = main
+        others = [branch for branch in checked_out if branch.commit and branch.name != main.name]
+        heads = [branch.commit for branch in others]
+        self._local = merged.Graph(common_dir, heads, main.commit)
+        self._remote: merged.Graph | None = None
+        self._merged = set[str]()
+        self._unpushed = set[str]()
+        counterpart = remotes.counterpart(common_dir, main.name) if others else None
+        if counterpart and (fetched := git.commit_id(common_dir, counterpart.ref)):
+            self._remote = self._local if fetched == main.commit else merged.Graph(common_dir, heads, fetched)
+            self._merged = merged.find(common_dir, others, self._remote)
+            if ahead := self._remote.commits.keys() & heads:
+                self._unpushed = set(git.output(common_dir, "rev-list", *ahead, "--not", "--remotes", "--").split())
+
+    def added_to(self, shown: BranchState, branch: Branch) -> BranchState:
+        if branch.name == self._main.name:
+            return shown._replace(is_main=True)
+        if branch.name in self._merged:
+            return shown._replace(remote=OnRemote.MERGED)
+        ahead = self._local.ahead(branch.commit)
+        if self._remote:
+            ahead &= self._remote.ahead(branch.commit)
+        if not ahead:
+            return shown
+        shown = shown._replace(ahead=len(ahead), subject=self._local.commits[branch.commit].subject)
+        if self._remote is None:
+            return shown
+        return shown._replace(remote=OnRemote.NOT_PUSHED if branch.commit in self._unpushed else OnRemote.PUSHED)
 
 
 def stamp(common_dir: str) -> object:
     """Changes whenever `read` may give something else. It starts no process."""
     git_dirs = checkout.every(common_dir)
     moves = [(refs.stamp(git_dir), files.written_at(git_dir)) for git_dir in git_dirs]
-    return git_dirs, moves, refs.branches_stamp(common_dir), files.written_at(results.path(common_dir))
+    fetched = _remotes_stamp(common_dir, {os.path.dirname(refs.branch(git_dir)) for git_dir in git_dirs})
+    return git_dirs, moves, fetched, refs.branches_stamp(common_dir), files.written_at(results.path(common_dir))
 
 
-def _main(first: Checkout, known: dict[str, branches.Branch]) -> branches.Branch | None:
+def _remotes_stamp(common_dir: str, prefixes: Collection[str]) -> list[float]:
+    """A fetch or push renames a file into the directory of the branch, such as ``origin/feature`` for ``feature/a``."""
+    folder = f"{common_dir}/refs/remotes"
+    names = sorted(os.listdir(folder)) if os.path.isdir(folder) else []
+    return [files.written_at(f"{folder}/{name}/{prefix}") for name in names for prefix in sorted({"", *prefixes})]
+
+
+def _main(first: Checkout, known: dict[str, Branch]) -> Branch | None:
     try:
         return known[branches.main_name(first, known)]
     except CheckoutError:  # nothing is committed yet
@@ -113,6 +166,8 @@ def _with_landing(branch: BranchState, landing: Result | None) -> BranchState:
     """Leave out a result that says nothing about the branch any more, such as that of an earlier one of its name."""
     if landing is None:
         return branch
+    if landing.by_pr and not landing.failure:
+        return branch._replace(pull_request=landing.pull_request) if landing.tip == branch.head else branch
     matters = bool(branch.ahead) if landing.failure else landing.tip == branch.head
     return branch._replace(landing=landing) if matters else branch
 
@@ -122,28 +177,5 @@ def _last_landings(first: Checkout) -> dict[str, Result]:
     landings = {}
     with suppress(CheckoutError):
         for name, failure in state.read(first).failures.items():
-            landings[name] = Result(name, "main", failure.commit, failure.at, failure.detail)
+            landings[name] = Result(name, "main", failure.commit, failure.at, failure.detail, failure.by_pr)
     return landings | {result.branch: result for result in results.read(first.common_dir)}
-
-
-def _commits_ahead(common_dir: str, heads: Collection[str], main: str) -> dict[str, _Commit]:
-    """By id. One Git process lists those of all heads."""
-    if not heads:
-        return {}
-    options = "--no-commit-header", "--format=%H %P%x00%s", "--ignore-missing"
-    commits = {}
-    for line in filter(None, git.output(common_dir, "rev-list", *options, *heads, f"^{main}", "--").split("\n")):
-        ids, _, subject = line.partition("\0")
-        commit, *parents = ids.split()
-        commits[commit] = _Commit(parents, subject)
-    return commits
-
-
-def _reachable(head: str, commits: Mapping[str, _Commit]) -> int:
-    seen, waiting = set[str](), [head]
-    while waiting:
-        commit = waiting.pop()
-        if commit in commits and commit not in seen:
-            seen.add(commit)
-            waiting += commits[commit].parents
-    return len(seen)

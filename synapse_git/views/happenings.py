@@ -26,6 +26,7 @@ class Kind(StrEnum):
     UNDO = "undo"
     RECOVERY = "recovery"
     LANDING = "landing"
+    PUSH = "push"
     FAILED_LANDING = "failed_landing"
 
 
@@ -62,6 +63,9 @@ def _landings(common_dir: str) -> Iterator[Happening]:
         branch, into = texts.said(result.branch), texts.said(result.into)
         if result.failure:
             yield Happening(result.at, Kind.FAILED_LANDING, branch, f"did not land: {texts.said(result.failure)}")
+        elif result.by_pr:
+            request = texts.said(result.pull_request) or f"a pull request into {into}"
+            yield Happening(result.at, Kind.PUSH, branch, f"was pushed for {request}")
         else:
             yield Happening(result.at, Kind.LANDING, branch, f"landed on {into}")
 

@@ -8,8 +8,8 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from enum import StrEnum
 from typing import Any
 
-from synapse_git.base import repo_paths
-from synapse_git.views.branch_states import BranchState
+from synapse_git.base import repo_paths, texts
+from synapse_git.views.branch_states import BranchState, OnRemote
 
 Document = Mapping[str, Any]
 
@@ -26,31 +26,49 @@ class Need(StrEnum):
     NOTHING = ""
 
 
-def summary(branch: BranchState, agents: Sequence[Document], *, conflicts: bool, losses: bool) -> dict[str, Any]:
-    """`BranchState.document` with ``need`` and ``progress``. ``agents``: each with ``state``, ``asks`` and ``work``."""
-    need = _need(branch, agents, conflicts=conflicts, losses=losses)
+def summary(
+    branch: BranchState, agents: Sequence[Document], *, conflicts: Sequence[str], losses: bool
+) -> dict[str, Any]:
+    """`BranchState.document` with ``need`` and ``progress``.
+
+    ``agents``: each with ``state``, ``asks`` and ``work``. ``conflicts``: the names of what it conflicts with.
+    """
+    has_uncommitted = any(agent["work"]["files"] for agent in agents)
+    if branch.remote is OnRemote.MERGED and not has_uncommitted:
+        conflicts = ()  # the hub has not compared it since the last fetch
+    need = _need(branch, agents, conflicts=bool(conflicts), losses=losses)
+    return branch.document() | {"need": need, "progress": _progress(branch, conflicts, has_uncommitted=has_uncommitted)}
+
+
+def _progress(branch: BranchState, conflicts: Sequence[str], *, has_uncommitted: bool) -> str:
     words = [f"{branch.ahead} ahead"] if branch.ahead else []
+    if not branch.operation and (branch.remote is OnRemote.MERGED or branch.has_landed):
+        done = ", ".join([*words, "merged" if branch.remote is OnRemote.MERGED else "landed"])
+        what = "changes" if has_uncommitted else "commits"
+        return f"{done}; its new {what} conflict with {texts.few(conflicts, 2)}" if conflicts else done
     if branch.operation:
         words.append(branch.operation)
-    elif branch.has_landed:
-        words.append("landed")
     elif branch.has_failed:
         words.append("did not land")
     elif branch.landing and not conflicts:
         words.append("failed before")
-    words += ["conflicts"] * conflicts
-    return branch.document() | {"need": need, "progress": ", ".join(words)}
+    if conflicts:
+        words.append("conflicts")
+    if branch.remote and not branch.operation:
+        words.append(branch.remote)
+    return ", ".join(words)
 
 
 def _need(branch: BranchState, agents: Sequence[Document], *, conflicts: bool, losses: bool) -> Need:
     working = [agent for agent in agents if agent["state"] == "working"]
     has_finished_work = any(agent["state"] in ("idle", "ended") and agent["work"]["files"] for agent in agents)
+    is_handed_in = branch.has_landed or branch.remote is OnRemote.PUSHED
     applies = {
         Need.ANSWER: any(agent["asks"] for agent in agents),
         Need.LOSS: losses,
         Need.FAILURE: branch.has_failed and not working,
         Need.CONFLICT: conflicts,
-        Need.REVIEW: has_finished_work or (branch.ahead and not branch.has_landed and not working),
+        Need.REVIEW: has_finished_work or (branch.ahead and not is_handed_in and not working),
         Need.WORKING: working,
     }
     return next((need for need, holds in applies.items() if holds), Need.NOTHING)

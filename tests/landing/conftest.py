@@ -7,6 +7,7 @@ import pytest
 
 from tests.box import Box
 from tests.landing.project import Project
+from tests.landing.remote import Remote
 
 
 @pytest.fixture(scope="module")
@@ -20,3 +21,8 @@ def project(account):
     root = account.init(f"{Path(tempfile.mkdtemp(dir=account.cwd)).name}/repo")
     account.done("synapse-git", "install", cwd=root)
     return Project(account, root)
+
+
+@pytest.fixture
+def remote(project):
+    return Remote(project)

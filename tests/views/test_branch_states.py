@@ -16,9 +16,7 @@ from tests.waiting import until
 
 def progress(root):
     states = branch_states.read(f"{root}/.git").values()
-    return {
-        state.branch: worktree_rows.summary(state, [], conflicts=False, losses=False)["progress"] for state in states
-    }
+    return {state.branch: worktree_rows.summary(state, [], conflicts=(), losses=False)["progress"] for state in states}
 
 
 def test_commits_ahead_are_what_git_counts_in_a_tangled_history(box):
@@ -76,7 +74,7 @@ def test_results_that_cannot_be_read_are_none_and_newer_ones_stay(box, stored):
 
 
 def test_whoever_needs_the_person_comes_first():
-    def row(name, branch=None, state="idle", asks=(), files=0, conflicts=False, losses=False):
+    def row(name, branch=None, state="idle", asks=(), files=0, conflicts=(), losses=False):
         agents = [{"state": state, "asks": asks, "work": {"files": files}}]
         return {"name": name} | worktree_rows.summary(
             branch or BranchState(), agents, conflicts=conflicts, losses=losses
@@ -87,7 +85,7 @@ def test_whoever_needs_the_person_comes_first():
         row("asks", asks=["id"]),
         row("lost work", losses=True),
         row("failed", failed),
-        row("conflicts", conflicts=True),
+        row("conflicts", conflicts=["main"]),
         row("finished", files=1),
         row("is mending its failure", failed, state="working"),
         row("has nothing"),
@@ -118,3 +116,9 @@ def test_a_worktree_that_hangs_holds_up_no_other(monkeypatch):
     finally:
         disk.set()
     until(lambda: look(2) == {"slow": ("SLOW", 2), "a": ("A", 2)})
+
+
+def test_a_landed_branch_says_what_conflicts_with_what():
+    landed = BranchState("b", "tip", landing=results.Result("b", "main", "tip", 0.0))
+    row = worktree_rows.summary(landed, [], conflicts=["main"], losses=False)
+    assert row["progress"] == "landed; its new commits conflict with main"

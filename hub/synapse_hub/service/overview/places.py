@@ -103,6 +103,11 @@ class Places:
         location, root = self._details.locations.get(worktree), self._root(worktree)
         known_branch = self._checkouts.branches.get(worktree, entry.branch) if entry else ""
         branch = details.branch or BranchState(known_branch)
+        conflicts = [
+            (other, paths)
+            for other, paths in self._checkouts.conflicts(worktree)
+            if other in self._state.worktrees or not other
+        ]
         document: dict[str, Any] = {
             "worktree": worktree,
             "root": to_wire(root),
@@ -122,16 +127,16 @@ class Places:
                     "paths": [show(path) for path in islice(paths, SHOWN_PATHS)],
                     "since": int(min(paths.values()) + self._ahead),
                 }
-                for other, paths in self._checkouts.conflicts(worktree)
-                if other in self._state.worktrees or not other
+                for other, paths in conflicts
             ],
             "agents": worktree_rows.agents_by_urgency(
                 self._claimed(claims, edits.get(name, ())) | self._agent(name, tree, details)
                 for name, claims in held.items()
             ),
         }
-        has = {"conflicts": bool(document["conflicts"]), "losses": bool(details.losses)}
-        return document | worktree_rows.summary(branch, document["agents"], **has)
+        rivals = [names.get(self._root(other), "main") for other, _ in conflicts]
+        has_losses = bool(details.losses)
+        return document | worktree_rows.summary(branch, document["agents"], conflicts=rivals, losses=has_losses)
 
     def _claimed(self, claims: Sequence[Claim], edits: Iterable[str]) -> dict[str, Any]:
         """``edits``: what the agent edited, the latest first."""

@@ -1,0 +1,127 @@
+"""What ``land`` prints: each branch's outcome, the progress line, the summary and the JSON."""
+
+from __future__ import annotations
+
+import shutil
+import sys
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
+from typing import Any
+
+from synapse_git.agents import agent_names
+from synapse_git.base import repo_paths, texts
+from synapse_git.cli.common import output, path_display, worktree_setup
+from synapse_git.cli.common.context import Context
+from synapse_git.landing.invocation import Conflict, Invocation, Progress
+from synapse_git.landing.outcome import Outcome, Status
+
+_PROGRESS_EVERY_S = 30.0
+
+
+def invocation(context: Context, *, by_pr: bool = False) -> Invocation:
+    """For work that reports to this command's output."""
+    # Some agents run their commands in a terminal at which nobody sits.
+    attended = sys.stdin is not None and sys.stdin.isatty() and not agent_names.by_agent(context.env)
+    report = _Report(context, by_pr=by_pr)
+    return Invocation(context, context.agent_option, worktree_setup.registry(context), report, attended)
+
+
+def summary(outcomes: Sequence[Outcome], main: str, *, by_pr: bool) -> str:
+    """``2 landed, 1 failed (totals), 1 skipped (manual)``."""
+    labels = {Status.ALREADY: f"already in {repo_paths.show(main)}", Status.FAILED: "failed", Status.SKIPPED: "skipped"}
+    done = Status.PUSHED if by_pr else Status.LANDED
+    parts = [f"{sum(outcome.status is done for outcome in outcomes)} {done}"]
+    for status, label in labels.items():
+        if names := [repo_paths.show(outcome.branch) for outcome in outcomes if outcome.status is status]:
+            parts.append(f"{len(names)} {label}" + ("" if status is Status.ALREADY else f" ({texts.few(names, 5)})"))
+    return ", ".join(parts)
+
+
+class _Report:
+    """The `Reporter` that prints."""
+
+    def __init__(self, context: Context, *, by_pr: bool) -> None:
+        self._by_pr = by_pr
+        self._context = context
+
+    def message(self, text: str) -> None:
+        output.message(text)
+
+    def spelled(self, conflicts: Sequence[Conflict]) -> Sequence[Conflict]:
+        return [*path_display.for_reader(self._context, {"conflicts": conflicts})["conflicts"]]
+
+    def outcome(self, outcome: Outcome, main_name: str) -> None:
+        if self._context.json:
+            return
+        name, main = repo_paths.show(outcome.branch), repo_paths.show(main_name)
+        headline = {
+            Status.LANDED: f"landed {name} on {main} at {outcome.commit[:7]}",
+            Status.PUSHED: f"pushed {name} to {repo_paths.show(outcome.pushed_to)} at {outcome.commit[:7]}",
+            Status.ALREADY: f"{name} is already in {main}",
+            Status.PLANNED: f"would push {name} for a pull request into {main}"
+            if self._by_pr
+            else f"would land {name}",
+            Status.FAILED: f"{name} did not land",
+            Status.SKIPPED: f"skipped {name}",
+        }[outcome.status]
+        lines = outcome.notes
+        if outcome.pull_request:
+            lines = [*lines, f"{'opened' if outcome.opened else 'updated'} the pull request {outcome.pull_request}"]
+        if outcome.removed:
+            headline += f"; removed {_what_is_removed(outcome)}"
+        if failure := outcome.failure:
+            headline += f": {failure.detail}"
+            lines = [*lines, *(failure.lines() if outcome.status is Status.FAILED else ())]
+        (output.message if outcome.status is Status.FAILED else output.result)("\n  ".join([headline, *lines]))
+        output.flush()
+
+    @contextmanager
+    def progress(self) -> Iterator[Progress]:
+        """On a terminal one line that is redrawn, elsewhere a new line now and then."""
+        redraws = sys.stderr is not None and output.on_terminal(sys.stderr, self._context.env)
+        due_s = _PROGRESS_EVERY_S
+
+        def draw(line: str) -> None:
+            with suppress(OSError):
+                sys.stderr.write(f"\r\x1b[K{line[: shutil.get_terminal_size().columns - 1]}")
+                sys.stderr.flush()
+
+        def show(seconds: float, line: str) -> None:
+            nonlocal due_s
+            if redraws:
+                draw(f"  {texts.span(seconds)}  {line}")
+            elif seconds >= due_s:
+                due_s += _PROGRESS_EVERY_S
+                output.message(f"  {texts.span(seconds)}  {line}")
+
+        try:
+            yield show
+        finally:
+            if redraws:
+                draw("")
+
+
+def _what_is_removed(outcome: Outcome) -> str:
+    if not outcome.root:
+        return "the branch"
+    return "the worktree" if outcome.branch == outcome.root else "its worktree and branch"
+
+
+def document(outcome: Outcome) -> dict[str, Any]:
+    failure = outcome.failure
+    return {
+        "branch": outcome.branch,
+        "worktree": repo_paths.to_wire(outcome.root) if outcome.root else None,
+        "status": outcome.status,
+        "commit": outcome.commit or None,
+        "tested": outcome.tested,
+        "removed": outcome.removed,
+        "pushed_to": outcome.pushed_to or None,
+        "pull_request": outcome.pull_request or None,
+        "reason": failure and failure.reason,
+        "detail": failure and failure.detail,
+        "fix": failure and failure.fix,
+        "paths": repo_paths.paths_to_wire(failure.paths if failure else ()),
+        "output": failure.output if failure else [],
+        "notes": outcome.notes,
+    }

@@ -1,0 +1,119 @@
+"""What `status` says of a branch on the remote, and what `tidy` removes."""
+
+import pytest
+
+SUBMODULE = "git -c protocol.file.allow=always submodule -q"
+
+
+def progress(project):
+    rows = project.box.synapse("status", "--json", cwd=project.root).json()["branches"]
+    return {row["name"]: row["progress"] for row in rows if not row["main"]}
+
+
+def tidy(project, *options):
+    """By worktree: its status, or why it is kept."""
+    ended = project.box.synapse("tidy", "--json", *options, cwd=project.root)
+    assert ended.code == 0, ended.text
+    return {row["worktree"].rpartition("/")[2]: row["detail"] or row["status"] for row in ended.json()["branches"]}
+
+
+@pytest.mark.parametrize(
+    "merge", ["merge -q --squash origin/one", "merge -q --no-ff --no-edit origin/one", "cherry-pick ..origin/one"]
+)
+def test_a_branch_is_followed_until_it_is_merged_and_then_removed(project, remote, merge):
+    one = project.branch("one")
+    project.branch("open")
+    project.sh("git worktree add -q ../new; git push -q origin one open")
+    project.sh("echo more >>one.txt; git commit -qam more", one)
+    assert progress(project) == {"one": "2 ahead, not pushed", "open": "1 ahead, pushed", "new": ""}
+    project.sh("git push -q origin one")
+    remote.colleague("echo >theirs.txt")
+    remote.colleague(f"git {merge}")
+    remote.colleague("echo rewritten >one.txt")
+    assert progress(project)["one"] == "2 ahead, pushed"  # status does not fetch
+    assert tidy(project, "--dry-run") == {"one": "planned"}
+    project.sh("git merge -q origin/main", project.root.parent / "new")
+    assert progress(project) == {"one": "merged", "open": "1 ahead, pushed", "new": ""}
+    assert tidy(project) == {"one": "removed"}
+    assert not one.exists() and project.sh("git branch --format='%(refname:short)'").split() == ["main", "new", "open"]
+    assert "one" in remote.branches()
+
+
+def test_whatever_would_be_lost_keeps_a_worktree(project, remote):
+    project.sh(f"echo .env >.git/info/exclude; echo DB={project.root}/db >.env")
+    afterwards = {
+        "later": "echo ' later' >later.txt; git commit -qam indent",
+        "edited": "echo more >>edited.txt",
+        "secret": "echo secret >.env",
+        "locked": "git worktree lock .",
+        "reused": "git reset -q --hard main",
+        "copied": "echo DB=$PWD/db >.env",
+    }
+    roots = {name: project.branch(name) for name in afterwards}
+    project.sh(f"git push -q origin {' '.join(afterwards)}; git worktree add -q ../stacked -b stacked edited")
+    remote.colleague("; ".join(f"git cherry-pick origin/{name}" for name in afterwards))
+    for name, script in afterwards.items():
+        project.sh(script, roots[name])
+    found = tidy(project)
+    assert found.pop("copied") == "removed"
+    assert found.keys() == {"edited", "secret", "locked", "stacked"} and ".env" in found["secret"]
+    assert [name for name, root in roots.items() if not root.exists()] == ["copied"]
+
+
+def test_a_branch_to_which_a_reviewer_added_a_commit_is_merged(project, remote):
+    project.branch("one")
+    project.sh("git push -qu origin one")
+    remote.colleague("echo better >one.txt", "one")
+    remote.colleague("git merge -q --squash origin/one")
+    project.sh("git fetch -q")
+    assert tidy(project) == {"one": "removed"}
+
+
+def test_offline_it_goes_by_the_last_fetch_and_without_a_remote_by_the_local_main(project, remote):
+    project.branch("one")
+    project.sh(f"git merge -q one; git remote set-url origin {remote.root}.gone")
+    ended = project.box.synapse("tidy", cwd=project.root)
+    assert (ended.code, "could not fetch" in ended.err, "nothing to tidy" in ended.out) == (0, True, True)
+    project.sh("git remote remove origin")
+    assert tidy(project) == {"one": "removed"}
+
+
+def test_a_submodule_keeps_a_worktree_only_if_it_has_work(project):
+    library = project.box.init(str(project.root.parent / "library"))
+    project.commit(f"{SUBMODULE} add {library} lib")
+    inside = {
+        "clean": "true",
+        "file": "echo >notes.txt",
+        "commit": "git switch -qc mine; git commit -q --allow-empty -m mine; git switch -q --detach HEAD^",
+        "emptied": "git switch -qc mine; git commit -q --allow-empty -m mine; cd ..; git submodule -q deinit -f lib",
+    }
+    for name, script in inside.items():
+        project.sh(f"{SUBMODULE} update --init; cd lib; {script}", project.branch(name))
+        project.sh(f"git merge -q --no-edit {name}")
+    assert tidy(project) == {
+        "clean": "removed",
+        "file": "its submodule lib has files that exist nowhere else: notes.txt",
+        "commit": "its submodule lib has commits that exist nowhere else",
+        "emptied": "its submodule lib has commits that exist nowhere else",
+    }
+
+
+def test_conflicts_are_in_status_without_any_agent_and_a_changelog_counts_for_pull_requests(project, remote):
+    project.commit("printf '# Changes\\n\\n- old\\n' >CHANGELOG.md")
+    project.sh("git push -q")
+    for name in ("one", "two"):
+        project.branch(name, f"echo '- {name}' >>CHANGELOG.md")
+    assert "conflict" not in project.sh("synapse-git status")
+    assert project.land("--pr", "--all", env=remote.env).code == 0
+    assert project.box.synapse("conflicts", "--refs", "refs/remotes/origin", cwd=project.root).code == 1
+    project.sh("git config synapse.land.by pr")
+    assert "one and two conflict in CHANGELOG.md" in project.sh("synapse-git status")
+    remote.colleague("git merge -q --squash origin/one")
+    project.sh("git fetch -q")
+    assert progress(project) == {"one": "merged", "two": "1 ahead, conflicts, pushed"}
+    assert remote.land("two")["status"] == "pushed"
+    assert progress(project) == {"one": "merged", "two": "1 ahead, pushed"}
+    project.sh("echo '- again' >>CHANGELOG.md", project.root.parent / "one")
+    remote.colleague("echo '- theirs' >>CHANGELOG.md")
+    project.sh("git fetch -q")
+    assert progress(project)["one"] == "merged; its new changes conflict with main"
