@@ -4,6 +4,10 @@ from contextlib import contextmanager
 
 import pytest
 
+from synapse_hub.guard.rules import resolve
+from synapse_hub.guard.rules.table import step_of
+from synapse_hub.guard.shell.effects import Removes, Unknown
+from synapse_hub.guard.shell.parser import read
 from tests.faults.scale import variants
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import OwnProcess
@@ -136,3 +140,48 @@ def test_who_wants_to_be_asked_is_asked_about_a_merge_by_hand_too(project, is_tr
     assert "is set to ask" in agent.run("synapse-git land", check=False).refusal
     assert agent.run("git merge main && git rebase main").status == 0
     agent.exit()
+
+
+def test_an_agent_is_advised_of_pull_requests_opens_its_own_unasked_and_reads_a_plain_failure(project, remote):
+    project.sh("git config synapse.land.by pr; git config synapse.land.agents ask; git worktree add -q --detach ../one")
+    project.tests("test ! -e bad.py")
+    project.box.env["PATH"], usual = remote.env["PATH"], project.box.env["PATH"]
+    agent = SimulatedAgent(project.box, project.root.parent / "one", route=OwnProcess, batches=False)
+    try:
+        assert "synapse-git land --pr" in agent.start_session().text
+        agent.append("one.py", "one")
+        for number in range(2):  # the second push is forced
+            remote.colleague(f"echo >theirs{number}.txt")
+            pushed = agent.run("git add -A && git commit -q --allow-empty -m one && synapse-git land")
+            assert "pushed" in pushed.text and "recover" not in pushed.text
+        (name,) = remote.branches().keys() - {"main"}
+        assert "set to ask" in agent.run("synapse-git land --no-pr", check=False).refusal
+        agent.run("echo >bad.py && git add -A && git commit -qm bad")
+        assert remote.land(name)["reason"] == "tests"
+        assert f"synapse-git: {name} did not land: the tests fail\n> " in agent.run("true").text
+    finally:
+        agent.exit()
+        project.box.env["PATH"] = usual
+
+
+def test_an_agent_tidies_up_without_a_loss_and_leaves_another_agent_s_worktree(project):
+    done, used = project.branch("done"), project.branch("used")
+    project.sh("git merge -q --no-edit done used; echo .env >.git/info/exclude; echo key >.env; cp .env ../done")
+    with session(project, used), session(project, project.root) as agent:
+        tidied = agent.run("synapse-git tidy")
+        assert "kept used" in tidied.text
+        assert "recover" not in tidied.text + agent.run("true").text + project.sh("synapse-git status")
+    assert (done.exists(), used.exists()) == (False, True)
+
+
+def test_the_guard_reads_tidy_as_the_removal_of_the_merged_worktrees(project):
+    done = project.branch("done")
+    project.branch("open")
+    project.sh("git merge -q done")
+
+    def effects(line):
+        (step,) = resolve.settled(map(step_of, read(line, str(project.root))))
+        return step.effects
+
+    assert effects("synapse-git tidy") == (Removes((str(done),)),)
+    assert effects("synapse-git tidy --dry-run") == (Unknown(),)

@@ -12,7 +12,7 @@ from synapse_git.history.lines import line_owners
 from synapse_git.history.recording.recorder import Recorder
 from synapse_git.history.storage.records import FileState
 from synapse_git.merging import changelogs, hunks
-from synapse_git.repo import checkout, guard_settings
+from synapse_git.repo import checkout, guard_settings, remotes
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.scene import Guard
 
@@ -31,16 +31,10 @@ class WorktreeNotices:
         self._work = guard.work
 
     def mention_land(self, agent: str, here: Checkout) -> None:
-        """A test command shows that the user lands branches with `land`."""
-        if here.git_dir == here.common_dir or not here.settings.get(guard_settings.LAND_TEST, "").strip():
+        if here.git_dir == here.common_dir or not (advice := _landing_advice(here)):
             return
-        if checkout.branch(here.git_dir) not in ("", "main", "master") and self._notices.first(agent, "land"):
-            text = "synapse-git: You are in a worktree. If the user wants your commits in the main branch, do not "
-            text += "merge by hand. This rebases them, runs the tests, and moves the main branch"
-            if guard_settings.read(here).policy.land_agents == "ask":
-                text += ". It needs the user's yes, as a merge by hand does"
-            text += ":  synapse-git land"
-            self._notices.add(agent, text)
+        if checkout.branch(here.git_dir) not in ("main", "master") and self._notices.first(agent, "land"):
+            self._notices.add(agent, f"synapse-git: You are in a worktree. {advice}")
 
     def edited(self, agent: str, here: Checkout, paths: Sequence[str]) -> None:
         """Say at once if an edit of the absolute ``paths`` conflicts with uncommitted lines in another worktree."""
@@ -48,7 +42,7 @@ class WorktreeNotices:
         for path in self._work.files(here, paths):
             ours = recorder.store.file(recorder.id, path)
             for other, theirs in self._work.elsewhere(here, path):
-                if ours and _conflict(path, recorder, ours, other, theirs):
+                if ours and _conflict(here, path, recorder, ours, other, theirs):
                     tree = self._checkouts.at(other.tree.root).outer.tree()
                     self._tell_conflict(agent, here, tree, other.tree.root, [path])
 
@@ -78,7 +72,27 @@ class WorktreeNotices:
         self._notices.add(agent, text)
 
 
-def _conflict(path: str, recorder: Recorder, ours: FileState, other: Recorder, theirs: FileState) -> bool:
+def _landing_advice(here: Checkout) -> str:
+    """'' unless a setting shows that the user finishes branches with `land`."""
+    has_tests = bool(here.settings.get(guard_settings.LAND_TEST, "").strip())
+    if remotes.uses_pull_requests(here.settings):
+        steps = f"rebases your commits, {'runs the tests, ' * has_tests}pushes them and opens or updates one"
+        return f"Branches here end in pull requests. If the user wants one, this {steps}:  synapse-git land --pr"
+    if not has_tests:
+        return ""
+    text = "If the user wants your commits in the main branch, do not merge by hand. "
+    text += "This rebases them, runs the tests, and moves the main branch"
+    if guard_settings.read(here).policy.land_agents == "ask":
+        text += ". It needs the user's yes, as a merge by hand does"
+    text += ":  synapse-git land"
+    if any(key.startswith("remote.") for key in here.settings):
+        text += "\nFor a pull request instead:  synapse-git land --pr"
+    return text
+
+
+def _conflict(
+    here: Checkout, path: str, recorder: Recorder, ours: FileState, other: Recorder, theirs: FileState
+) -> bool:
     """Would two uncommitted versions of a file conflict? If their bases differ, only a trial merge can tell."""
     if ours.ignored or ours.base != theirs.base or ours.copy.blob == theirs.copy.blob:
         return False
@@ -87,6 +101,7 @@ def _conflict(path: str, recorder: Recorder, ours: FileState, other: Recorder, t
         return True
     base = b"".join(line.text for line in our_lines if not line.added_by)
     our_text, their_text = (b"".join(line_owners.current(lines)) for lines in (our_lines, their_lines))
-    if sharing.is_changelog(path) and changelogs.with_both_entries(base, our_text, their_text) is not None:
+    keeps_entries = sharing.is_changelog(path) and not remotes.uses_pull_requests(here.settings)
+    if keeps_entries and changelogs.with_both_entries(base, our_text, their_text) is not None:
         return False
     return bool(hunks.clashes(base, our_text, their_text))

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from synapse_git.base.errors import CheckoutError, UsageError
 from synapse_git.landing import branches, permission, selection
 from synapse_git.landing.branches import Branch
-from synapse_git.repo import git, guard_settings
+from synapse_git.repo import git, guard_settings, remotes
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules import ref_lookups
 from synapse_hub.guard.rules.facts import Landing
@@ -19,7 +19,8 @@ def landed(scene: Scene, here: Checkout, directory: str, effect: Lands) -> Itera
     """Where the words do not tell which branch is meant, `land` decides when it runs."""
     if permission.is_unrestricted(here):
         return
-    request = permission.Request(effect.everything, effect.into, effect.pull_request)
+    by_pr = remotes.uses_pull_requests(here.settings) if effect.pull_request is None else effect.pull_request
+    request = permission.Request(effect.everything, effect.into, by_pr)
     if reason := permission.against_request(here, request) or _against_branches(scene, here, directory, effect):
         yield Landing(reason)
 

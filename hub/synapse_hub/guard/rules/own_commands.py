@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from synapse_hub.guard.shell.command import Word, joined
-from synapse_hub.guard.shell.effects import Administers, Lands, Step, Unknown
+from synapse_hub.guard.shell.effects import Administers, Lands, Step, Tidies, Unknown
 from synapse_hub.guard.shell.options import arguments
 
 
@@ -15,8 +15,11 @@ def own_step(words: list[Word], directory: str) -> Step:
     match given.operands if given.options.isdisjoint(("h", "help", "n", "dry-run")) else []:
         case ["land", *names]:
             options = given.options
-            lands = Lands(tuple(names), "all" in options, "into" in options, "pr" in options)
+            by_pr = None if options.isdisjoint(("pr", "no-pr")) else "no-pr" not in options
+            lands = Lands(tuple(names), "all" in options, "into" in options, by_pr)
             return Step("synapse-git land", directory, (lands,))
+        case ["tidy"]:
+            return Step("synapse-git tidy", directory, (Tidies(),))
         case ["allow", *_]:
             return Step("synapse-git allow", directory, (Administers("allow"),))
         case ["uninstall", *_] | ["agents", "uninstall", *_]:

@@ -9,8 +9,10 @@ from contextlib import suppress
 from dataclasses import replace
 from itertools import count
 
+from synapse_git.agents import agent_names
 from synapse_git.base import layout
 from synapse_git.base.libgit2 import pygit2
+from synapse_git.landing import tidying
 from synapse_git.repo import checkout, git
 from synapse_hub.guard.rules.table import step_of
 from synapse_hub.guard.shell.command import Command, joined
@@ -25,6 +27,7 @@ from synapse_hub.guard.shell.effects import (
     RemovesWorktree,
     RunsAlias,
     Step,
+    Tidies,
     Unknown,
 )
 from synapse_hub.guard.shell.limits import Limit
@@ -106,6 +109,9 @@ def _settled(effects: Sequence[Effect], directory: str, overrides: Mapping[str, 
             case RemovesWorktree(name, moved):
                 root = _worktree(directory, name)
                 yield Removes((root,), moved_to=root if moved else "") if root else Unknown()
+            case Tidies():
+                roots = _tidied(directory)
+                yield Removes(roots) if roots else Unknown()
             case RunsAlias():
                 yield Unknown()
             case _:
@@ -123,6 +129,20 @@ def _is_path(directory: str, word: str) -> bool:
     if git.commit_id(directory, word):
         return False
     return bool(git.output(directory, "ls-files", "--", word, ok=(0, 128)))
+
+
+def _tidied(directory: str) -> tuple[str, ...]:
+    """The worktrees that `tidy` would remove, by what was last fetched."""
+    if not os.path.isdir(directory) or not layout.is_below_guard(directory):
+        return ()
+    here = checkout.find(directory, os.environ)
+    live = [session for session in agent_names.sessions(os.environ) if not agent_names.is_over(session)]
+
+    def people_in(root: str) -> list[str]:
+        return [session.name for session in live if root in session.places]
+
+    verdicts = tidying.judge(here, tidying.find(here), people_in)
+    return tuple(os.path.realpath(verdict.branch.root) for verdict in verdicts if not verdict.kept)
 
 
 def _worktree(directory: str, name: str) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 from typing import NamedTuple
 
@@ -16,6 +17,8 @@ from synapse_hub.guard.sessions import tokens
 from synapse_hub.guard.sessions.notices import Notices
 from synapse_hub.service.services import Services
 
+# How `land` begins a report. Anybody can send one, so only these fixed words are shown as ours.
+_HEADLINE = re.compile(r"(\S+ (?:has landed on \S+|did not land: (?:the tests fail|it has conflicts)))\n> ")
 _MAX_MESSAGES = 5
 _MAX_CHARACTERS = 1000
 _MAX_REPORT_LINES = 50
@@ -93,7 +96,9 @@ def _in_words(message: Message) -> _Shown:
         return _Shown(f"synapse-git: {body}", is_whole)
     sender = texts.said(sent.sender)
     if _is_report(message):
-        return _Shown(f"synapse-git: {sender} reports on landing a branch:\n> {body}", is_whole)
+        if headline := _HEADLINE.match(body):
+            return _Shown(f"synapse-git: {headline[1]}\n> {body[headline.end() :]}", is_whole)
+        return _Shown(f"synapse-git: {sender} ran synapse-git land:\n> {body}", is_whole)
     whose = "another agent" if agent_names.is_session(sent.sender) else "another agent or person"
     text = (
         f"synapse-git: {sender} sent {'you' if sent.to else 'everyone'} a message. "

@@ -200,12 +200,20 @@ class Administers:
 
 @dataclass(frozen=True)
 class Lands:
-    """``synapse-git land``. ``names``: its operands, None where only the shell knows one. The rest are its options."""
+    """``synapse-git land``. ``names``: its operands, None where only the shell knows one. The rest are its options.
+
+    ``pull_request``: None leaves it to the repository's setting.
+    """
 
     names: tuple[str | None, ...] = ()
     everything: bool = False
     into: bool = False
-    pull_request: bool = False
+    pull_request: bool | None = None
+
+
+@dataclass(frozen=True)
+class Tidies:
+    """``synapse-git tidy``. Only the repository can tell which worktrees it removes."""
 
 
 @dataclass(frozen=True)
@@ -285,6 +293,7 @@ Effect: TypeAlias = (
     | IfConfigured
     | IfTurnedOff
     | RemovesWorktree
+    | Tidies
     | RunsAlias
 )
 
