@@ -2,6 +2,8 @@
 
 import pytest
 
+from tests.faults.scale import variants
+
 
 def detached(project, name, script=""):
     root = project.root.parent / name
@@ -10,8 +12,9 @@ def detached(project, name, script=""):
     return root
 
 
-@pytest.mark.parametrize("options", [(), ("--merge",), ("--squash",)])
-def test_it_is_put_back_after_a_failure_and_lands_by_its_path(project, options):
+@pytest.mark.parametrize("option", variants(["", "--merge", "--squash"], short=["", "--squash"]))
+def test_it_is_put_back_after_a_failure_and_lands_by_its_path(project, option):
+    options = option.split()
     one = detached(project, "one")
     project.commit("echo >m.txt")
     before = project.sh("git rev-parse HEAD", one)

@@ -5,6 +5,7 @@ import random
 import pytest
 
 from synapse_git.merging import merged_branches
+from tests.faults.scale import variants
 
 CODE = "def a():\n    pass\n\n\ndef b():\n    pass\n\n\ndef c():\n    pass\n"
 
@@ -33,7 +34,7 @@ def test_a_change_that_only_looks_the_same_is_not_merged(box, on_branch, on_main
     assert not is_merged(box, root, script)
 
 
-@pytest.mark.parametrize("seed", range(6))
+@pytest.mark.parametrize("seed", variants([*range(30)], short=[0, 1, 2, 3]))
 def test_a_squash_is_found_among_other_edits_and_a_commit_after_it_is_missed(box, seed):
     chance, root = random.Random(seed), box.init()
     places = chance.sample(range(2, 60, 3), 7)

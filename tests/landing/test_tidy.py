@@ -2,6 +2,8 @@
 
 import pytest
 
+from tests.faults.scale import variants
+
 SUBMODULE = "git -c protocol.file.allow=always submodule -q"
 
 
@@ -17,9 +19,10 @@ def tidy(project, *options):
     return {row["worktree"].rpartition("/")[2]: row["detail"] or row["status"] for row in ended.json()["branches"]}
 
 
-@pytest.mark.parametrize(
-    "merge", ["merge -q --squash origin/one", "merge -q --no-ff --no-edit origin/one", "cherry-pick ..origin/one"]
-)
+MERGES = ["merge -q --squash origin/one", "merge -q --no-ff --no-edit origin/one", "cherry-pick ..origin/one"]
+
+
+@pytest.mark.parametrize("merge", variants(MERGES, short=MERGES[:2]))
 def test_a_branch_is_followed_until_it_is_merged_and_then_removed(project, remote, merge):
     one = project.branch("one")
     project.branch("open")
