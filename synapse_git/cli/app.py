@@ -31,7 +31,7 @@ _INTERRUPTED = 130
 SECTIONS = {
     "Set up": ("setup", "doctor", "uninstall"),
     "See and review": ("status", "diff", "turns", "log", "web"),
-    "Keep or take back": ("commit", "undo", "recover", "allow"),
+    "Keep or take back": ("commit", "undo", "recover", "adopt", "allow"),
     "Test and branch": ("alone", "split", "land", "tidy", "conflicts"),
     "One repository or agent": ("install", "agents"),
     "Claims by hand": ("claim", "release", "check", "renew", "handoff", "update", "checkpoint", "heartbeat", "with"),

@@ -111,7 +111,9 @@ def foreign_edit(edit: Event, reader: Reader) -> str:
 
 
 def _foreign_edit(event: Event) -> str:
-    return f"{event['agent'] or 'somebody unknown'} changed {_changed(event)}{_owners(event)}"
+    if not event["agent"]:
+        return f"outside of any agent, somebody changed {_changed(event)}{_owners(event)}"
+    return f"{event['agent']} changed {_changed(event)}{_owners(event)}"
 
 
 def _lost(event: Event) -> str:

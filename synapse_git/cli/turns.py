@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Iterable, Sequence
 from contextlib import closing
+from itertools import pairwise
 
 import click
 
@@ -17,6 +18,7 @@ from synapse_git.cli.common.context import Context
 from synapse_git.history.lines.writers import YOU
 from synapse_git.history.storage import activity
 from synapse_git.history.storage import turns as records
+from synapse_git.history.storage.store import Store
 from synapse_git.repo import guard_settings
 
 _LISTED = 20
@@ -51,11 +53,12 @@ def turns(context: Context, agent: str | None, limit: int, everything: bool) -> 
         else:
             listed, more = records.latest(work.store, None if everything else limit)
         summaries = review.summaries(listed, writer=agent or "")
+        restarts = _first_turns_of_later_sessions(work.store, {turn.agent for turn in listed})
         undone_turns = activity.undone_turns(work.store)
-    undone = [(summary.turn.agent, summary.turn.number) in undone_turns for summary in summaries]
+    undone = [_key(summary) in undone_turns for summary in summaries]
     if context.json:
         documents = [
-            summary.document(show_prompt=show_prompts) | {"undone": is_undone}
+            summary.document(show_prompt=show_prompts) | {"undone": is_undone, "new_session": _key(summary) in restarts}
             for summary, is_undone in zip(summaries, undone, strict=True)
         ]
         output.structure({"turns": documents, "earlier": more})
@@ -65,20 +68,41 @@ def turns(context: Context, agent: str | None, limit: int, everything: bool) -> 
         return
     if more:
         output.message(f"To list the {more} earlier turn{'s' * (more != 1)} too, add --all.")
-    _print_table(summaries, undone, with_agent=not agent, with_prompt=show_prompts)
+    _print_table(summaries, undone, restarts, with_agent=not agent, with_prompt=show_prompts)
     if not all(summary.is_complete for summary in summaries):
         output.result("* The history may have dropped some of this turn's changes.")
     if last := next((summary.turn for summary in reversed(summaries) if summary.files), None):
         output.message(f"To see one: {turn_access.typed('diff', agent or last.agent, last.number)}")
 
 
+def _key(summary: TurnSummary) -> tuple[str, int]:
+    return summary.turn.agent, summary.turn.number
+
+
+def _first_turns_of_later_sessions(store: Store, agents: Iterable[str]) -> set[tuple[str, int]]:
+    """By agent and number: the turns with which another session began under the same name."""
+    firsts = set()
+    for agent in agents:
+        for earlier, turn in pairwise(records.of(store, agent)):
+            if earlier.session and turn.session != earlier.session:
+                firsts.add((agent, turn.number))
+    return firsts
+
+
 def _print_table(
-    summaries: Sequence[TurnSummary], undone: Sequence[bool], *, with_agent: bool, with_prompt: bool
+    summaries: Sequence[TurnSummary],
+    undone: Sequence[bool],
+    restarts: Collection[tuple[str, int]],
+    *,
+    with_agent: bool,
+    with_prompt: bool,
 ) -> None:
     columns = {
         "AGENT": [texts.said(summary.turn.agent) for summary in summaries],
         "TURN": [f"{summary.turn.number}{'' if summary.is_complete else '*'}" for summary in summaries],
-        "TIME": [texts.moment(summary.turn.start) for summary in summaries],
+        "TIME": [
+            texts.moment(one.turn.start) + (" (new session)" if _key(one) in restarts else "") for one in summaries
+        ],
         "PROMPT": [_shortened(summary.turn.prompt) for summary in summaries],
         "LINES": [f"+{summary.added} -{summary.removed}" if summary.files else "" for summary in summaries],
         "FILES": [_files(summary, is_undone) for summary, is_undone in zip(summaries, undone, strict=True)],

@@ -10,6 +10,7 @@ from functools import lru_cache
 from typing import NamedTuple
 
 from synapse_git.base import files, texts
+from synapse_git.history.lines.writers import YOU
 from synapse_git.history.storage import activity, location, turns
 from synapse_git.history.storage.activity import Action
 from synapse_git.history.storage.store import Store
@@ -25,6 +26,7 @@ class Kind(StrEnum):
     COMMIT = "commit"
     UNDO = "undo"
     RECOVERY = "recovery"
+    ADOPTION = "adoption"
     LANDING = "landing"
     PUSH = "push"
     FAILED_LANDING = "failed_landing"
@@ -81,6 +83,11 @@ def _activities(store: Store, reader: Reader) -> Iterator[Happening]:
         actor = reader.name(done.actor)
         if done.action is Action.RECOVERY:
             yield Happening(done.at, Kind.RECOVERY, actor, f"recovered {done.files}")
+        elif done.action is Action.ADOPTION:
+            what = f"{reader.whose(done.writer)} changes in {done.files}"
+            is_for_itself = done.to == (done.actor or YOU)
+            text = f"adopted {what}" if is_for_itself else f"gave {what} to {reader.name(done.to)}"
+            yield Happening(done.at, Kind.ADOPTION, actor, text)
         else:
             what = f"{reader.whose(done.writer)} {done.part or 'changes'}"
             yield Happening(done.at, Kind.UNDO, actor, f"undid {what} in {done.files}")

@@ -39,7 +39,15 @@ class ClaudeAsks(_Showing):
 
 
 class ClaudeContext(_Exact):
-    hook_event_name: Literal["SessionStart", "UserPromptSubmit", "PostToolUse", "PostToolUseFailure", "AfterTool"]
+    hook_event_name: Literal[
+        "SessionStart",
+        "UserPromptSubmit",
+        "PostToolUse",
+        "PostToolUseFailure",
+        "PostToolBatch",
+        "BeforeAgent",
+        "AfterTool",
+    ]
     additional_context: str
 
 
@@ -96,9 +104,12 @@ class Nothing(_Exact):
 
 ANSWERS: dict[str, dict[str, type[_Exact]]] = {
     "claude": {"PreToolUse": ClaudeBefore}
-    | dict.fromkeys(("SessionStart", "UserPromptSubmit", "PostToolUse", "PostToolUseFailure"), ClaudeTold),
-    "codex": {"PreToolUse": CodexBefore, "SessionStart": ClaudeTold, "PostToolUse": ClaudeTold},
-    "gemini": {"BeforeTool": GeminiBefore, "SessionStart": ClaudeTold, "AfterTool": ClaudeTold},
+    | dict.fromkeys(
+        ("SessionStart", "UserPromptSubmit", "PostToolUse", "PostToolUseFailure", "PostToolBatch"), ClaudeTold
+    ),
+    "codex": {"PreToolUse": CodexBefore}
+    | dict.fromkeys(("SessionStart", "UserPromptSubmit", "PostToolUse"), ClaudeTold),
+    "gemini": {"BeforeTool": GeminiBefore} | dict.fromkeys(("SessionStart", "BeforeAgent", "AfterTool"), ClaudeTold),
     "cursor": {"preToolUse": CursorBefore, "sessionStart": CursorTold, "postToolUse": CursorTold},
     "copilot": {"preToolUse": CopilotBefore, "sessionStart": CopilotTold, "postToolUse": CopilotTold},
 }

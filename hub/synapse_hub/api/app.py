@@ -17,6 +17,7 @@ from starlette.websockets import WebSocket
 from synapse_git.base.errors import InvalidScope
 from synapse_git.client.hub_client import MISDIRECTED
 from synapse_hub.api import (
+    adopt,
     check_changes,
     claims,
     hooks,
@@ -110,6 +111,7 @@ HOST_ROUTES: tuple[tuple[str, str, Callable[[Host, Services, Request], Awaitable
     ("POST", "/v2/hooks", hooks.ask),
     ("GET", "/v2/history", worktrees.history),
     ("POST", "/v2/undo", undo.ask),
+    ("POST", "/v2/adopt", adopt.ask),
     ("POST", "/v2/split", split.ask),
     ("POST", "/v2/web", web_page.web),
     ("POST", "/v2/team/init", teams.init),

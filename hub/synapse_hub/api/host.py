@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 from typing import NamedTuple, Protocol
 
+from synapse_git.changes import adoption
 from synapse_git.changes.undo import Outcome, Request
 from synapse_git.isolation import moving
 from synapse_hub.service.teams import OpenForPeers
@@ -21,6 +22,9 @@ class HookAnswers(Protocol):
 
     def undo(self, root: str, request: Request) -> Outcome:
         """Take a writer's changes out of a checkout."""
+
+    def adopt(self, root: str, request: adoption.Request) -> adoption.Outcome:
+        """Give a writer's lines in a checkout to another."""
 
     def split(self, root: str, worktree: str, request: moving.Request) -> Outcome:
         """Move a writer's changes to another worktree."""

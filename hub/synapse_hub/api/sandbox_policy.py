@@ -54,6 +54,8 @@ def admit(request: Request, common_dir: str, client_pid: int) -> Request:
         return request._replace(body=_hook(request.body, common_dir, client_pid))
     if request.method == "POST" and path == "/v2/worktrees":
         return request._replace(body=_worktree(request.body, common_dir))
+    if request.method == "POST" and path == "/v2/adopt":
+        return request._replace(body=_adoption(request.body, common_dir))
     if request.method == "POST" and path in _POSTS:
         return request._replace(body=_with_outer_task(request.body, client_pid))
     raise Forbidden(f"{path} cannot be used from a sandbox. {texts.OUTSIDE_SANDBOX}")
@@ -81,12 +83,24 @@ def _hook(body: bytes, common_dir: str, client_pid: int) -> bytes:
 
 
 def _worktree(body: bytes, common_dir: str) -> bytes:
+    return json.dumps(_with_own_root(body, common_dir) | {"repository": common_dir}).encode()
+
+
+def _adoption(body: bytes, common_dir: str) -> bytes:
+    document = _with_own_root(body, common_dir)
+    if not document.get("agent"):
+        raise Forbidden(f"only an agent may adopt lines from a sandbox. {texts.OUTSIDE_SANDBOX}")
+    return json.dumps(document).encode()
+
+
+def _with_own_root(body: bytes, common_dir: str) -> dict[str, Any]:
+    """The document in ``body``, whose root must be a worktree of this repository. Raises: Forbidden."""
     document = _document(body)
     root = document.get("root")
     if not isinstance(root, str) or not os.path.isabs(root):
         raise Forbidden("the worktree has no root")
     _check_directory(os.fsdecode(repo_paths.to_bytes(repo_paths.from_wire(root))), common_dir)
-    return json.dumps(document | {"repository": common_dir}).encode()
+    return document
 
 
 def _check_directory(directory: str, common_dir: str) -> None:

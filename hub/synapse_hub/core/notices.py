@@ -44,6 +44,7 @@ Seen = GuardDenied | GuardOverridden | ForeignEditSeen
 # How the ``about`` of these notices begins.
 _CONFLICT = "conflict "
 _EDIT = "edit "
+_MOVED = "moved "
 
 _CHANGES = {
     "edit": "an edit of",
@@ -71,7 +72,16 @@ def is_outdated(state: State, sent: MessageSent, now: float) -> bool:
     """Does the notice say that a claim is in somebody's way, and its recipient holds that claim no longer?"""
     if not sent.about.startswith(_CONFLICT):
         return False
-    return not any(sent.about.endswith(_about(claim.key)) for claim in state.owned(sent.to or "", now))
+    return not any(is_about(sent, claim) for claim in state.owned(sent.to or "", now))
+
+
+def is_about(sent: MessageSent, claim: Claim) -> bool:
+    return sent.about.endswith(_about(claim.key))
+
+
+def is_about_a_move(sent: MessageSent) -> bool:
+    """Does the notice say that a merge, checkout or reset has changed claimed files?"""
+    return sent.about.startswith(_MOVED)
 
 
 def foreign_edit_of(state: State, sent: MessageSent) -> ForeignEditSeen | None:
@@ -130,7 +140,7 @@ def _conflict(state: State, event: ClaimDenied | GuardDenied) -> Iterator[Word]:
             else:
                 did = f"{who} merged, checked out or reset to commits made elsewhere"
                 text = f"{which}{where}, changed under you: {did}. Look before you go on: git status, git log"
-            yield owner, f"moved {about}", text
+            yield owner, ("committed " if event.action == "commit" else _MOVED) + about, text
             continue
         if isinstance(event, GuardDenied):
             if event.action == "commit" and all(one.task_id.startswith(AUTOMATIC) for one in held):
@@ -169,7 +179,6 @@ def _foreign(state: State, event: ForeignEditSeen) -> Iterator[Word]:
     # A holder without a task has lines that were rewritten. The guard tells both sides of that itself.
     for owner, held in _others([holder for holder in event.holders if holder.task_id], event.agent):
         namespace = held[0].namespace
-        who = _called(state, event.agent, owner, namespace) if event.agent else "somebody unknown"
         about = _EDIT + event.agent + _about(held[0].key)
         # Whoever granted the claim tells holders elsewhere.
         if any(one.key in state.claims for one in held):
@@ -178,7 +187,10 @@ def _foreign(state: State, event: ForeignEditSeen) -> Iterator[Word]:
             if all(one.task_id.startswith(AUTOMATIC) for one in held):
                 # Its agent has hooks, so a loss gets a report of its own. This may be the person's touch-up.
                 look = "Read it again before you go on"
-            yield owner, about, f"{who} changed {which}{where}. {look}"
+            if event.agent:
+                yield owner, about, f"{_called(state, event.agent, owner, namespace)} changed {which}{where}. {look}"
+            else:
+                yield owner, about, f"{which}{where}, was changed outside of any agent. {look}"
         if event.agent:
             owner = _called(state, owner, event.agent, namespace)
             which = _which(state, event, held, holds=f"{owner} holds")

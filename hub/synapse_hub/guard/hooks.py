@@ -11,12 +11,16 @@ from collections.abc import Callable, Sequence
 
 from synapse_git.base import hub_process
 from synapse_git.base.constants import AGENT_CHECK_DEADLINE_SECONDS, CLIENT_DEADLINE_SECONDS, MAX_HOOK_PAYLOAD_BYTES
+from synapse_git.base.errors import CheckoutError
+from synapse_git.changes.adoption import Outcome as AdoptionOutcome
+from synapse_git.changes.adoption import Request as AdoptionRequest
 from synapse_git.changes.undo import Outcome, Request
 from synapse_git.client import hook_protocol
 from synapse_git.history.recording.recorder import Change, Recorder
 from synapse_git.isolation import moving
 from synapse_git.repo import checkout, git
 from synapse_git.repo.checkout import Checkout
+from synapse_hub.core.refusals import Rejected
 from synapse_hub.guard.calls import unchecked
 from synapse_hub.guard.calls.agent_hooks import AgentHooks
 from synapse_hub.guard.calls.briefing import Briefing
@@ -33,6 +37,7 @@ from synapse_hub.guard.calls.session_events import SessionEvents
 from synapse_hub.guard.calls.shared_files import SharedFiles
 from synapse_hub.guard.calls.tool_call import CallStages
 from synapse_hub.guard.claims import discarded_work, killed_commands
+from synapse_hub.guard.claims.after_adoption import AfterAdoption
 from synapse_hub.guard.claims.after_commit import AfterCommit
 from synapse_hub.guard.claims.after_split import AfterSplit
 from synapse_hub.guard.claims.after_undo import AfterUndo
@@ -55,6 +60,7 @@ from synapse_hub.guard.transport.event_loop import EventLoop
 from synapse_hub.guard.transport.first_answers import FirstAnswers
 from synapse_hub.guard.transport.hook_call import HookCall, Malformed
 from synapse_hub.guard.transport.hook_pipes import HookPipes
+from synapse_hub.guard.work import adoption
 from synapse_hub.guard.work.authorship import Authorship
 from synapse_hub.guard.work.checkouts import Checkouts
 from synapse_hub.guard.work.work_owners import WorkOwners
@@ -70,7 +76,7 @@ log = logging.getLogger("synapse_hub")
 
 
 class Hooks:
-    """``state``: the hub's directory; ``loop``: where ``services`` is at home.
+    """``state``: the hub's directory; ``loop``: the event loop that owns ``services``.
 
     ``on_old_hook``: called with the directory of a hook that an earlier release wrote.
     """
@@ -100,7 +106,8 @@ class Hooks:
         self._after_undo = AfterUndo(sessions, work, claim_ends)
         self._after_split = AfterSplit(sessions, self._after_undo)
         self._claimed_worktrees = ClaimedWorktrees(services, checkouts, after_commit)
-        guard = Guard(services, checkouts, sessions, work, authorship, presence, claims)
+        self._after_adoption = AfterAdoption(sessions, work, claims, claim_ends)
+        self._guard = guard = Guard(services, checkouts, sessions, work, authorship, presence, claims)
 
         change_checks, shared_files, briefing = (
             ChangeChecks(guard, guard_log),
@@ -161,6 +168,18 @@ class Hooks:
         here, began = self._checkouts.opened(checkout.find(root, os.environ)), time.time()
         outcome = undoing.undo_in(self.histories, here, request)
         self._after_undo.follow(here, request, outcome, began)
+        return outcome
+
+    def adopt(self, root: str, request: AdoptionRequest) -> AdoptionOutcome:
+        """Not for the event loop. Raises: Rejected, SynapseError."""
+        guard, here = self._guard, self._checkouts.opened(checkout.find(root, os.environ))
+        if not here.outer.installed():
+            raise CheckoutError(f"{here.root} has no guard. Install it: synapse-git install")
+        if request.actor and not guard.works_in(request.actor, here.outer):
+            raise Rejected("NOT_OWNER", "an agent may adopt lines only in a checkout where it works", "Ask the user")
+        outcome = adoption.adopt(guard.sessions, guard.work.checkout(here), request)
+        if outcome.adopted:
+            self._after_adoption.follow(here, request, outcome.adopted)
         return outcome
 
     def split(self, root: str, worktree: str, request: moving.Request) -> Outcome:

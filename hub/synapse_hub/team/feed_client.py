@@ -231,7 +231,7 @@ class Follower:
         """Let others have the scope of a claim that was taken away: nothing here counts on it any more."""
         body = {"task_id": claim.task_id, "agent": claim.owner, "namespace": claim.namespace, "epoch": claim.epoch}
         headers = JSON | {"idempotency-key": f"revoked-{claim.epoch}", "synapse-principal": "revoked"}
-        # What the peer does not hear of it tells again.
+        # If this request is lost, the peer reports the revocation again.
         await self._forwarder.ask(self._name, "/v2/release", msgspec.json.encode(body), headers)
 
     async def _lost(self, claims: list[Claim]) -> None:

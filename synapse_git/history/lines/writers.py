@@ -18,14 +18,21 @@ class Writer(msgspec.Struct, frozen=True, order=True, omit_defaults=True):
 
     ``seen``: while the call is open, the time of the change. The call may still turn out not to have run by then.
 
-    ``inherited``: the id of the ended session that wrote it, whose heir is the agent. The heir may commit, stash and
-    move such a change and discard it by name, but needs the person's yes to discard it wholesale.
+    ``inherited``: not empty if the agent has taken the change over, by `adopt` or by a reset of an ended session's
+    commit. For a reset it is that session's id. The agent may commit, stash and move such a
+    change and discard it by name, but needs the person's yes to discard it wholesale.
+
+    ``adopted_from``: the agents who probably wrote it, if it was adopted from those. For a discard it is still theirs.
+
+    ``subagent``: the finished subagent that wrote it. The change is its session's now.
     """
 
     agents: tuple[str, ...] = ()
     how: Literal["sure", "probably", "background", "git"] = "sure"
     seen: float = 0.0
     inherited: str = ""
+    adopted_from: tuple[str, ...] = ()
+    subagent: str = ""
 
     @property
     def name(self) -> str:
@@ -46,6 +53,10 @@ class Writer(msgspec.Struct, frozen=True, order=True, omit_defaults=True):
         if not agent:
             return not self.agents
         return any(agent_names.related(agent, one) for one in self.agents)
+
+    def is_by_a_sibling_of(self, agent: str) -> bool:
+        """Is ``agent`` a subagent, and this the change of another one, which has finished?"""
+        return bool(self.subagent) and agent_names.SUBAGENT in agent and agent != self.subagent
 
     def overlaps(self, other: Writer) -> bool:
         """Can both be the same writer?"""

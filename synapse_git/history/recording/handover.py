@@ -1,4 +1,4 @@
-"""Give one agent's recorded work to another: a finished subagent's to its session, an ended session's to its heir."""
+"""Give one agent's recorded work to another, such as a finished subagent's to its session."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ from synapse_git.history.lines.line_owners import Undone
 from synapse_git.history.lines.writers import names
 from synapse_git.history.recording import relabel
 from synapse_git.history.recording.relabel import Relabel
-from synapse_git.history.storage.store import FileSet, Store, Stored
+from synapse_git.history.storage.store import Store, Stored
 
 
-def owners(store: Store, worktree: int, which: FileSet = FileSet.ALL) -> set[str]:
+def owners(store: Store, worktree: int) -> set[str]:
     """The agents that have uncommitted work in the worktree."""
-    states = store.files(worktree, which).values()
+    states = store.files(worktree).values()
     return {name for state in states for name in names(state.ownership.owners) if name}
 
 
@@ -40,19 +40,6 @@ def stashed_lines(store: Store, entries: Iterable[Stored], change: Relabel) -> N
             if entry != one.entry:
                 store.put_entry(one.worktree, one.path, entry, replaces=one.id)
                 store.set_status([one.id], one.status)
-
-
-def author(store: Store, kind: str, key: str) -> tuple[str, str]:
-    """The agent that made a commit, stash entry or rebase, and the id of its session; '' for the person."""
-    raw = store.fact(kind, key)
-    found = store.decode(json.loads, raw) if raw else {}
-    return found.get("agent", ""), found.get("session", "")
-
-
-def set_author(store: Store, kind: str, key: str, agent: str, session: str) -> None:
-    raw = store.fact(kind, key)
-    found = store.decode(json.loads, raw) if raw else {}
-    store.put_fact(kind, key, json.dumps({**found, "agent": agent, "session": session}).encode())
 
 
 def rename_author(store: Store, kinds: Collection[str], old: Collection[str], new: str) -> None:

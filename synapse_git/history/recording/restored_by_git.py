@@ -19,14 +19,14 @@ from synapse_git.history.lines import line_owners
 from synapse_git.history.lines.line_matching import fingerprint, is_significant
 from synapse_git.history.lines.line_owners import Undone
 from synapse_git.history.lines.writers import NOBODY, PERSON, Writer, Writers
-from synapse_git.history.recording import committed_lines, handover, returned_lines
+from synapse_git.history.recording import committed_lines, returned_lines
 from synapse_git.history.recording.calls import Calls
 from synapse_git.history.recording.drafts import Draft
 from synapse_git.history.recording.git_objects import GITLINK, TreeEntry
 from synapse_git.history.recording.reading import has_content
 from synapse_git.history.recording.stashes import Stash, Stashes
 from synapse_git.history.recording.working_tree import WorkingTree
-from synapse_git.history.storage import file_owners
+from synapse_git.history.storage import file_owners, makers
 from synapse_git.history.storage.file_owners import EXISTS, Content, Owned
 from synapse_git.history.storage.records import FileState
 from synapse_git.history.storage.store import Store
@@ -144,7 +144,8 @@ class GitReturns:
                 return
 
     def _give_to_maker(self, draft: Draft, stash: Stash, change: Undone, *, is_whole: bool) -> None:
-        agent, _ = handover.author(self._store, "stash", stash.commit.id)
+        maker = makers.of(self._store, "stash", stash.commit.id)
+        agent = maker.agent if maker else ""
         owners = self._owners_now(frozenset({Writer((agent,))}), stash.seen, draft) if agent else _PERSONS
         draft.returned.append(_hunk(owners, Counter(change.added), Counter(change.removed), is_whole=False))
         if is_whole and draft.owned.whole and not any(map(_is_about_whole_file, draft.returned)):

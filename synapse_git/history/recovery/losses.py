@@ -15,6 +15,7 @@ from synapse_git.history.recording.git_objects import GITLINK
 from synapse_git.history.recording.other_files import OtherFiles
 from synapse_git.history.recording.recorder import Recorder
 from synapse_git.history.recording.survival import Survival
+from synapse_git.history.storage import versions
 from synapse_git.history.storage.records import STASH_DROP, Copy
 from synapse_git.history.storage.store import Store, Stored
 from synapse_git.repo import git
@@ -99,6 +100,20 @@ def recent(store: Store) -> list[Loss]:
     found = store.reported_removals(after=now - _SHOWN_S)
     news = (one for one in found if one.entry.writer.agents or one.entry.at > now - _SHOWN_IF_BY_PERSON_S)
     return grouped(store, (one for one in news if one.entry.victims))
+
+
+def still_open(store: Store, loss: Loss) -> Loss:
+    """``loss`` without the entries whose work is back by now, or has gone from the stash since."""
+    wanted = {one.id for one in loss.entries}
+    was_lost = bool(loss.entries[0].entry.victims)
+    entries = []
+    for one in store.removals():
+        if one.id not in wanted or not (one.entry.victims if was_lost else one.entry.displaced):
+            continue
+        before = versions.before(store, loss.root, one)
+        if not before.stands_at(before.full):
+            entries.append(one)
+    return loss._replace(entries=entries)
 
 
 def drop_if_carried_over(store: Store, one: Stored) -> bool:

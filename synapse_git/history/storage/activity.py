@@ -1,4 +1,4 @@
-"""Undos and recoveries, for `log`. Each is one fact, which expires like any other."""
+"""Undos, recoveries and adoptions, for `log`. Each is one fact, which expires like any other."""
 
 from __future__ import annotations
 
@@ -23,13 +23,15 @@ class Action(StrEnum):
 
     UNDO = "undo"
     RECOVERY = "recovery"
+    ADOPTION = "adoption"
 
 
 class Activity(msgspec.Struct, frozen=True):
     """``actor``: '' for the person. ``files``: some of them, in words. ``at``: in Unix seconds.
 
     Of an undo, ``writer`` says whose changes it took out, and ``part`` which, such as ``turn 2``; '' for all.
-    ``whole_turns``: the numbers of the turns of which it left nothing.
+    ``whole_turns``: the numbers of the turns of which it left nothing. Of an adoption, ``writer`` says whose the
+    lines were, and ``to`` whose they are.
     """
 
     format: int
@@ -40,6 +42,7 @@ class Activity(msgspec.Struct, frozen=True):
     writer: str = ""
     part: str = ""
     whole_turns: tuple[int, ...] = ()
+    to: str = ""
 
 
 _ACTIVITY = msgspec.msgpack.Decoder(Activity)
@@ -54,10 +57,11 @@ def record(
     writer: str = "",
     part: str = "",
     whole_turns: tuple[int, ...] = (),
+    to: str = "",
 ) -> None:
     """Best effort: the files have been changed already."""
     files = texts.few([*map(repo_paths.show, sorted(paths))], _MAX_NAMED_FILES)
-    activity = Activity(FORMAT, action, time.time(), actor, files, writer, part, whole_turns)
+    activity = Activity(FORMAT, action, time.time(), actor, files, writer, part, whole_turns, to)
     with suppress(HistoryError):
         store.put_fact(_KIND, f"{activity.at:.6f}", msgspec.msgpack.encode(activity))
 

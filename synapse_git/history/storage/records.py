@@ -123,15 +123,18 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
         """Those whose work this change lost. If there are none, it is no loss."""
         if self.is_disposable or self.undone:
             return NOBODY
+        return frozenset(owner for hunk in self.lost for owner in hunk.owners if hunk.size and self._hurts(owner))
+
+    def _hurts(self, owner: Writer) -> bool:
+        if owner.how == "git" or (self.ignored and owner.is_guess):
+            return False
+        if not owner.overlaps(self.writer):
+            return True
+        if any(map(owner.is_by_a_sibling_of, self.writer.agents)):
+            is_removed_by_name = not self.after.mode and self.writer.how == "sure"
+            return not is_removed_by_name
         # Of two agents whose commands overlapped, the other one may have reset the file.
-        either = self.removal and len(self.writer.agents) > 1
-        return frozenset(
-            owner
-            for hunk in self.lost
-            for owner in hunk.owners
-            if hunk.size and owner.how != "git" and not (self.ignored and owner.is_guess)
-            if not owner.overlaps(self.writer) or (either and owner.agents != self.writer.agents)
-        )
+        return self.removal and len(self.writer.agents) > 1 and owner.agents != self.writer.agents
 
     @property
     def displaced(self) -> Writers:

@@ -35,6 +35,15 @@ def box(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Box]:
 
 
 @pytest.fixture
+def unknown_reader(box: Box, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Nothing says that a person sees the prompts, so a question has the advice for the agent too."""
+    monkeypatch.delitem(box.env, ATTENDED)
+
+
+reads_advice = pytest.mark.usefixtures("unknown_reader")
+
+
+@pytest.fixture
 def repo(box: Box) -> Iterator[Path]:
     """A checkout of its own, in which nothing is claimed afterwards."""
     root = box.home / f"repo{next(_NUMBERS)}"

@@ -8,7 +8,6 @@ from __future__ import annotations
 import logging
 from typing import Any
 
-from synapse_git.agents import pending_calls
 from synapse_git.base.constants import AGENT_CHECK_DEADLINE_SECONDS
 from synapse_git.base.errors import AnotherHub, SynapseError
 from synapse_git.client.hook_protocol import ATTENDED
@@ -90,23 +89,27 @@ class AgentHooks:
         if event.moment is Moment.BATCH_END:  # it follows every tool, those that only read too, so it must be cheap
             if agent := self._sessions.known_agent(event, hook):
                 self._calls.end_batch(agent)
-            return encode(dialect.proceed(event.moment))
+            if not event.failed:
+                return encode(dialect.proceed(event.moment))
         for_person = "\n".join(self._first_visits.protect(event))
         run = self._look_up(event, hook, dialect)
-        self._sessions.follow(run)
+        if event.moment is Moment.PROMPT:
+            self._news.before_turn(run)
+        if event.moment is not Moment.BATCH_END:
+            self._sessions.follow(run)
         if for_person and not dialect.shown:
             self._notices.add(run.agent, f"{for_person}\nTell the user this.")
         shown = {dialect.shown: for_person} if for_person and dialect.shown else {}
-        return encode(self._answer(run, hook, dialect, event_name) | shown)
+        return encode(self._answer(run, dialect, event_name) | shown)
 
-    def _answer(self, run: HookRun, hook: HookCall, dialect: Dialect, event_name: str) -> dict[str, Any]:
+    def _answer(self, run: HookRun, dialect: Dialect, event_name: str) -> dict[str, Any]:
         event = run.event
         if event.moment is Moment.BEFORE:
-            return self._before_tool(run, hook, dialect)
+            return self._before_tool(run, dialect)
         if event.moment is Moment.AFTER:
             self._calls.end(run)
             self._sessions.after_tool(run)
-        news = self._news.collect(run)
+        news = self._news.collect(run, reads_at_prompt=dialect.reads_at_prompt)
         return dialect.tell("\n".join(news), event_name) if news else dialect.proceed(event.moment)
 
     def _look_up(self, event: AgentEvent, hook: HookCall, dialect: Dialect) -> HookRun:
@@ -116,19 +119,14 @@ class AgentHooks:
             self._displaced.restore(home)
             self._after_commit.look(home)
         author = self._sessions.identify(event, hook, home)
-        attended = hook.env.get(ATTENDED) == "1"
-        return HookRun(author, event, home, checkouts, attended, dialect.hookless, dialect.leaves_commands)
+        attended, unattended = (hook.env.get(ATTENDED) == value for value in "10")
+        return HookRun(author, event, home, checkouts, attended, dialect.hookless, dialect.leaves_commands, unattended)
 
-    def _before_tool(self, run: HookRun, hook: HookCall, dialect: Dialect) -> dict[str, Any]:
+    def _before_tool(self, run: HookRun, dialect: Dialect) -> dict[str, Any]:
         try:
             question = self._calls.begin(run)
         except Objection as objection:
             if not objection.is_logged:
                 self._log.refusal(run.agent, run.home, Action.EDIT, str(objection))
             return dialect.deny(f"synapse-git: {objection}\nNone of this call ran.")
-        if not question:
-            return dialect.allow()
-        # Where nobody can answer the prompt, the agent reads its text as a denial.
-        if hook.env.get(ATTENDED) == "0":
-            return dialect.ask(f"synapse-git: {question}\n{pending_calls.BY_ALLOW}\nNone of this call ran.")
-        return dialect.ask(f"synapse-git: {question}\nNone of this call ran yet. If it is declined, none will.")
+        return dialect.ask(f"synapse-git: {question}") if question else dialect.allow()

@@ -66,13 +66,18 @@ class DeletedBranches:
         way = f"To bring it back:  git branch {texts.shell(dropped.branch)} {tip[:12]}"
         what = f"The branch {texts.said(dropped.branch)} was deleted"
         notices = self._guard.sessions.notices
+
+        def for_owner() -> str:
+            is_back = os.path.isdir(home.root) and git.commit_id(home.root, f"refs/heads/{dropped.branch}")
+            return "" if is_back else f"synapse-git: {what} during a call of {agent}, with commits of yours. {way}"
+
         notices.add(
             agent,
             f"synapse-git: {what} during this call. It had commits of {whose} that are on no other branch. "
             f"If this call did that and you were not asked to, undo it. {way}",
         )
         for name in filter(None, owners):
-            notices.add(name, f"synapse-git: {what} during a call of {agent}, with commits of yours. {way}")
+            notices.add_checked(name, for_owner)
         event = WorkLost(
             at=0.0,
             agent=agent,

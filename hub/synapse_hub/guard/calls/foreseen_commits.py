@@ -16,6 +16,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.staging_notes import GitSteps
 from synapse_hub.guard.claims.after_commit import AfterCommit
 from synapse_hub.guard.git.change_checks import ChangeChecks
+from synapse_hub.guard.rules.own_commands import ADOPT
 from synapse_hub.guard.rules.scene import Scene
 from synapse_hub.guard.sessions.approvals import Approval
 from synapse_hub.guard.shell.effects import (
@@ -83,9 +84,11 @@ class ForeseenCommits:
 def _is_worth_it(scene: Scene, here: Checkout, steps: Sequence[Step]) -> bool:
     """Can the result be foreseen, and might it need a yes or sweep up others' work?"""
     before = scene.earlier[: scene.earlier.index(steps[-1]) + 1]
+    if any(step.name == ADOPT for step in before):
+        return False
     if any(_is_unforeseeable(scene, here, effect) for step in before for effect in step.effects):
         return False
-    if scene.files_of(here, "person") or any(
+    if scene.files_of(here, "person", "inherited") or any(
         one.how == "git" for state in scene.unfinished(here).values() for one in state.ownership.owners
     ):
         return True
@@ -94,7 +97,7 @@ def _is_worth_it(scene: Scene, here: Checkout, steps: Sequence[Step]) -> bool:
     if any(not effect.named for effect in added):
         return bool(others) or scene.claims.anybody_else(scene.author, here)
     # Naming a file does not keep out the lines that another agent has in it.
-    return bool(added) and not others.isdisjoint(scene.files_of(here, "own"))
+    return bool(added) and not others.isdisjoint(scene.files_of(here, "own", "sibling"))
 
 
 def _is_unforeseeable(scene: Scene, here: Checkout, effect: Effect) -> bool:

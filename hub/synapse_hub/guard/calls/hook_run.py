@@ -15,7 +15,7 @@ class HookRun(NamedTuple):
     """``home``: the guarded checkout around the agent's directory, if there is one.
 
     ``attended``: a person is known to see the agent's prompts. ``hookless``: Git runs no hooks in the agent's shell.
-    ``leaves_commands``: see `Dialect`.
+    ``leaves_commands``: see `Dialect`. ``unattended``: it is known that nobody sees its prompts.
     """
 
     author: Author
@@ -25,6 +25,7 @@ class HookRun(NamedTuple):
     attended: bool = False
     hookless: bool = False
     leaves_commands: bool = False
+    unattended: bool = False
 
     @property
     def agent(self) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from collections import defaultdict
 from collections.abc import Collection, Sequence
+from functools import partial
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.history import sharing
@@ -56,7 +57,7 @@ class LineNotices:
             if rewritten and sharing.read(here).of(here, path) is not Shared.NOTHING:
                 self._tell_rewritten(agent, here, path, rewritten, by_edit=entries[0].reason == EDIT)
         for owner, by_path in touched_up.items():
-            self._tell_touched_up(agent, owner, by_path)
+            self._tell_touched_up(recorder, agent, owner, by_path)
 
     def _writes_beside_others(self, agent: str, recorder: Recorder, since: float) -> dict[str, list[Entry]]:
         """By path, newest first: what ``agent`` has written into files that had other live agents' lines."""
@@ -68,7 +69,7 @@ class LineNotices:
                 writes[stored.path].append(entry)
         return writes
 
-    def _tell_touched_up(self, agent: str, owner: str, by_path: dict[str, list[Swap]]) -> None:
+    def _tell_touched_up(self, recorder: Recorder, agent: str, owner: str, by_path: dict[str, list[Swap]]) -> None:
         swaps = dict.fromkeys(swap for in_file in by_path.values() for swap in in_file)
         changes = [*map(_shown, swaps)] or ["layout"]
         new = [change for change in changes if self._notices.first(owner, f"{agent} touched up {change}")]
@@ -76,7 +77,8 @@ class LineNotices:
         if new and any(self._notices.first(owner, turn) for turn in turns):
             files = texts.few([*map(repo_paths.show, by_path)])
             text = f"{agent} touched up your lines in {files} ({texts.few(new, _MAX_NAMED_SWAPS)}). They stay yours."
-            self._notices.add(self._sessions.listener(owner), f"synapse-git: {text}")
+            notice = partial(_while_it_has_lines, recorder, owner, [*by_path], f"synapse-git: {text}")
+            self._notices.add_checked(self._sessions.listener(owner), notice)
 
     def _tell_rewritten(self, agent: str, here: Checkout, path: str, lines: Sequence[Line], *, by_edit: bool) -> None:
         """An edit tool has got that far only if the owner is idle. A script is not checked beforehand."""
@@ -96,7 +98,9 @@ class LineNotices:
             to_agent = f"synapse-git: done. This call rewrote uncommitted lines of {owner} in {shown}. "
             if not by_edit:
                 to_agent += "Unless the task needs that, put them back as they were. "
-            self._notices.add(self._sessions.listener(owner), f"{to_owner}Read it again. {together}".rstrip())
+            to_owner = f"{to_owner}Read it again. {together}".rstrip()
+            notice = partial(_while_it_has_lines, self._work.checkout(here).recorder, owner, [path], to_owner)
+            self._notices.add_checked(self._sessions.listener(owner), notice)
             self._notices.add(agent, f"{to_agent}{together}".rstrip())
 
     def _log(self, agent: str, owner: str, here: Checkout, path: str) -> None:
@@ -111,6 +115,15 @@ class LineNotices:
             holders=(Holder(here.namespace(), "", owner),),
         )
         self._hub.transact(RecordEvent(event))
+
+
+def _while_it_has_lines(recorder: Recorder, owner: str, paths: Sequence[str], text: str) -> str:
+    """``text``, which is about uncommitted lines of ``owner``, unless these files have none any more."""
+    for path in paths:
+        state = recorder.store.file(recorder.id, path)
+        if state and any(writer.may_be(owner) for writer in state.ownership.owners):
+            return text
+    return ""
 
 
 def _replaced_by(agent: str, lines: Sequence[Line]) -> list[Line]:

@@ -1,22 +1,24 @@
-"""Tell an agent who else has uncommitted lines in its checkout, and how to see, test and commit only its own."""
+"""Tell an agent who else works in its checkout, and how to see, test and commit only its own."""
 
 from __future__ import annotations
 
 import threading
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 
 from synapse_git.agents import agent_names, agent_tasks
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.bounded import trim
-from synapse_git.history.lines.writers import Writer, names
+from synapse_git.history.lines.writers import PERSON, Writer, names
 from synapse_git.history.recording.recorder import Recorder
 from synapse_git.history.storage.store import FileSet, Stored
+from synapse_git.repo import guard_settings
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.changed_files import ChangedFiles
 from synapse_hub.guard.rules.scene import Guard
 from synapse_hub.guard.sessions.registry import top
+from synapse_hub.guard.work.work_owners import changed_lately
 
 # Of a larger burst of changes, only the latest are read.
 _MAX_ENTRIES = 200
@@ -39,12 +41,14 @@ class _Reader:
     """How far one agent has read the history of one checkout, and whom it has heard of.
 
     ``unsettled``: entries up to ``last_entry`` whose writer could still change, because a call was open.
+    ``introduced``: the agents that it has heard of; ``with_files``: those of whose files it has heard too.
     """
 
     changed_files: ChangedFiles
     last_entry: int = 0
     unsettled: set[int] = field(default_factory=set)
     introduced: set[str] = field(default_factory=set)
+    with_files: set[str] = field(default_factory=set)
     is_new: bool = True
     lock: threading.Lock = field(default_factory=threading.Lock)
 
@@ -76,17 +80,29 @@ class Neighbours:
             if reader.is_new:
                 # What ended sessions have left from before is not news.
                 files = _files_of_others(agent, recorder)
-                live = {other: paths for other, paths in files.items() if self._sessions.is_live(other)}
-                reader.is_new = False
-                return self._introduce(agent, reader, live)
-            writers = (stored.entry.writer for stored in unread if not (stored.entry.ignored or stored.entry.clean))
-            newcomers = set(_others(agent, writers)) - reader.introduced
-            files = _files_of_others(agent, recorder) if newcomers else {}
-            introduction = self._introduce(agent, reader, {other: files[other] for other in newcomers & files.keys()})
+                newcomers = {other: paths for other, paths in files.items() if self._sessions.is_live(other)}
+                unread, reader.is_new = [], False
+            else:
+                writers = (stored.entry.writer for stored in unread if not (stored.entry.ignored or stored.entry.clean))
+                first_writers = set(_others(agent, writers)) - reader.with_files
+                files = _files_of_others(agent, recorder) if first_writers else {}
+                newcomers = {other: files[other] for other in first_writers & files.keys()}
+            for other in self._prompted(agent, here, besides=reader.introduced):
+                newcomers.setdefault(other, [])
+            introduction = self._introduce(agent, reader, recorder, newcomers)
             return [*introduction, *reader.changed_files.news(recorder, unread)]
 
+    def _prompted(self, agent: str, here: Checkout, besides: Collection[str]) -> Iterator[str]:
+        """The other sessions in ``here`` that are working on a prompt, and so may write at any moment."""
+        for other in self._sessions.present_in(here.root):
+            if other != top(other) or other == top(agent) or other in besides:
+                continue
+            task = agent_tasks.of(self._sessions.env, other)
+            if task and task.working and (task.task or not guard_settings.read(here).policy.show_task):
+                yield other
+
     def introduced(self, agent: str, here: Checkout) -> Collection[str]:
-        return frozenset(self._reader(agent, here).introduced)
+        return frozenset(self._reader(agent, here).with_files)
 
     def forget(self, agent: str) -> None:
         """``agent`` starts with a new context, in which it has heard nothing."""
@@ -100,25 +116,41 @@ class Neighbours:
                 self._readers[agent, here.root] = _Reader(ChangedFiles(agent, self._sessions))
             return self._readers[agent, here.root]
 
-    def _introduce(self, agent: str, reader: _Reader, files: dict[str, list[str]]) -> list[str]:
-        """``files``: those of each newcomer."""
+    def _introduce(self, agent: str, reader: _Reader, recorder: Recorder, files: dict[str, list[str]]) -> list[str]:
+        """``files``: those of each newcomer; none if it has not written yet."""
         is_first = not reader.introduced
-        named = sorted(files)[: max(_MAX_NAMED - len(reader.introduced), 0)]
+        unknown = sorted(files.keys() - reader.introduced)
+        named = [*sorted(files.keys() & reader.introduced), *unknown[: max(_MAX_NAMED - len(reader.introduced), 0)]]
+        known = set(reader.introduced)
         reader.introduced.update(files)
-        rows = [self._describe(agent, other, files[other]) for other in named]
+        reader.with_files.update(other for other, paths in files.items() if paths)
+        rows = [self._describe(agent, other, files[other], is_known=other in known) for other in named[:_MAX_NAMED]]
         if not (rows and is_first):
             return [f"synapse-git: {row}" for row in rows]
         if more := len(files) - len(named):
             rows.append(f"and {more} more: synapse-git status")
+        if edited := _edited_by_the_person(recorder):
+            rows.append(f"the user has edited {_few(edited)}")
         heading = f"synapse-git: You are {agent}. Others work in this checkout too:"
         return [heading, *(f"  {row}" for row in rows), _OWN_LINES.format(agent=texts.shell_operand(agent))]
 
-    def _describe(self, agent: str, other: str, paths: Sequence[str]) -> str:
+    def _describe(self, agent: str, other: str, paths: Sequence[str], *, is_known: bool) -> str:
         # Subagents of one session have the same task.
-        known = agent_tasks.of(self._sessions.env, other) if top(other) != top(agent) else None
+        known = agent_tasks.of(self._sessions.env, other) if top(other) != top(agent) and not is_known else None
         task = f' (its task: "{known.task}")' if known and known.task else ""
-        files = texts.few([*map(repo_paths.show, paths)], _MAX_FILES)
-        return f"{texts.said(other)}{task} has uncommitted changes in {files}"
+        state = f"has uncommitted changes in {_few(paths)}" if paths else "has no uncommitted changes yet"
+        return f"{texts.said(other)}{task} {state}"
+
+
+def _few(paths: Sequence[str]) -> str:
+    return texts.few([*map(repo_paths.show, paths)], _MAX_FILES)
+
+
+def _edited_by_the_person(recorder: Recorder) -> list[str]:
+    """Without old edits, which only lie around."""
+    states = sorted(recorder.store.files(recorder.id, FileSet.NOT_IGNORED).items())
+    edited = (path for path, state in states if PERSON in state.ownership.owners)
+    return [path for path in edited if changed_lately(recorder.tree.full(path))]
 
 
 def _files_of_others(agent: str, recorder: Recorder) -> dict[str, list[str]]:

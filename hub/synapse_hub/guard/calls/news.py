@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from contextlib import suppress
+from functools import partial
 
 from synapse_git.agents import agent_names
 from synapse_git.base.errors import CheckoutError
+from synapse_hub.guard.calls import failed_edits
 from synapse_hub.guard.calls.briefing import Briefing
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.neighbours import Neighbours
@@ -14,10 +16,10 @@ from synapse_hub.guard.claims.publishing import Publisher
 from synapse_hub.guard.dialects.agent_event import Moment
 from synapse_hub.guard.rules.scene import Guard
 from synapse_hub.guard.sessions import mail_delivery, tokens
+from synapse_hub.guard.work import sync_points
 
 _EDIT_WAS_MADE = "Your edit was made."
-# The agent program that passes the answer to its prompt hook on to the model.
-_READS_AT_PROMPT = "claude"
+_MAX_ENTRIES = 50
 
 
 class News:
@@ -28,22 +30,35 @@ class News:
         self._reports = reports
         self._publisher = publisher
 
-    def collect(self, run: HookRun) -> list[str]:
-        """The lines for the agent, each only once. What does not fit waits for the next hook. Raises: SynapseError."""
-        event = run.event
-        if event.moment is Moment.PROMPT and event.harness == _READS_AT_PROMPT and run.home:
-            # The first call after "commit it" may be the commit.
+    def before_turn(self, run: HookRun) -> None:
+        """Record and judge what has happened while the agent was idle, before its prompt makes it a working one."""
+        if run.home:
+            histories = self._guard.work.histories
             with suppress(CheckoutError):  # the next call reports a broken history
-                return self._neighbours.news(run.agent, run.home)
-        if event.moment not in (Moment.START, Moment.AFTER):
-            return []
+                sync_points.sync_repositories(histories, [run.home])
+                self._reports.report(histories.of(run.home), at_once=True)
+
+    def collect(self, run: HookRun, *, reads_at_prompt: bool) -> list[str]:
+        """The lines for the agent, each only once. What does not fit waits for the next hook. Raises: SynapseError.
+
+        ``reads_at_prompt``: the agent program passes the answer to its prompt hook on to the model.
+        """
+        if run.event.moment is Moment.PROMPT and reads_at_prompt and run.home:
+            with suppress(CheckoutError):  # the next call reports a broken history
+                return self._collect(run)
+        return self._collect(run) if run.event.moment in (Moment.START, Moment.AFTER, Moment.BATCH_END) else []
+
+    def _collect(self, run: HookRun) -> list[str]:
+        event = run.event
         lines = self._at_start(run) if event.moment is Moment.START else []
         self._look_around(run)
-        if run.home and event.moment is Moment.AFTER:
+        if event.failed and event.edits:
+            lines += failed_edits.explanations(self._guard, run)
+        if run.home and event.moment is not Moment.START:
             lines += self._neighbours.news(run.agent, run.home)
         room = tokens.MAX_PER_ANSWER - tokens.count(_EDIT_WAS_MADE)
         lines += self._guard.sessions.notices.take(run.agent, room - tokens.count(*lines))
-        lines += self._messages(run.agent, room - tokens.count(*lines))
+        lines += self._messages(run, room - tokens.count(*lines))
         # Otherwise a model takes the notice for a refusal, and repeats the edit.
         was_edit = event.edits and not (event.command or event.failed)
         return [_EDIT_WAS_MADE, *lines] if lines and was_edit else lines
@@ -65,17 +80,28 @@ class News:
             self._reports.report(history, at_once=True)
         if home:
             # If a command has changed a claimed file, say so in its own result and not in that of a later call.
-            if event.moment is Moment.AFTER and not event.edits and (watched := work.checkout(home)).edits:
+            if event.moment is not Moment.START and not event.edits and (watched := work.checkout(home)).edits:
                 self._publisher.publish(work.histories.of(home), watched)
             self._briefing.worktrees(run.agent, home)
             self._briefing.problems(run.agent, home)
 
-    def _messages(self, agent: str, room: int) -> list[str]:
+    def _messages(self, run: HookRun, room: int) -> list[str]:
         """A session also gets the answers that come too late for its subagents. ``room``: in tokens."""
-        services, sessions = self._guard.services, self._guard.sessions
+        services, sessions, agent = self._guard.services, self._guard.sessions, run.agent
+        is_as_left = partial(self._is_as_left, run)
         boxes = services.hub.state.mail.boxes
         finished = [name for name in boxes if agent_names.acts_for(agent, name) and not sessions.get(name)]
         lines: list[str] = []
         for name in (agent, *finished):
-            lines += mail_delivery.deliver(services, sessions.notices, name, room - tokens.count(*lines))
+            lines += mail_delivery.deliver(services, sessions.notices, name, room - tokens.count(*lines), is_as_left)
         return lines
+
+    def _is_as_left(self, run: HookRun, worktree: str, path: str) -> bool:
+        """Does the file have the content that the agent last gave it, whatever has happened in between?"""
+        if not run.home or run.home.tree() != worktree:
+            return False
+        recorder = self._guard.work.checkout(run.home).recorder
+        state = recorder.store.file(recorder.id, path)
+        entries = (stored.entry for stored in recorder.store.latest_entries_of(recorder.id, path, _MAX_ENTRIES))
+        last_own = next((entry for entry in entries if entry.writer.may_be(run.agent)), None)
+        return bool(state and last_own and state.copy.blob and last_own.after.blob == state.copy.blob)

@@ -44,7 +44,7 @@ class SessionEvents:
         self._turn_ends = TurnEnds(sessions, calls, self._turns, self._succession, claim_ends)
 
     def identify(self, event: AgentEvent, hook: HookCall, home: Checkout | None) -> Author:
-        """Name the agent and note where it is. A session that begins gets the work that is due to it."""
+        """Name the agent and note where it is."""
         is_named = bool(hook.env.get("SYNAPSE_AGENT")) or not event.session
         if event.moment is Moment.START:
             if not is_named and not event.subagent:
@@ -56,18 +56,17 @@ class SessionEvents:
         known = self._sessions.with_id(event.harness, event.session)
         starts = event.moment is Moment.START and event.source != "compact"
         is_new = starts if is_named else not known or known.pid == OVER or (starts and not known.pid)
-        inherits_in = self._synced(home) if begins and is_new and not event.subagent else None
+        begins_in = self._synced(home) if begins and is_new and not event.subagent else None
+        if begins_in and event.moment is not Moment.START:
+            self.tend()  # whoever has gone by now has ended before this session began
         with self._sessions.turn:
-            if inherits_in and not is_named:
+            if begins_in and not is_named:
                 self._succession.leave_other_chats(event, hook.pid)
-                if not self._sessions.with_id(event.harness, event.session):
-                    with suppress(CheckoutError):
-                        self._succession.take_name(event, inherits_in)
             agent = self._name(event, hook, home)
             self._sessions.seen(agent, hook.pid, home.root if home else "", begins=begins)
-            if inherits_in:
+            if begins_in:
                 with suppress(CheckoutError):
-                    self._succession.begin(agent, event, inherits_in)
+                    self._succession.begin(agent, event, begins_in)
         return Author(agent, person=False)
 
     def known_agent(self, event: AgentEvent, hook: HookCall) -> str:

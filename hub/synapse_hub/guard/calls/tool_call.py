@@ -107,7 +107,9 @@ class ToolCall:
         is_twin = not event.call and self._intent is not None and time.time() - (self.opened_at or self.began) < _TWIN_S
         self._intent = intent = read_intent(event)
         announced = self._as_running(event)
-        approval = ApprovalBeforeCall(self._guard.sessions.env, announced, attended=run.attended)
+        approval = ApprovalBeforeCall(
+            self._guard.sessions.env, announced, attended=run.attended, unattended=run.unattended
+        )
         named = run.checkouts.locate(intent.named)
         places = [here for here, _ in named] if intent.is_edit else run.home_and(named)
         self._enter(run, intent)

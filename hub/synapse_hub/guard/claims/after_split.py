@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+
 from synapse_git.base import texts
 from synapse_git.changes import undo
 from synapse_git.isolation import moving
@@ -28,4 +30,5 @@ class AfterSplit:
                 f"the branch {texts.said(checkout.branch(there.git_dir))}. Do not redo them here. "
                 f"Go on there:  cd {texts.shell(there.root)}"
             )
-            self._sessions.notices.add(self._sessions.listener(request.writer), text)
+            listener = self._sessions.listener(request.writer)
+            self._sessions.notices.add_checked(listener, lambda: text if os.path.isdir(there.root) else "")

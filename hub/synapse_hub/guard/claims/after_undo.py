@@ -7,12 +7,15 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Sequence
+from functools import partial
+from itertools import takewhile
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.bounded import trim
 from synapse_git.changes.undo import Outcome, Request
 from synapse_git.history.lines.writers import YOU, names
 from synapse_git.history.recording.recorder import Change
+from synapse_git.history.storage.records import Entry
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.changed_paths import in_tree
 from synapse_hub.guard.claims.claim_ends import ClaimEnds
@@ -29,8 +32,8 @@ class AfterUndo:
         self._sessions = sessions
         self._work = work
         self._claim_ends = claim_ends
-        # Whom we told of an undo, by the checkout's root, the path, and the blob that the file had before the undo.
-        self._told: dict[tuple[str, str, str], str] = {}
+        # Who has read of an undo, by the checkout's root and the path.
+        self._told: dict[tuple[str, str], str] = {}
 
     def follow(self, here: Checkout, request: Request, outcome: Outcome, began: float) -> None:
         """``began``: the Unix time before the undo. Raises: CheckoutError."""
@@ -48,32 +51,51 @@ class AfterUndo:
         """Tell the agents whose undone changes `recover` has brought back."""
         back = defaultdict[str, list[str]](list)
         for change in changes:
-            key = here.root, change.path, change.entry.after.blob
-            agent = self._told.pop(key, "") if change.entry.restored else ""
-            if agent and not change.entry.writer.may_be(agent):
-                back[agent].append(change.path)
+            agent = self._told.get((here.root, change.path), "") if _is_recovery(change.entry) else ""
+            if agent:
+                del self._told[here.root, change.path]
+                if not change.entry.writer.may_be(agent):
+                    back[agent].append(change.path)
         for agent, paths in back.items():
-            files = texts.few([*map(repo_paths.show, paths)], _MAX_NAMED_FILES)
-            text = f"synapse-git: The undo was reversed: your changes in {files} are back."
-            self._sessions.notices.add(self._sessions.listener(agent), text)
+            notice = partial(self._reversal, here, agent, paths)
+            self._sessions.notices.add_checked(self._sessions.listener(agent), notice)
+
+    def _reversal(self, here: Checkout, agent: str, paths: Sequence[str]) -> str:
+        owners = {path: state.ownership.owners for path, state in self._work.states(here, paths).items()}
+        back = [path for path in owners if any(owner.may_be(agent) for owner in owners[path])]
+        return f"synapse-git: The undo was reversed: your changes in {_few(back)} are back." if back else ""
 
     def _tell(self, here: Checkout, request: Request, undone: list[str], turns: Sequence[int]) -> None:
         if request.actor == request.writer or not self._sessions.is_live(request.writer):
             return
         recorder = self._work.checkout(here).recorder
-        for path in undone:
-            for stored in recorder.store.latest_entries_of(recorder.id, path, limit=1):
-                if state := stored.entry.undone:
-                    self._told[here.root, path, state.copy.blob] = request.writer
-        trim(self._told, _MAX_REMEMBERED)
-        files = texts.few([*map(repo_paths.show, undone)], _MAX_NAMED_FILES)
+        undo_entry = recorder.store.newest_entry_id()
         what = "your uncommitted changes"
         if len(turns) == 1:
             what = f"the changes of {'one of your turns' if request.turn else 'your last turn'}"
         elif turns:
             what = f"the changes of your last {len(turns)} turns"
-        text = (
-            f"synapse-git: {request.actor or 'The user'} has undone {what} in {files}. That was "
-            "deliberate: do not redo or recover them unless you are asked to. Read those files again before you edit."
-        )
-        self._sessions.notices.add(self._sessions.listener(request.writer), text)
+
+        def is_reversed(path: str) -> bool:
+            later = takewhile(lambda stored: stored.id > undo_entry, recorder.store.entries_of(recorder.id, path))
+            return any(_is_recovery(stored.entry) for stored in later)
+
+        def notice() -> str:
+            still = [path for path in undone if not is_reversed(path)]
+            self._told.update(dict.fromkeys(((here.root, path) for path in still), request.writer))
+            trim(self._told, _MAX_REMEMBERED)
+            text = (
+                f"synapse-git: {request.actor or 'The user'} has undone {what} in {_few(still)}. That was deliberate: "
+                "do not redo or recover them unless you are asked to. Read those files again before you edit."
+            )
+            return text if still else ""
+
+        self._sessions.notices.add_checked(self._sessions.listener(request.writer), notice)
+
+
+def _is_recovery(entry: Entry) -> bool:
+    return entry.restored and not entry.undone
+
+
+def _few(paths: Sequence[str]) -> str:
+    return texts.few([*map(repo_paths.show, paths)], _MAX_NAMED_FILES)

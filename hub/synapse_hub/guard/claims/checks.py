@@ -140,6 +140,8 @@ class ClaimChecks:
                 remarks.append(f"{document['detail']}. {document.get('fix', '')}")
             if not change.author.picks_writers:
                 for owner, claimed in trial.verdict.outranked.items():
+                    if holders.is_idle(self._state_env, owner):
+                        continue
                     shown = [*map(repo_paths.show, Spelling(change.here).all(claimed))]
                     remarks.append(f"{owner} was still working on {texts.few(shown, 1)}")
         return ClaimsVerdict({}, remarks)

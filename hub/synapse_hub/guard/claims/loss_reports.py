@@ -6,7 +6,7 @@ import logging
 import os
 import threading
 import time
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import MAX_NAMED_CONFLICTS
@@ -21,6 +21,8 @@ from synapse_git.history.storage.store import Status, Stored
 from synapse_git.repo import checkout, guard_settings
 from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.events import WorkLost
+from synapse_hub.guard.claims import rejections
+from synapse_hub.guard.claims.loss_notices import LossNotices
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.work.checkouts import Checkouts
 from synapse_hub.watch import other_processes
@@ -33,8 +35,6 @@ _SAVE_S = 0.5
 # A loss waits this long for the end of the call that caused it, and the longer time for a commit's hooks.
 _CALL_END_S = 5.0
 LONGEST_HOOKS_S = 600.0
-
-_SAVED_OVER = "recover restores the whole file. If that has other changes by now, repeat your edit instead. "
 
 log = logging.getLogger("synapse_hub")
 
@@ -65,10 +65,6 @@ class LossReports:
                     self._report(history, checkouts.get(loss.root), loss._replace(entries=entries))
             return not waiting
 
-    def withdraw(self, restored: Collection[str]) -> None:
-        """`recover` has brought these paths back."""
-        self._sessions.notices.withdraw_losses(restored)
-
     def _has_to_wait(self, history: RepositoryHistory, loss: Loss, *, at_once: bool) -> bool:
         age_s = time.time() - loss.at
         # One report covers all that a call took, and the call may yet put it back.
@@ -92,48 +88,28 @@ class LossReports:
         return [one for one in gone if not losses.drop_if_carried_over(history.store, one)]
 
     def _report(self, history: RepositoryHistory, one: WatchedCheckout | None, loss: Loss) -> None:
+        store = history.store
         listeners = [name for name in loss.victims if name and self._sessions.is_live(name)]
-        is_loss = bool(loss.entries[0].entry.victims)
-        # The person may throw away what an ended session has left.
-        is_news = is_loss and bool(listeners or loss.writer.agents)
-        history.store.set_status([stored.id for stored in loss.entries], Status.REPORTED if is_news else Status.OPEN)
-        by = " or ".join(loss.writer.agents) or "Somebody"
-        if not is_loss:
-            text = f"{by} has put your uncommitted work in {loss.files()} into the stash. Wait until it is back."
-            self._tell(listeners, loss, text)
-        if not is_news:
+        store.set_status([stored.id for stored in loss.entries], Status.OPEN)
+        if not loss.entries[0].entry.victims:
+            LossNotices(self._sessions, store, loss, listeners).stashed()
             return
+        if rejected := rejections.rejected(history, self._sessions, loss, listeners):
+            LossNotices(self._sessions, store, loss._replace(entries=rejected), listeners).rejected()
+            loss = loss._replace(entries=[stored for stored in loss.entries if stored not in rejected])
+        if not loss.entries or not (listeners or self._hurts_the_person(loss)):
+            return
+        store.set_status([stored.id for stored in loss.entries], Status.REPORTED)
         restored = one is not None and bool(listeners) and self._restore(history, one, loss)
-        way = "It was put back at once" if restored else loss.way_back()
-        how = f" ({loss.reason})" if loss.reason else ""
-        caution = _SAVED_OVER if _was_saved_over(loss) and not restored else ""
-        self._tell(
-            listeners,
-            loss,
-            f"{by} has taken away your uncommitted work in {loss.files()}{how}. {caution}{way}",
-            is_back=restored,
-        )
+        notices = LossNotices(self._sessions, store, loss, listeners)
+        notices.taken(restored=restored)
         if loss.reason != REWIND and (listeners or not self._had_yes(loss.writer.agents, loss.at)):
-            self._tell_causer(loss, listeners, way, restored=restored)
+            notices.caused(restored=restored)
         self._log(loss, restored=restored)
 
-    def _tell_causer(self, loss: Loss, listeners: Sequence[str], way: str, *, restored: bool) -> None:
-        owners = (name if name in listeners else "the user" for name in loss.victims)
-        whose = " and ".join(dict.fromkeys(owners))
-        remedy = "undo that" if loss.kept else "tell the user"
-        advice = "" if restored else f"Unless you were asked to discard it, {remedy}. "
-        self._tell(
-            loss.writer.agents,
-            loss,
-            f"This call took away uncommitted work of {whose}: {loss.files()}. {advice}{way}",
-            is_back=restored,
-        )
-
-    def _tell(self, agents: Sequence[str], loss: Loss, text: str, *, is_back: bool = False) -> None:
-        for agent in agents:
-            self._sessions.notices.add(
-                self._sessions.listener(agent), f"synapse-git: {text}", lost=loss.paths, is_back=is_back
-            )
+    def _hurts_the_person(self, loss: Loss) -> bool:
+        """What an ended session has left, the person may throw away, and so may a session that began after it."""
+        return any(not self._sessions.is_left_over(loss.victims, agent) for agent in loss.writer.agents)
 
     def _restore(self, history: RepositoryHistory, one: WatchedCheckout, loss: Loss) -> bool:
         """Put it all back, if the policy says so and an agent's command took it, and nothing has happened since."""
@@ -183,8 +159,3 @@ class LossReports:
             entry=loss.entries[0].id,
         )
         self._hub.transact(RecordEvent(event))
-
-
-def _was_saved_over(loss: Loss) -> bool:
-    """Was other content written in its place, as by a formatter or an editor with a stale buffer?"""
-    return any(one.entry.after.size and not one.entry.clean for one in loss.entries)

@@ -73,7 +73,6 @@ class Publisher:
                 trespasses = (change for change in edits if not self._is_allowed(here, one.recorder, change))
                 seen = [_seen(here.spell(change.path), change) for change in trespasses]
                 self._loop.wait(claimed_files.judge(self._services, here.namespace(), here.tree(), seen))
-            self._reports.withdraw([change.path for change in changes if change.entry.restored])
             self._on_changes(here, one.recorder, changes)
         return True
 

@@ -122,6 +122,8 @@ class Dialect:
     told: ClassVar[str] = ""
     # Does the agent read a note in the answer before a tool? All of them do after it.
     tells_before: ClassVar[bool] = False
+    # Does it read a note in the answer to its prompt hook?
+    reads_at_prompt: ClassVar[bool] = False
     # Does the agent go on while a command still runs, with no hook to say so?
     leaves_commands: ClassVar[bool] = False
     # The member of an answer that the agent's program shows to the person, '' if there is none.

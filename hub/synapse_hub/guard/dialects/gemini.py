@@ -24,6 +24,7 @@ class Gemini(Dialect):
         "AfterAgent": Moment.TURN_END,
         "SessionEnd": Moment.END,
     }
+    reads_at_prompt = True
     edits: ClassVar[Mapping[str, str]] = {"write_file": "file_path", "replace": "file_path"}
     shells = ("run_shell_command",)
     hookless = True  # its shell sets core.hooksPath to nothing

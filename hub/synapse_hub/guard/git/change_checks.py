@@ -6,7 +6,7 @@ import os
 from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 
-from synapse_git.base import processes, repo_paths
+from synapse_git.base import processes, repo_paths, texts
 from synapse_git.base.bounded import trim
 from synapse_git.repo import git, guard_settings
 from synapse_git.repo.checkout import Checkout
@@ -19,8 +19,7 @@ from synapse_hub.guard.git import refusal_text
 from synapse_hub.guard.git.refusal_text import Refused
 from synapse_hub.guard.objection import Objection
 from synapse_hub.guard.rules import commit_lookups
-from synapse_hub.guard.rules.decision import Allow, Ask, Deny, Verdict, decide, kept_out
-from synapse_hub.guard.rules.enforcement import enforce
+from synapse_hub.guard.rules.decision import Allow, Ask, Verdict, decide, kept_out
 from synapse_hub.guard.rules.facts import PERSON, Commit, Finding
 from synapse_hub.guard.rules.scene import Guard
 from synapse_hub.guard.sessions.approvals import Approval
@@ -80,6 +79,7 @@ class ChangeChecks:
         named = [file.path for file in work.files if file.named and PERSON in file.owners and not file.shared]
         for path in named[:_MAX_NAMED_FILES]:
             remarks.append(f"{repo_paths.show(path)} was not yours; it goes in since you named it")
+        remarks += _on_left_overs(work)
         return remarks, changed
 
     def check(
@@ -114,7 +114,10 @@ class ChangeChecks:
                 text = holders.with_states(text, self._guard.sessions)
             if problem:
                 raise Objection(text, is_logged=True)
-            enforce(Ask(text) if may_ask else Deny(holders.with_code(text)), approval)
+            if may_ask and isinstance(verdict, Ask):
+                approval.ask(verdict.question, text)
+            else:
+                raise Objection(holders.with_code(text))
         return remarks
 
     def _giving_way(self, agent: str, here: Checkout, paths: Sequence[str]) -> set[str]:
@@ -122,6 +125,17 @@ class ChangeChecks:
         states = ((path, recorder.store.file(recorder.id, path)) for path in paths)
         own = [path for path, state in states if state and any(owner.may_be(agent) for owner in state.ownership.owners)]
         return self._guard.claims.lines.giving_way(agent, here, recorder, own)
+
+
+def _on_left_overs(work: Commit) -> list[str]:
+    """Say whose files a sweep takes."""
+    swept = [file for file in work.files if not file.named and not file.shared]
+    owners = {file.path: owner.name for file in swept for owner in file.owners if owner.kind == "inherited"}
+    if not owners:
+        return []
+    files = texts.few([*map(repo_paths.show, owners)], _MAX_NAMED_FILES)
+    names = " and ".join(sorted({*map(texts.said, owners.values())}))
+    return [f"this commit has the work that an earlier session, {names}, left in {files}"]
 
 
 def override_reason(env: Mapping[str, str]) -> str:

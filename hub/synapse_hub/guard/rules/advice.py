@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from synapse_git.base import repo_paths, texts
 from synapse_hub.guard.claims import holders
@@ -13,6 +13,7 @@ from synapse_hub.guard.rules.facts import (
     Damage,
     DroppedCommits,
     Loss,
+    Owner,
     PartialStaging,
     Place,
     StaleIndex,
@@ -26,7 +27,7 @@ OTHER_DIRECTORY = "If this was to run in another directory, which the guard is n
 
 _MAX_PATHS = 100
 _WILDCARDS = frozenset("*?[\\")
-_ITS_OWN = ("own", "inherited", "background")
+_ITS_OWN = ("own", "inherited", "sibling", "background")
 
 
 def split(place: Place, branch: str = "") -> str:
@@ -36,6 +37,22 @@ def split(place: Place, branch: str = "") -> str:
 
 def message(agent: str) -> str:
     return holders.ask(agent)
+
+
+def correct_guesses(place: Place | None, in_the_way: Mapping[str, Owner]) -> list[str]:
+    """For each writer in the way that is only a guess, the command that corrects it."""
+    program = _ours(place) if place else "synapse-git"
+    ways = []
+    for name in sorted({owner.guess for owner in in_the_way.values() if owner.guess}):
+        paths = [f":/{path}" for path, owner in in_the_way.items() if owner.guess == name]
+        typed = f"{program} adopt {texts.shell_operand(name)} -- {_typed(paths)}"
+        ways.append(f"Who wrote them is a guess. If it was you:  {typed}")
+    return ways
+
+
+def commit_without_left_overs(writers: Iterable[str]) -> list[str]:
+    typed = " && ".join(f"synapse-git adopt {texts.shell_operand(name)}" for name in sorted(set(writers)))
+    return [COMMIT_OWN_LINES, f"If that work belongs in this commit, take it over first:  {typed}"]
 
 
 def spare_others(command: str, loss: Loss, hurt: Collection[str]) -> list[str]:

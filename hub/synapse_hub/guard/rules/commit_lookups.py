@@ -48,7 +48,7 @@ def restaged(scene: Scene, here: Checkout, directory: str, effect: Stages | Unst
     staged = _staged_owners(scene, here, owners, env)
     if paths := sorted(path for path in partial if PERSON in scene.owners(staged[path])):
         others = {*scene.files_of(here, "person", "agent")}
-        own = [path for path in scene.files_of(here, "own", "inherited") if path not in others]
+        own = [path for path in scene.files_of(here, "own", "sibling") if path not in others]
         own = pathspecs.matching(here, directory, effect.pathspecs, own)
         yield PartialStaging(scene.place(here), tuple(paths), tuple(own), unstages=isinstance(effect, Unstages))
 
@@ -68,7 +68,7 @@ def committed(scene: Scene, here: Checkout, paths: Sequence[str], env: Mapping[s
     joined = cache(lambda: _joined_files(scene, here))
     found = []
     for path in (path for path in foreign if path not in as_merged):
-        whose = scene.owners(one for one in staged[path] if not _is_own(scene, one))
+        whose = scene.owners((one for one in staged[path] if not _is_own(scene, one)), here)
         if any(owner.kind == "agent" for owner in whose):
             whose -= _idle_partners(scene, joined().get(path, NOBODY))
         if (
@@ -84,17 +84,19 @@ def committed(scene: Scene, here: Checkout, paths: Sequence[str], env: Mapping[s
             else scene.work.was_created_by(scene.agent, here, path)
         )
         if index_name.startswith(PRIVATE_INDEX):  # `synapse-git commit` takes uncertain lines only by name
-            whose -= {Owner("either")}
+            whose = frozenset(owner for owner in whose if owner.kind != "either")
         found.append(StagedFile(path, whose, path in named, touched_up, shared))
     as_it_is = index_name == "index"
-    return Commit(tuple(found), as_it_is and scene.work.staging.is_the_persons(here, scene.agent, paths))
+    persons_index = as_it_is and scene.work.staging.is_the_persons(here, scene.agent, paths)
+    has_own_work = any(_is_own(scene, one) and one.how != "git" for writers in owners.values() for one in writers)
+    return Commit(tuple(found), persons_index, has_own_work)
 
 
 def note_rebase_step(scene: Scene, here: Checkout, paths: Sequence[str]) -> None:
     """The agent commits ``paths``. In a rebase, record whether that is all its own work, which an abort may drop."""
     if git_operation.rebase_key(here.git_dir):
         owners = scene.owners(writer for found in scene.work.owners(here, paths).values() for writer in found)
-        is_own = all(owner.kind in ("own", "git") for owner in owners)
+        is_own = all(owner.kind in ("own", "sibling", "git") for owner in owners)
         key = rebase_step_key(here.git_dir, refs.head(here.git_dir))
         scene.authorship.record(here, "rebase", [key], scene.agent if is_own else "")
 
@@ -111,7 +113,7 @@ def _joined_files(scene: Scene, here: Checkout) -> dict[str, Writers]:
 def _idle_partners(scene: Scene, joined: Writers) -> frozenset[Owner]:
     """Where one agent has rewritten lines of another, neither's changes can be committed alone. So either commits both.
 
-    An agent whose session has ended counts as the person, who is asked.
+    An agent that ran beside this one and has ended counts as the person, who is asked.
     """
     agents = (owner for owner in scene.owners(joined) if owner.kind == "agent")
     return frozenset(owner for owner in agents if holders.is_idle(scene.sessions.env, owner.name))

@@ -43,6 +43,7 @@ from synapse_hub.guard.rules.facts import (
 from synapse_hub.guard.shell.effects import Discards, Removes, Writes
 
 _MAX_NAMED_FILES = 5
+_MAX_TITLE_CHARACTERS = 60
 # Settings that decide whether Git finds the repository and its files.
 _STRUCTURAL = ("core.bare", "core.worktree", "core.repositoryformatversion")
 _IDENTITY = ("user", "author", "committer")
@@ -55,8 +56,9 @@ class Allow:
 
 @dataclass(frozen=True)
 class Ask:
-    """``text``: what is at stake, then commands that need no yes. The person and the agent both read it."""
+    """``question``: what is at stake, for the person. ``text``: for the agent, the same and what needs no yes."""
 
+    question: str
     text: str
 
 
@@ -76,13 +78,14 @@ def decide(findings: Iterable[Finding]) -> Verdict:
     objections = [verdict for verdict in verdicts if not isinstance(verdict, Allow)]
     if not objections:
         return Allow()
-    text = "\n".join(dict.fromkeys(line for verdict in objections for line in verdict.text.split("\n")))
-    return Deny(text) if any(isinstance(verdict, Deny) for verdict in objections) else Ask(text)
+    text = _lines(*dict.fromkeys(line for verdict in objections for line in verdict.text.split("\n")))
+    questions = [verdict.question for verdict in objections if isinstance(verdict, Ask)]
+    return Deny(text) if len(questions) < len(objections) else Ask(_lines(*dict.fromkeys(questions)), text)
 
 
 def kept_out(commit: Commit) -> dict[str, Owner]:
     """The files that the agent may not commit without more ado, each with the owner who stands in the way."""
-    found = {file.path: _against_committing(file, persons_index=commit.persons_index) for file in commit.files}
+    found = {file.path: _against_committing(file, commit) for file in commit.files}
     return {path: owner for path, owner in found.items() if owner}
 
 
@@ -99,7 +102,7 @@ def _judge(command: str, fact: Fact) -> Verdict:  # noqa: C901 - one case for ea
         case RemovedRepositories(roots, home):
             kind = "repositories" if len(roots) > 1 else "repository"
             what = f"the home directory, {repo_paths.show(home)}" if home else f"the Git {kind} {_few(roots)}"
-            return Ask(f"{command} would remove {what}. No copy is kept, so it could not be brought back.")
+            return _ask(f"{command} would remove {what}. No copy is kept, so it could not be brought back.")
         case Commit():
             return _commit(command, fact)
         case HeadMove():
@@ -120,10 +123,10 @@ def _judge(command: str, fact: Fact) -> Verdict:  # noqa: C901 - one case for ea
             return _privileged(command, fact)
         case Landing(reason, by_hand):
             ways = [] if by_hand else ["To only try it:  synapse-git land --dry-run"]
-            return Ask(_lines(permission.question(command, reason), *ways))
+            return _ask(permission.question(command, reason), *ways)
         case PartialStaging(paths=paths):
             why = f"{command} would undo what was staged by hand, which is only a part of the changes in {_few(paths)}"
-            return Ask(_lines(why, *advice.stage_own(fact)))
+            return _ask(why, *advice.stage_own(fact))
         case StaleIndex(behind=behind, staged=staged):
             why = f"{command} would revert a recent commit in {_few([*behind, *staged])}: "
             return Deny(_lines(why + "the branch has moved, and the index was left behind.", advice.catch_up(fact)))
@@ -156,7 +159,9 @@ def _loss(command: str, loss: Loss) -> Verdict:
     why = f"{command} would take away unfinished work: {_with_owners(hurt, loss.files)}"
     if loss.uncopied:
         why += ". It is too large or excluded, so no copy of it can be kept"
-    return _by_owners(hurt.values(), why, *advice.spare_others(command, loss, hurt))
+    return _by_owners(
+        hurt.values(), why, *advice.spare_others(command, loss, hurt), *advice.correct_guesses(loss.place, hurt)
+    )
 
 
 def _hurt(loss: Loss, file: File) -> Owner | None:
@@ -173,7 +178,7 @@ def _hurt(loss: Loss, file: File) -> Owner | None:
         case _ if loss.by_name:
             return _first(file.owners, "agent", "person", "either")
         case _:
-            return _first(file.owners, "agent", "person", "either", "inherited", "background")
+            return _first(file.owners, "agent", "person", "either", "inherited", "sibling", "background")
 
 
 def _commit(command: str, commit: Commit) -> Verdict:
@@ -181,23 +186,30 @@ def _commit(command: str, commit: Commit) -> Verdict:
     if not others:
         return Allow()
     why = f"{command} would include unfinished work of others: {_with_owners(others, commit.files)}"
-    mixed = any(file.shared for file in commit.files if file.path in others)
-    return _by_owners(others.values(), why, *[advice.COMMIT_OWN_LINES] * mixed)
+    ways = [advice.COMMIT_OWN_LINES] if any(file.shared for file in commit.files if file.path in others) else []
+    ways += advice.correct_guesses(None, others)
+    if left_over := [owner.name for owner in others.values() if owner.kind == "inherited"]:
+        ways += advice.commit_without_left_overs(left_over)
+    verdict = _by_owners(others.values(), why, *dict.fromkeys(ways))
+    return Deny(verdict.text) if left_over else verdict  # the agent can decide that without the person
 
 
-def _against_committing(file: StagedFile, *, persons_index: bool) -> Owner | None:
+def _against_committing(file: StagedFile, commit: Commit) -> Owner | None:
     if agent := _first(file.owners, "agent"):
         return agent
-    meant = persons_index or file.touched_up or (file.named and not file.shared)
+    meant = commit.persons_index or file.touched_up or (file.named and not file.shared)
     if PERSON in file.owners and not meant:
         return PERSON
-    return None if persons_index or file.named else _first(file.owners, "either")
+    if commit.persons_index or file.named:
+        return None
+    is_swept_in = commit.has_own_work and not file.shared
+    return _first(file.owners, "either", *(["inherited"] if is_swept_in else []))
 
 
 def _stash(command: str, stash: Stash) -> Verdict:
     others = [owner for owner in stash.owners if owner.kind in ("agent", "person")]
     if stash.by_mistake and stash.push_may_fail:
-        why = f"If git stash fails, {command} takes what {_names(others) or 'the user'} has put aside."
+        why = f"If git stash fails, {command} takes {_names(others) or 'the user'}'s stash instead."
         way = "Go on only if it succeeds:  git stash push … && { COMMAND; git stash pop; }"
         return Deny(_lines(why, way)) if others else Allow()
     if stash.by_mistake:
@@ -205,7 +217,11 @@ def _stash(command: str, stash: Stash) -> Verdict:
         return Deny(_lines(why, "To see what is there:  git stash list")) if others else Allow()
     if not others or stash.effect.verb == "apply":
         return Allow()
-    why = f"{command} would take what {_names(others) or 'the user'} has put aside."
+    whose = f"{_names(others) or 'the user'}'s"
+    what = (
+        f'{whose} stash "{texts.said(stash.title, most=_MAX_TITLE_CHARACTERS)}"' if stash.title else f"{whose} stashes"
+    )
+    why = f"{command} would {'apply and delete' if stash.effect.verb == 'pop' else 'delete'} {what}."
     return _by_owners(others, why, advice.own_stash(stash))
 
 
@@ -236,20 +252,19 @@ def _conflict(command: str, conflict: Conflict) -> Verdict:
 
 
 def _under_others(at_work: AtWork, why: str, *ways: str) -> Verdict:
-    text = _lines(why, *ways)
     if at_work.agents:
-        return Deny(text)
-    return Ask(text) if at_work.edited else Allow()
+        return Deny(_lines(why, *ways))
+    return _ask(why, *ways) if at_work.edited else Allow()
 
 
 def _rewind(command: str, rewind: Rewind) -> Verdict:
     others = [owner for owner in rewind.authors if owner.kind in ("agent", "person", "inherited")]
     why = f"{command} would change a commit of {_names(others) or 'somebody else'}."
     way = "Make a new one instead:  git commit, or git revert COMMIT"
-    text = _lines(why, way if rewind.certain else "If it would not, name the commit itself:  git log --oneline")
+    way = way if rewind.certain else "If it would not, name the commit itself:  git log --oneline"
     if _names(others) or (others and rewind.at_work.agents):
-        return Deny(text)
-    return Ask(text) if PERSON in others and rewind.at_work.edited else Allow()
+        return Deny(_lines(why, way))
+    return _ask(why, way) if PERSON in others and rewind.at_work.edited else Allow()
 
 
 def _dropped_commits(command: str, dropped: DroppedCommits) -> Verdict:
@@ -309,10 +324,16 @@ def _privileged(command: str, privileged: Privileged) -> Verdict:
 # ---- words ----
 
 
-def _by_owners(owners: Collection[Owner], why: str, *ways: str) -> Verdict:
+def _ask(why: str, *ways: str) -> Ask:
+    return Ask(why, _lines(why, *ways))
+
+
+def _by_owners(owners: Collection[Owner], why: str, *ways: str) -> Ask | Deny:
     if agent := _first(owners, "agent"):
         return Deny(_lines(why, *ways, advice.message(agent.name)))
-    return Ask(_lines(why, *ways))
+    if _first(owners, "sibling"):
+        return Deny(_lines(why, *ways, "If those files are to go, name each of them."))
+    return _ask(why, *ways)
 
 
 def _first(owners: Collection[Owner], *kinds: str) -> Owner | None:
@@ -321,18 +342,25 @@ def _first(owners: Collection[Owner], *kinds: str) -> Owner | None:
 
 def _with_owners(in_the_way: dict[str, Owner], files: Iterable[File | StagedFile]) -> str:
     """Each path with all other agents that have work in it, or else with the owner who is in the way."""
-    origins = {
-        "person": "the user's edit",
-        "either": "perhaps the user's edit",
-        "background": "perhaps the user's edit",
-        "inherited": "left by an earlier session",
-    }
     agents = {file.path: _names(one for one in file.owners if one.kind == "agent") for file in files}
-    named = [
-        f"{repo_paths.show(path)} ({agents[path] or texts.said(owner.name) or origins[owner.kind]})"
-        for path, owner in in_the_way.items()
-    ]
+    named = [f"{repo_paths.show(path)} ({agents[path] or _origin(owner)})" for path, owner in in_the_way.items()]
     return texts.few(named, _MAX_NAMED_FILES)
+
+
+def _origin(owner: Owner) -> str:
+    match owner.kind:
+        case "person":
+            return "the user's edit"
+        case "inherited":
+            return (
+                f"left by an earlier session, {texts.said(owner.name)}" if owner.name else "left by an earlier session"
+            )
+        case "sibling":
+            return f"the work of an earlier subagent, {texts.said(owner.name)}"
+        case "either" if owner.guess:
+            return texts.said(owner.guess)
+        case _:
+            return texts.said(owner.name) or "perhaps the user's edit"
 
 
 def _at_work(at_work: AtWork) -> str:

@@ -12,5 +12,5 @@ def enforce(verdict: Verdict, approval: Approval) -> None:
     match verdict:
         case Deny(text):
             raise Objection(text)
-        case Ask(text):
-            approval.ask(text)
+        case Ask(question, text):
+            approval.ask(question, text)

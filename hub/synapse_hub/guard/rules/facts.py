@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Literal, NamedTuple, TypeAlias
 
 from synapse_git.agents import agent_names
-from synapse_git.history.lines.writers import Writer
+from synapse_git.history.lines.writers import Writer, sessions_of
+from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.shell.effects import (
     Administers,
     Cleans,
@@ -24,13 +25,17 @@ from synapse_hub.guard.shell.effects import (
 class Owner(NamedTuple):
     """Whose something is, seen from the agent that acts.
 
-    ``inherited``: an ended session left it to this one. ``background``: this agent's background job may have written
-    it, or the person saved it. ``either``: it was written while its command and another ran. ``git``: only Git wrote
-    it. ``person``: the person's, or an ended session's. ``agent``: it belongs to the live agent ``name``.
+    ``inherited``: a session left it that had ended when this one began. ``sibling``: the agent is a subagent, and an
+    earlier one has written it. ``background``: this agent's background job may have written it, or the person saved it.
+    ``either``: it was written while its command and another ran. ``git``: only Git wrote it. ``person``: the person's,
+    or that of a session which ran beside this one and has ended. ``agent``: it belongs to the live agent ``name``.
+
+    ``guess``: if the writer is only a guess that this agent may correct, its name for `adopt`.
     """
 
-    kind: Literal["own", "inherited", "background", "either", "git", "person", "agent"]
+    kind: Literal["own", "inherited", "sibling", "background", "either", "git", "person", "agent"]
     name: str = ""
+    guess: str = ""
 
 
 OWN = Owner("own")
@@ -38,16 +43,23 @@ PERSON = Owner("person")
 INHERITED = Owner("inherited")
 
 
-def owner_of(writer: Writer, agent: str, is_live: Callable[[str], bool]) -> Owner:
+def owner_of(writer: Writer, agent: str, sessions: Sessions) -> Owner:
+    if writer.adopted_from and writer.may_be(agent):
+        return owner_of(Writer(writer.adopted_from, "probably"), agent, sessions)._replace(guess="")
     others = [name for name in writer.agents if not agent_names.related(name, agent)]
+    guess = " or ".join(sessions_of(writer.agents)) if others and (writer.is_guess or writer.is_uncertain) else ""
     if writer.how == "git":
         return Owner("git")
     if not writer.may_be(agent):
-        return next((Owner("agent", name) for name in others if is_live(name)), PERSON)
+        if sessions.is_left_over(writer.agents, agent):
+            return Owner("inherited", " or ".join(sessions_of(writer.agents)))
+        return next((Owner("agent", name, guess) for name in others if sessions.is_live(name)), PERSON)
     if others or writer.seen:
-        return Owner("either")
+        return Owner("either", guess=guess)
     if writer.inherited:
-        return Owner("inherited")
+        return INHERITED
+    if writer.is_by_a_sibling_of(agent):
+        return Owner("sibling", writer.subagent)
     return Owner("background") if writer.how == "background" else OWN
 
 
@@ -100,10 +112,11 @@ class Loss:
 
 @dataclass(frozen=True)
 class Commit:
-    """``persons_index``: the person has staged all of it."""
+    """``persons_index``: the person has staged all of it. ``has_own_work``: the agent's own changes are in it too."""
 
     files: tuple[StagedFile, ...]
     persons_index: bool = False
+    has_own_work: bool = False
 
 
 @dataclass(frozen=True)
@@ -187,6 +200,7 @@ class Operation:
 class Stash:
     """``owners``: of the entries that are taken. ``own``: the agent's newest entry, if it has one.
 
+    ``title``: the message of the entry, if one is taken.
     ``by_mistake``: it is meant for the entry of a push on the same line. That finds nothing to put aside, or, with
     ``push_may_fail``, the line goes on even if it fails.
     """
@@ -194,6 +208,7 @@ class Stash:
     effect: TakesStash
     owners: frozenset[Owner]
     own: str = ""
+    title: str = ""
     by_mistake: bool = False
     push_may_fail: bool = False
 

@@ -171,7 +171,7 @@ def at_stake(scene: Scene, here: Checkout, states: States) -> tuple[File, ...]:
         writers = state.ownership.owners if state else scene.work.owners(here, [path])[path]
         if state and state.ignored:
             writers = frozenset(one for one in writers if not one.is_guess and not selection.is_generated(path))
-        files.append(File(path, scene.owners(writers), ignored=bool(state and state.ignored)))
+        files.append(File(path, scene.owners(writers, here), ignored=bool(state and state.ignored)))
     persons = [file.path for file in files if PERSON in file.owners]
     if not persons or len(persons) > _MAX_SURVIVAL_CHECKS:
         return tuple(files)

@@ -43,7 +43,7 @@ def is_certain(scene: Scene, step: Step) -> bool:
         return False
     if required.state == "operation":
         return not in_steps(here.git_dir) and not any(refs.exists(here.git_dir, name) for name in _STOPPED)
-    if not scene.files_of(here, "person", "inherited", "background", "either"):
+    if not scene.files_of(here, "person", "inherited", "sibling", "background", "either"):
         return False  # saves a `git status`
     obstacles = _obstacles(here, required)
     paths = pathspecs.matching(here, directory, required.pathspecs, obstacles)

@@ -6,6 +6,8 @@ from synapse_hub.guard.shell.command import Word, joined
 from synapse_hub.guard.shell.effects import Administers, Lands, Step, Tidies, Unknown
 from synapse_hub.guard.shell.options import arguments
 
+ADOPT = "synapse-git adopt"
+
 
 def own_step(words: list[Word], directory: str) -> Step:
     """``words``: those after the program's name."""
@@ -20,6 +22,8 @@ def own_step(words: list[Word], directory: str) -> Step:
             return Step("synapse-git land", directory, (lands,))
         case ["tidy"]:
             return Step("synapse-git tidy", directory, (Tidies(),))
+        case ["adopt", *_]:
+            return Step(ADOPT, directory, (Unknown(),))
         case ["allow", *_]:
             return Step("synapse-git allow", directory, (Administers("allow"),))
         case ["uninstall", *_] | ["agents", "uninstall", *_]:

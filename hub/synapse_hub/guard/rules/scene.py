@@ -41,6 +41,10 @@ class Guard:
     presence: Presence
     claims: ClaimChecks
 
+    def works_in(self, agent: str, here: Checkout) -> bool:
+        """Was ``agent`` started in ``here``, did it make that worktree, or has it written there?"""
+        return self.sessions.may_work(agent, here.root) or self.presence.has_worked_in(agent, here)
+
     def scene(self, author: Author, here: Checkout) -> Scene:
         """For a check that has no tool call of its own, such as that of a Git hook."""
         return Scene(self, author, here, CheckoutLookup(self.checkouts, here))
@@ -135,18 +139,26 @@ class Scene:
         recorder = self.work.synced(here, self._began).recorder
         return recorder.store.files(recorder.id, FileSet.IGNORED)
 
-    def owners(self, writers: Iterable[Writer]) -> frozenset[Owner]:
-        return frozenset(owner_of(writer, self.agent, self.sessions.is_live) for writer in writers)
+    def owners(self, writers: Iterable[Writer], here: Checkout | None = None) -> frozenset[Owner]:
+        """``here``: the checkout of their lines. What is left over where the agent does not work is the person's."""
+        owners = frozenset(owner_of(writer, self.agent, self.sessions) for writer in writers)
+        left_over = {owner for owner in owners if owner.kind == "inherited" and owner.name}
+        if left_over and here and not self.sessions.may_work(self.agent, here.outer.root):
+            return owners - left_over | {PERSON}
+        return owners
 
     def files_of(self, here: Checkout, *kinds: str) -> list[str]:
         """The unfinished files in which an owner of one of these kinds has changes."""
         files = self.unfinished(here).items()
-        return [path for path, state in files if any(one.kind in kinds for one in self.owners(state.ownership.owners))]
+        return [
+            path for path, state in files if any(one.kind in kinds for one in self.owners(state.ownership.owners, here))
+        ]
 
     def maker(self, here: Checkout, kind: Kind, key: str) -> Owner:
         """Who made a commit or a stash entry, or began an operation.
 
-        A commit is inherited if its session has ended, and made it before this agent's session began.
+        A commit is inherited if its session has ended, and made it before this agent's session began. So is a rebase
+        or a stash entry that such a session has left in this checkout.
         """
         made = self.authorship.author(here, kind, key)
         if made.agent and agent_names.related(made.agent, self.agent):
@@ -154,14 +166,21 @@ class Scene:
         if made.agent and self.sessions.is_live(made.agent):
             return Owner("agent", made.agent)
         session = self.sessions.get(top(self.agent))
-        return INHERITED if kind == "commit" and made.by_session and session and made.at < session.began else PERSON
+        if not (made.by_session and session and made.at < session.began):
+            return PERSON
+        if kind == "stash":
+            recorder = self.work.checkout(here).recorder
+            if key not in recorder.store.stashes_with_work().get(recorder.id, ()):
+                return PERSON
+        is_left_over = kind == "commit" or not made.agent or self.sessions.is_left_over([made.agent], self.agent)
+        return INHERITED if is_left_over else PERSON
 
     def at_work(self, here: Checkout, committed: Collection[str] = ()) -> AtWork:
         """Who else works in ``here``. A person's new files, and edits older than a day, may just lie about."""
         agents: set[str] = set()
         edited = []
         for path, state in self.unfinished(here).items():
-            others = [one for one in self.owners(state.ownership.owners) if one.kind in ("agent", "person")]
+            others = [one for one in self.owners(state.ownership.owners, here) if one.kind in ("agent", "person")]
             if others and path not in committed and changed_lately(f"{here.root}/{path}", missing=True):
                 agents.update(one.name for one in others if one.name)
                 if PERSON in others and state.base and state.copy.mode != GITLINK:

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from synapse_git.repo import git, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules import file_lookups
-from synapse_hub.guard.rules.facts import OWN, PERSON, Fact, Stash
+from synapse_hub.guard.rules.facts import INHERITED, OWN, PERSON, Fact, Stash
 from synapse_hub.guard.rules.scene import Scene, listed_paths
 from synapse_hub.guard.shell.effects import UNKNOWN_PATHSPEC, Discards, Step, TakesStash, Writes
 
@@ -28,11 +28,12 @@ def taken(scene: Scene, here: Checkout, effect: TakesStash) -> Iterator[Fact]:
     entries = refs.stash(here.common_dir)
     owners = {entry: scene.maker(here, "stash", entry) for entry in entries}
     chosen = entries if effect.verb == "clear" else [one for one in [git.commit_id(here.root, name)] if one]
-    own = next((f"stash@{{{at}}}" for at, entry in enumerate(entries) if owners[entry] == OWN), "")
+    own = next((f"stash@{{{at}}}" for at, entry in enumerate(entries) if owners[entry] in (OWN, INHERITED)), "")
     yield Stash(
         effect,
         frozenset(owners[entry] for entry in chosen if entry in owners),
         own,
+        _title(here, chosen[0]) if len(chosen) == 1 else "",
         by_mistake=numbered is not None and int(numbered[1]) < len(pushes),
         push_may_fail=len(certain) < len(real),
     )
@@ -52,6 +53,12 @@ def stashed_files(here: Checkout, entry: str) -> list[str]:
     if commit not in refs.stash(here.common_dir):
         return []
     return listed_paths(here.root, "stash", "show", "--include-untracked", "--name-only", "-z", commit)
+
+
+def _title(here: Checkout, entry: str) -> str:
+    """Its message, without the branch that Git puts before one that was typed."""
+    subject = git.output(here.root, "log", "-1", "--format=%s", "--no-show-signature", entry, "--")
+    return subject.partition(": ")[2] if subject.startswith("On ") else subject
 
 
 def _earlier_changes(scene: Scene, here: Checkout) -> tuple[list[tuple[Step, Discards]], int]:

@@ -25,8 +25,10 @@ class Approval(Protocol):
     def has_yes(self) -> bool:
         """Has the person said yes already?"""
 
-    def ask(self, question: str) -> None:
+    def ask(self, question: str, for_agent: str) -> None:
         """Returns if the person has said yes, or will be asked before the call runs. Call it after every other check.
+
+        ``question``: what the person reads. ``for_agent``: the same, with what the agent can do without a yes.
 
         Raises:
             Objection: there is no yes. The call now waits for ``synapse-git allow``, and the text says so.
@@ -36,11 +38,15 @@ class Approval(Protocol):
 class ApprovalBeforeCall:
     """For a tool call that has not started. ``env`` leads to the hub's state directory.
 
-    ``attended``: a person is known to see the agent's prompts. ``questions``: what needs a yes.
+    ``attended``: a person is known to see the agent's prompts. ``unattended``: it is known that nobody does, so the
+    agent reads a prompt as a denial. If neither is known, the prompt has to serve both.
+    ``questions``: what needs a yes.
     """
 
-    def __init__(self, env: Mapping[str, str], call: RunningCall, *, attended: bool) -> None:
+    def __init__(self, env: Mapping[str, str], call: RunningCall, *, attended: bool, unattended: bool) -> None:
         self._env = env
+        self._unattended = unattended
+        self._for_agent: dict[str, str] = {}
         self._call = call._replace(attended=attended)
         self._earlier = earlier = pending_calls.find(env, pending_calls.of_call(call))
         # The checks before the call cannot find again what only Git's hook has found.
@@ -49,16 +55,23 @@ class ApprovalBeforeCall:
     def has_yes(self) -> bool:
         return self._earlier is not None and self._earlier.allowed
 
-    def ask(self, question: str) -> None:
+    def ask(self, question: str, for_agent: str) -> None:
         if not self.has_yes() and not self._call.prompts:
-            raise self._objection(question)
+            raise self._objection(question, for_agent)
         if question not in self.questions:
             self.questions.append(question)
+        self._for_agent[question] = for_agent
 
     @property
     def prompt(self) -> str:
         """What the agent program is to ask the person; '' if the call runs without that."""
-        return "" if self.has_yes() else texts.for_person("\n".join(self.questions))
+        if self.has_yes() or not self.questions:
+            return ""
+        for_agent = [self._for_agent.get(question, question) for question in self.questions]
+        if self._unattended:
+            return "\n".join([*for_agent, pending_calls.BY_ALLOW, "None of this call ran."])
+        text = texts.for_person("\n".join(self.questions if self._call.attended else for_agent))
+        return f"{text}\nNone of this call ran yet. If it is declined, none will."
 
     def conclude(self) -> RunningCall:
         """All checks have passed, so the yes is used up. Returns the call with what it has a yes for, if it runs.
@@ -67,7 +80,7 @@ class ApprovalBeforeCall:
             Objection: a parallel call has used the yes.
         """
         if self._earlier and not pending_calls.remove(self._env, self._earlier) and self.has_yes():
-            raise self._objection(self._earlier.reason)
+            raise self._objection(self._earlier.reason, self._earlier.reason)
         if self.prompt:
             waiting = pending_calls.of_call(self._call, "\n".join(self.questions))._replace(
                 prompted=self._call.attended
@@ -76,13 +89,13 @@ class ApprovalBeforeCall:
                 pending_calls.put(self._env, waiting)
         return self._call._replace(reasons=self.questions)
 
-    def _objection(self, question: str) -> Objection:
+    def _objection(self, question: str, for_agent: str) -> Objection:
         try:
             pending_calls.put(self._env, pending_calls.of_call(self._call, question))
         except (OSError, NewerFormat) as error:
             log.warning("a call of %s cannot wait for a yes: %s", self._call.agent, error)
-            return Objection(f"{question}\nIf the user wants this, ask them to run it themselves.")
-        return Objection(f"{question}\n{pending_calls.BY_ALLOW}")
+            return Objection(f"{for_agent}\nIf the user wants this, ask them to run it themselves.")
+        return Objection(f"{for_agent}\n{pending_calls.BY_ALLOW}")
 
 
 class ApprovalWithinCall:
@@ -95,6 +108,6 @@ class ApprovalWithinCall:
     def has_yes(self) -> bool:
         return bool(pending_calls.yes_reasons(self._env, self._agent))
 
-    def ask(self, question: str) -> None:
+    def ask(self, question: str, for_agent: str) -> None:
         if not self.has_yes():
-            raise Objection(f"{question}\n{pending_calls.refuse_running(self._env, self._agent, question)}")
+            raise Objection(f"{for_agent}\n{pending_calls.refuse_running(self._env, self._agent, question)}")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import time
+from collections.abc import Callable
 from typing import NamedTuple
 
 from synapse_git.agents import agent_names
@@ -27,12 +28,16 @@ _MAX_MESSAGE_TOKENS = 1600
 _LAST_LINE_TOKENS = 15
 
 
+IsAsLeft = Callable[[str, str], bool]
+"""For a worktree's id and a path in it: is that file as the agent has left it?"""
+
+
 class _Shown(NamedTuple):
     text: str
     is_whole: bool
 
 
-def deliver(services: Services, told: Notices, agent: str, room: int) -> list[str]:
+def deliver(services: Services, told: Notices, agent: str, room: int, is_as_left: IsAsLeft) -> list[str]:
     """The lines for ``agent`` that fit into ``room`` tokens, each message once.
 
     A message that was shown whole counts as read. So does a notice that is left out, because it is out of date or
@@ -44,7 +49,7 @@ def deliver(services: Services, told: Notices, agent: str, room: int) -> list[st
     new = [one for one in waiting if one.seq > services.mentioned.get(agent, 0)]
     if not new:
         return []
-    useful = [one for one in new if not _is_needless(services, told, one)]
+    useful = [one for one in new if not _is_needless(services, told, one, is_as_left)]
     shown = [*map(_in_words, useful[:_MAX_MESSAGES])]
     while shown and tokens.count(*(message.text for message in shown)) > room - _LAST_LINE_TOKENS:
         shown.pop()
@@ -63,7 +68,7 @@ def deliver(services: Services, told: Notices, agent: str, room: int) -> list[st
     return lines
 
 
-def _is_needless(services: Services, told: Notices, message: Message) -> bool:
+def _is_needless(services: Services, told: Notices, message: Message, is_as_left: IsAsLeft) -> bool:
     state, now, sent = services.hub.state, services.hub.now(), message.sent
     if not message.notice or sent.origin or not sent.to:
         return False
@@ -72,7 +77,13 @@ def _is_needless(services: Services, told: Notices, message: Message) -> bool:
         tasks = [holder.task_id for holder in edit.holders if holder.owner == sent.to]
         is_held_by_edits = bool(tasks) and all(task.startswith(AUTOMATIC) for task in tasks)
         is_known = is_held_by_edits and told.has_reported_change(sent.to, paths, at)
-        return is_known or told.has_reported_loss(sent.to, paths, at)
+        is_over = (
+            bool(tasks) and len(paths) == edit.paths_total and all(is_as_left(edit.worktree, path) for path in paths)
+        )
+        return is_known or is_over or told.has_reported_loss(sent.to, paths, at)
+    if notices.is_about_a_move(sent):
+        claims = [claim for claim in state.owned(sent.to, now) if notices.is_about(sent, claim)]
+        return all(is_as_left(claim.worktree, path) for claim in claims for path in claim.scope())
     return notices.is_outdated(state, sent, now)
 
 

@@ -1,12 +1,17 @@
-"""What the guard has to tell each agent in the answer to its next hook. Kept in memory only."""
+"""What the guard has to tell each agent in the answer to its next hook. Kept in memory only.
+
+A notice is a fact about now. One that can stop being true is a function, which is called when the agent reads it.
+"""
 
 from __future__ import annotations
 
+import logging
 import threading
 import time
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 
 from synapse_git.base.bounded import trim
+from synapse_git.base.errors import SynapseError
 from synapse_hub.guard.sessions import tokens
 
 _MAX_AGENTS = 1000
@@ -16,18 +21,21 @@ _MAX_NOTICE_TOKENS = tokens.MAX_PER_ANSWER // 2
 # Our own report and the hub's notice of the same change are at most this far apart.
 _SAME_CHANGE_S = 60.0
 
+Notice = Callable[[], str]
+"""Returns the text as it holds now, or '' if there is nothing to say any more."""
+
+log = logging.getLogger("synapse_hub")
+
 
 class Notices:
     """By agent, oldest first. Safe for several threads."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
-        self._waiting: dict[str, dict[str, str]] = {}
+        self._waiting: dict[str, dict[object, Notice]] = {}
         self._said: dict[str, dict[str, None]] = {}
-        # By agent: when it was told of a loss in each path, in Unix seconds.
+        # By agent: when a loss in each path was reported, in Unix seconds.
         self._losses: dict[str, dict[str, float]] = {}
-        # The paths whose loss a waiting notice reports, by its agent and its key.
-        self._waiting_losses: dict[tuple[str, str], frozenset[str]] = {}
         # By agent: when the last change of each path was made that needs no further notice.
         self._changes: dict[str, dict[str, float]] = {}
 
@@ -41,42 +49,42 @@ class Notices:
             trim(self._said, _MAX_AGENTS)
             return is_first
 
-    def add(self, agent: str, text: str, about: str = "", *, lost: Collection[str] = (), is_back: bool = False) -> None:
-        """It replaces what waits ``about`` the same thing.
+    def add(self, agent: str, text: str) -> None:
+        """For a text that stays true, or that the agent reads in the answer to this very hook."""
+        self.add_checked(agent, lambda: text, about=text)
 
-        ``lost``: the paths whose loss it reports; ``is_back``: it also says that they were put back.
-        """
+    def add_checked(self, agent: str, notice: Notice, *, about: str = "") -> None:
+        """If a notice ``about`` the same thing waits already, that one stays: it will say how things are by then."""
         with self._lock:
             waiting = self._waiting.setdefault(agent, {})
-            waiting[about or text] = tokens.cut(text, _MAX_NOTICE_TOKENS)
+            waiting.setdefault(about or notice, notice)
             trim(waiting, _MAX_NOTICES)
             trim(self._waiting, _MAX_AGENTS)
-            if lost:
-                losses = self._losses.setdefault(agent, {})
-                losses.update(dict.fromkeys(lost, time.time()))
-                trim(losses, _MAX_REMEMBERED)
-                trim(self._losses, _MAX_AGENTS)
-            if lost and not is_back:
-                self._waiting_losses[agent, about or text] = frozenset(lost)
-                trim(self._waiting_losses, _MAX_AGENTS)
 
-    def withdraw_losses(self, restored: Collection[str]) -> None:
-        """These paths are back. An agent that has not read of their loss yet would recover them a second time."""
+    def withdraw(self, agent: str, about: str) -> None:
         with self._lock:
-            for (agent, key), paths in [*self._waiting_losses.items()]:
-                if paths.issubset(restored):
-                    del self._waiting_losses[agent, key]
-                    self._waiting.get(agent, {}).pop(key, None)
+            self._waiting.get(agent, {}).pop(about, None)
 
     def take(self, agent: str, room: int) -> list[str]:
-        """The oldest notices that fit into ``room`` tokens. The others go on waiting."""
+        """The oldest notices that still hold and fit into ``room`` tokens. The later ones go on waiting."""
         with self._lock:
-            waiting, taken = self._waiting.get(agent, {}), list[str]()
-            for about, text in list(waiting.items()):
-                if tokens.count(*taken, text) > room:
-                    break
-                taken.append(waiting.pop(about))
-            return [text for text in taken if text]
+            waiting = self._waiting.pop(agent, {})
+        taken: list[str] = []
+        for about, notice in list(waiting.items()):
+            try:
+                text = tokens.cut(notice(), _MAX_NOTICE_TOKENS)
+            except (SynapseError, OSError) as error:
+                log.warning("a notice for %s cannot be checked, and waits: %s", agent, error)
+                continue
+            if tokens.count(*taken, text) > room:
+                break
+            del waiting[about]
+            if text and text not in taken:
+                taken.append(text)
+        if waiting:
+            with self._lock:
+                self._waiting[agent] = self._waiting.get(agent, {}) | waiting
+        return taken
 
     def mark_change_reported(self, agent: str, path: str, at: float) -> None:
         """``agent`` knows enough of the changes of ``path`` up to the Unix time ``at``."""
@@ -91,6 +99,13 @@ class Notices:
         with self._lock:
             changes = self._changes.get(agent, {})
             return all(at < changes.get(path, 0.0) + _SAME_CHANGE_S for path in paths)
+
+    def mark_loss_reported(self, agent: str, paths: Collection[str]) -> None:
+        with self._lock:
+            losses = self._losses.setdefault(agent, {})
+            losses.update(dict.fromkeys(paths, time.time()))
+            trim(losses, _MAX_REMEMBERED)
+            trim(self._losses, _MAX_AGENTS)
 
     def has_reported_loss(self, agent: str, paths: Collection[str], at: float) -> bool:
         """Did ``agent`` get a loss report for each of these files, which changed at the Unix time ``at``?"""

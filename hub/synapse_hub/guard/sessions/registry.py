@@ -30,6 +30,8 @@ class Sessions:
         self.turn = threading.RLock()
         self._known = {one.name: one for one in agent_names.sessions(self.env)}
         self._latest: dict[int, str] = {}
+        # By agent: the checkout in which its last hook ran.
+        self._whereabouts: dict[str, str] = {}
         self._ended: dict[str, None] = {}
         self.notices = Notices()
         self.commands = CommandTimes()
@@ -63,9 +65,12 @@ class Sessions:
                 # The last hook of a session that is already forgotten must not bring it back to life.
                 process = OVER if is_new and not begins else 0, ""
         places = known.places if not root or root in known.places else (*known.places, root)
+        self._whereabouts[agent] = root
         now = known._replace(pid=process[0], start=process[1], places=places)
         if begins:
             self._ended.pop(agent, None)
+            if known.pid == OVER:  # it is resumed, and was not there meanwhile
+                now = now._replace(began=time.time())
         # Several sessions may share a process. Its shell belongs to the one that acted last.
         if now != known or self._latest.get(now.pid) != agent:
             self._latest[now.pid] = agent
@@ -83,6 +88,22 @@ class Sessions:
         if not agent_names.is_session(name):
             return name not in self._ended
         return name in self._known and self._known[name].pid != OVER
+
+    def is_left_over(self, writers: Sequence[str], agent: str) -> bool:
+        """Are ``writers`` sessions that had all ended when the session of ``agent`` began?
+
+        For one that ran beside them, their work is the person's. A chosen name keeps its work, since it comes back.
+        """
+        session = self._known.get(top(agent))
+        return (
+            bool(writers) and session is not None and all(self._ended_by(top(name), session.began) for name in writers)
+        )
+
+    def _ended_by(self, name: str, at: float) -> bool:
+        if not agent_names.is_session(name):
+            return False
+        known = self._known.get(name)
+        return known is None or (known.pid == OVER and known.written <= at)
 
     def id_of(self, agent: str) -> str:
         """The id of the session of ``agent``, the same across ``/clear`` and forks; '' if there is none."""
@@ -134,14 +155,20 @@ class Sessions:
         """The agents that were started in the checkout at ``root``."""
         return [one.name for one in self.known() if root in one.places and one.pid != OVER]
 
+    def present_in(self, root: str) -> list[str]:
+        """Those of `in_checkout` that have not moved on to another checkout."""
+        return [name for name in self.in_checkout(root) if self._whereabouts.get(name, root) == root]
+
     def mark_ended(self, agent: str) -> AgentSession:
         """``agent`` and its subagents are over. Returns the session as it was."""
         session = self._known.pop(agent, AgentSession(agent))
+        self._whereabouts.pop(agent, None)
         if session.id:
-            self.put(session._replace(pid=OVER, start=""))
+            self.put(session._replace(pid=OVER, start="", written=time.time()))
         if agent == top(agent):
             for name in self.subagents_of(agent):
                 self._known.pop(name, None)
+                self._whereabouts.pop(name, None)
             self._ended[agent] = None
             trim(self._ended, _MAX_ENDED)
         return session

@@ -1,27 +1,24 @@
-"""Work outlives a session: who has it after ``/clear``, a fork, the end of a subagent, or the next morning."""
+"""Work outlives a session: who has it after ``/clear``, a fork, ``--resume``, or the end of a subagent."""
 
 from __future__ import annotations
 
 import logging
-import os
-import time
 from collections.abc import Collection
 
 from msgspec.structs import replace
 
 from synapse_git.agents import agent_names, agent_tasks, pending_calls
-from synapse_git.agents.agent_names import OVER, AgentSession
+from synapse_git.agents.agent_names import AgentSession
 from synapse_git.base import processes
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history.lines.writers import Writer
 from synapse_git.history.recording import handover
 from synapse_git.history.recording.relabel import Relabel
-from synapse_git.history.storage.store import FileSet, Store
+from synapse_git.history.storage.store import Store
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.dialects.agent_event import AgentEvent
-from synapse_hub.guard.sessions.registry import Sessions, top
+from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.sessions.session_ends import SessionEnds
-from synapse_hub.guard.work.git_operation import rebase_key
 from synapse_hub.watch.histories import Histories
 from synapse_hub.watch.watched_checkout import WatchedCheckout
 
@@ -81,7 +78,7 @@ class Succession:
     def leave_other_chats(self, event: AgentEvent, pid: int) -> None:
         """The person has switched to another chat in the same terminal, so the idle ones there count as ended.
 
-        Otherwise the new chat would be locked out of the files. One that goes on later gets its work back.
+        Otherwise the new chat would be locked out of the files. One that goes on later still has its work.
         """
         if event.harness not in _SILENT_AT_NEW_CHAT:
             return
@@ -104,88 +101,16 @@ class Succession:
         found = next(iter(named or [one for one in own if home.root in one.places]), None)
         return found if found and agent_names.is_over(found) else None
 
-    # ---- heirs ----
-
-    def take_name(self, event: AgentEvent, home: Checkout) -> None:
-        """A new session gets the name of the one it inherits from.
-
-        It does so only if all of that name's work is in this checkout, since it inherits nothing else.
-        """
-        store, here = self._histories.of(home).store, self._checkouts(home)
-        ids = {one.recorder.id for one in here}
-        roots = {one.root for one in store.worktrees()}
-        if self._has_rival(store, here, ""):
-            return
-        left = self._left_behind(store, here)
-        others = [other.id for other in store.worktrees() if other.id not in ids]
-        busy = {top(name) for other in others for name in handover.owners(store, other, FileSet.NOT_IGNORED)}
-        busy |= {top(name) for other in others for name in _stash_owners(store, other)}
-        for one in agent_names.sessions(self._sessions.env):
-            if one.name not in left or not one.name.startswith(f"{event.harness}-"):
-                continue
-            if one.name not in busy and roots.issuperset(map(os.path.realpath, one.places)):
-                # Relabel first: if the hub dies in between, the lines must not look like the heir's own.
-                self._inherit(store, here, one.name, left, "")
-                self._sessions.put(AgentSession(one.name, event.session, OVER, made=one.made, began=time.time()))
-                agent_tasks.forget(self._sessions.env, one.name)
-                self._sessions.notices.forget(one.name)
-                pending_calls.end_session(self._sessions.env, one.name)
-                return
-
     def begin(self, agent: str, event: AgentEvent, home: Checkout) -> None:
-        """A session starts or is resumed: it gets back what it wrote, and inherits what ended sessions have left."""
-        store, here = self._histories.of(home).store, self._checkouts(home)
+        """A session starts or is resumed. It gets back the lines of its commits that another one has reset."""
+        history = self._histories.of(home)
 
         def back(owner: Writer) -> Writer:
             is_own = bool(owner.inherited) and owner.inherited == event.session
             return replace(owner, agents=(agent,), inherited="") if is_own else owner
 
-        _relabel(store, here, back)
-        self.finish_subagents(agent, _subagents_with_work(store, agent), home)
-        if self._has_rival(store, here, agent):
-            return
-        self._inherit(store, here, agent, self._left_behind(store, here) - {agent}, event.session)
-        self._inherit_stashes(store, here, agent)
-
-    def _checkouts(self, home: Checkout) -> list[WatchedCheckout]:
-        history = self._histories.of(home)
-        return list(history.with_submodules(history.checkout(home.outer)))
-
-    def _has_rival(self, store: Store, here: Collection[WatchedCheckout], agent: str) -> bool:
-        """Has another session, which still runs, unfinished work here?"""
-        owners = {top(name) for one in here for name in handover.owners(store, one.recorder.id, FileSet.NOT_IGNORED)}
-        return any(agent_names.is_session(name) and self._sessions.is_live(name) for name in owners - {agent})
-
-    def _left_behind(self, store: Store, here: Collection[WatchedCheckout]) -> set[str]:
-        """The ended sessions that have lines here or in the stash. A chosen name keeps its work: it comes back."""
-        owners = {top(name) for one in here for name in handover.owners(store, one.recorder.id)}
-        owners |= {top(name) for one in here for name in _stash_owners(store, one.recorder.id)}
-        return {name for name in owners if agent_names.is_session(name) and not self._sessions.is_live(name)}
-
-    def _inherit(
-        self, store: Store, here: Collection[WatchedCheckout], heir: str, ended: set[str], own_id: str
-    ) -> None:
-        ids = {name: known.id if (known := self._sessions.get(name)) else name for name in ended}
-        if ids:
-            change = _to_heir(heir, {name: "" if found == own_id else found for name, found in ids.items()})
-            _relabel(store, here, change)
-
-    def _inherit_stashes(self, store: Store, here: Collection[WatchedCheckout], heir: str) -> None:
-        """Also what ended sessions have put aside here, and a rebase that one of them has left unfinished."""
-        session = self._sessions.id_of(heir)
-        for one in here:
-            entries = store.stashed_removals(one.recorder.id)
-            things = {("stash", stored.entry.stash) for stored in entries}
-            for kind, key in {*things, ("rebase", rebase_key(one.recorder.tree.git_dir))}:
-                agent, made_in = handover.author(store, kind, key)
-                owner = self._sessions.owner_of(agent, made_in)
-                if not agent_names.is_session(agent) or (owner and self._sessions.is_live(owner) and owner != heir):
-                    continue
-                handover.set_author(store, kind, key, heir, session)
-                change = _to_heir(heir, {top(agent): "" if owner == heir else made_in})
-                with one.lock:
-                    current = store.stashed_removals(one.recorder.id)
-                    handover.stashed_lines(store, [stored for stored in current if stored.entry.stash == key], change)
+        _relabel(history.store, list(history.with_submodules(history.checkout(home.outer))), back)
+        self.finish_subagents(agent, _subagents_with_work(history.store, agent), home)
 
     # ---- subagents ----
 
@@ -197,7 +122,8 @@ class Succession:
         def change(owner: Writer) -> Writer:
             if not any(name in finished for name in owner.agents):
                 return owner
-            return replace(owner, agents=tuple(sorted({session if one in finished else one for one in owner.agents})))
+            agents = tuple(sorted({session if name in finished else name for name in owner.agents}))
+            return replace(owner, agents=agents, subagent=owner.agents[0] if len(owner.agents) == 1 else "")
 
         histories = {*self._histories.running(), *([self._histories.of(home)] if home else [])} if finished else ()
         for history in histories:
@@ -213,24 +139,8 @@ def _subagents_with_work(store: Store, session: str) -> set[str]:
     return {name for name in owners if agent_names.acts_for(session, name)}
 
 
-def _stash_owners(store: Store, worktree: int) -> set[str]:
-    hunks = (hunk for one in store.stashed_removals(worktree) for hunk in one.entry.stashed)
-    return {name for hunk in hunks for owner in hunk.owners for name in owner.agents}
-
-
 def _relabel(store: Store, checkouts: Collection[WatchedCheckout], change: Relabel) -> None:
     for one in checkouts:
         with one.lock:
             handover.files(store, one.recorder.id, change)
             handover.stashed_lines(store, store.stashed_removals(one.recorder.id), change)
-
-
-def _to_heir(heir: str, ended: dict[str, str]) -> Relabel:
-    """``ended``: the id of each session by its name; '' if the heir is that very session."""
-
-    def change(owner: Writer) -> Writer:
-        if not owner.agents or not all(top(name) in ended for name in owner.agents):
-            return owner
-        return replace(owner, agents=(heir,), seen=0.0, inherited=owner.inherited or ended[top(owner.agents[0])])
-
-    return change

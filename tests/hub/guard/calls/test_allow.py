@@ -15,6 +15,7 @@ import pytest
 from synapse_git.agents import pending_calls
 from synapse_git.agents.pending_calls import PendingCall
 from synapse_git.base.constants import ALLOW_SECONDS
+from synapse_git.client.hook_protocol import ATTENDED
 from tests.box import PROGRAMS
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import InstalledHooks
@@ -231,3 +232,13 @@ def test_a_no_in_the_prompt_ends_the_wait(box, repo, claude, monkeypatch):
     assert pending_calls.awaited(box.env)
     session.event("Stop")
     assert not pending_calls.awaited(box.env)
+
+
+@pytest.mark.parametrize("attended", ["1", "0"])
+def test_a_question_has_one_reader(box, repo, attended):
+    agent = SimulatedAgent.started(box, repo, env={ATTENDED: attended})
+    box.write("src/b.py", "by hand\n")
+    agent.write("src/a.py")
+    asked = agent.dry_run("git add -A && git commit -m all").reason
+    assert ("src/b.py (your edit)" in asked, "None of this call ran" in asked) == (attended == "1", True)
+    assert ("only your own" in asked, "name it" in asked) == (attended == "0",) * 2

@@ -12,7 +12,7 @@ from synapse_git.client import hub_client
 from tests.box import Box
 from tests.faults.scale import variants
 from tests.hooking import PAST, claim
-from tests.hub.guard.commanding import FREE, box, repo
+from tests.hub.guard.commanding import FREE, box, reads_advice, repo, unknown_reader  # noqa: F401
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.waiting import until_files_are_newer
 
@@ -89,6 +89,7 @@ def test_what_only_the_shell_can_name_is_copied_first(box: Box, repo: Path, comm
     assert file.read_text() == "by hand\n"
 
 
+@reads_advice
 def test_a_refusal_prints_a_command_for_the_own_files(box: Box, repo: Path) -> None:
     """Which does what it says, and nothing else."""
     agent = SimulatedAgent(box, repo)
@@ -247,6 +248,7 @@ def test_what_programs_leave_behind_is_nobodys_work(box: Box, repo: Path) -> Non
     assert SimulatedAgent(box, repo).run("mv src lib && rm lib/debug.log").ok
 
 
+@reads_advice
 def test_the_command_for_the_own_files_takes_no_more_than_the_refused_one(box: Box, repo: Path) -> None:
     agent = SimulatedAgent(box, repo)
     box.write("docs/guide.md", cwd=repo)
@@ -337,6 +339,7 @@ def test_each_agent_takes_back_its_own_stash(box: Box, repo: Path) -> None:
         ("git add src/new.py", "git reset --hard"),
     ],
 )
+@reads_advice
 def test_the_command_for_the_own_files_works_with_new_ones(box: Box, repo: Path, before: str, command: str) -> None:
     agent = SimulatedAgent(box, repo)
     box.write("docs/guide.md", "by hand\n", cwd=repo)
@@ -392,6 +395,7 @@ def test_only_what_the_agent_put_aside_comes_back(box: Box, repo: Path) -> None:
     assert "ana" in agent.dry_run("git stash pop").reason and "ana" in agent.dry_run("git stash drop").reason
 
 
+@reads_advice
 def test_what_a_person_put_aside_stays_there(box: Box, repo: Path) -> None:
     """Also where nobody has claimed it. What the agent has put aside itself it may take back, or drop."""
     agent = SimulatedAgent(box, repo)
@@ -597,6 +601,7 @@ def test_a_session_that_goes_on_may_work_where_it_did(box: Box, repo: Path) -> N
     assert other.run(f"cd {linked}").ok and other.write(f"{linked}/docs/guide.md").ok
 
 
+@reads_advice
 def test_ignored_files_of_a_person_stay(box: Box, repo: Path) -> None:
     """Git could not bring them back. Whole directories that it ignores are made by programs."""
     agent = SimulatedAgent(box, repo)
@@ -607,6 +612,7 @@ def test_ignored_files_of_a_person_stay(box: Box, repo: Path) -> None:
     assert agent.dry_run("rm -rf build").reason == agent.dry_run("rm build/app.js").reason == FREE
 
 
+@reads_advice
 def test_an_agents_own_files_are_kept_when_it_puts_nothing_aside(box: Box, repo: Path) -> None:
     """A refused `git pull --autostash` does not lead it to throw them away."""
     agent = SimulatedAgent(box, repo)
@@ -776,6 +782,7 @@ def test_an_agent_hears_of_a_commit_past_the_hooks(box: Box, repo: Path) -> None
 
 @pytest.mark.parametrize("new", [1, 60])
 @pytest.mark.parametrize(("advice", "left"), [("Commit only your own", " M docs/guide.md\n"), ("If you were", "")])
+@reads_advice
 def test_the_commands_in_a_refusal_work(box: Box, repo: Path, new: int, advice: str, left: str) -> None:
     """In a subdirectory, with a renamed file, and with new ones that the refused `git add` has not staged."""
     agent = SimulatedAgent(box, repo / "src")
@@ -806,6 +813,7 @@ def test_an_index_that_was_left_behind_is_nobodys_work(box: Box, repo: Path) -> 
         ("rebase", "GIT_EDITOR=true git rebase --continue"),
     ],
 )
+@reads_advice
 def test_a_file_staged_by_mistake_outlives_a_conflict(box: Box, repo: Path, begin: str, end: str) -> None:
     """It is neither thrown away nor committed, and the agent is told how to go on without it."""
     agent = SimulatedAgent(box, repo)
@@ -884,6 +892,7 @@ def test_a_persons_edit_of_what_a_merge_brings_stays_out_of_its_commit(box: Box,
 
 
 @pytest.mark.parametrize("name", ["src/b.py", "src/renamed.py"])
+@reads_advice
 def test_nobody_is_told_to_unstage_what_a_merge_brings(box: Box, repo: Path, name: str) -> None:
     """The commit would lack it, and Git would count it as merged."""
     agent = _edit_what_is_brought(box, repo, "merge", name)
@@ -902,6 +911,7 @@ def test_an_agent_formats_what_a_persons_merge_brings(box: Box, repo: Path) -> N
     assert agent.run(". .git/format").ok and agent.run("git add -A && git commit -qm merged").ok
 
 
+@reads_advice
 def test_a_persons_edit_of_what_a_merge_brings_outlives_its_abort(box: Box, repo: Path) -> None:
     agent = _edit_what_is_brought(box, repo, "merge")
     assert agent.run("git add -A").ok

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.hub.guard.commanding import FREE, box, repo, sh, verdicts, way
+from tests.hub.guard.commanding import FREE, box, reads_advice, repo, sh, unknown_reader, verdicts, way  # noqa: F401
 from tests.simulated_agent.agent import SimulatedAgent
 
 __all__ = ["box", "repo"]
@@ -56,6 +56,7 @@ def test_the_strict_hook_refuses_a_deletion_that_the_words_do_not_tell(box, repo
     assert one.run("git branch -D other").ok
 
 
+@reads_advice
 def test_a_rebase_is_not_aborted_over_inherited_work_that_it_has_committed(box, repo):
     earlier = SimulatedAgent(box, repo)
     assert earlier.write("new.py").ok and earlier.end_session().text == FREE
@@ -68,6 +69,7 @@ def test_a_rebase_is_not_aborted_over_inherited_work_that_it_has_committed(box, 
     assert agent.run(way(agent.dry_run("git rebase --abort").reason, "Keep them") + " && git rebase --abort").ok
 
 
+@reads_advice
 def test_commits_on_a_detached_head_go_with_no_worktree_and_no_switch(box, repo):
     agent = SimulatedAgent(box, repo)
     sh(box, repo, f"git worktree add -q --detach {repo}-w")

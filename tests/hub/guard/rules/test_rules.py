@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+
 import pytest
 
 from synapse_git.history.lines.writers import Writer
@@ -174,11 +176,18 @@ def test_the_strictest_verdict_holds_and_tells_everything():
         (Writer(("me/sub",), "probably"), OWN),
         (Writer(("me",), "background"), BACKGROUND),
         (Writer(("me",), inherited="earlier"), INHERITED),
-        (Writer(("ana", "me"), "probably"), EITHER),
+        (Writer(("ana", "me"), "probably"), f.Owner("either", guess="me or ana")),
+        (Writer(("ana",), "probably"), f.Owner("agent", "ana", guess="ana")),
+        (Writer(("me",), inherited="adopted", adopted_from=("ana",)), ANA),
+        (Writer(("yesterday",)), f.Owner("inherited", "yesterday")),
         (Writer(("ana",), inherited="earlier"), ANA),
         (Writer(("ended",)), PERSON),
         (Writer(("ana",), "git"), GIT),
     ],
 )
 def test_whose_a_line_is(writer, expected):
-    assert f.owner_of(writer, "me", lambda name: name != "ended") == expected
+    sessions = SimpleNamespace(
+        is_live=lambda name: name not in ("ended", "yesterday"),
+        is_left_over=lambda writers, _: writers == ("yesterday",),
+    )
+    assert f.owner_of(writer, "me", sessions) == expected

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.hooking import PAST
-from tests.hub.guard.commanding import FREE, box, repo, sh, verdicts, way
+from tests.hub.guard.commanding import FREE, box, reads_advice, repo, sh, unknown_reader, verdicts, way  # noqa: F401
 from tests.simulated_agent.agent import SimulatedAgent
 
 __all__ = ["box", "repo"]
@@ -124,6 +124,7 @@ def test_a_pull_asks_only_if_it_brings_a_file_that_the_person_edits(box, repo):
     assert verdicts(agent, "git pull --ff-only") == ["ask"]
 
 
+@reads_advice
 def test_the_persons_partial_staging_stays(box, repo):
     sh(box, repo, "echo chosen >>src/a.py; git add src/a.py; echo later >>src/a.py")
     agent = SimulatedAgent(box, repo)
@@ -151,6 +152,7 @@ def test_an_index_that_an_agent_has_swept_together_is_not_the_persons(box, repo)
     assert sh(box, repo, "git status --porcelain") == ""
 
 
+@reads_advice
 def test_a_touch_up_goes_along_and_earlier_lines_need_a_yes(box, repo):
     agent = SimulatedAgent(box, repo)
     assert agent.run("echo agent >>src/a.py").ok

@@ -74,60 +74,16 @@ def test_a_fork_in_a_new_process_keeps_the_work_as_its_own(box, repo, claude):
     assert box.done("git", "status", "--porcelain") == ""
 
 
-def test_the_next_morning_inherits_after_a_restart_but_discards_nothing_wholesale(box, repo, claude):
-    evening = claude("evening")
-    for path in ("src/a.py", "src/scratch.py", "src/new.py"):
-        evening.append(path)
-    evening.run("git stash push -q --include-untracked -- src/new.py")
-    box.stop_hub()
-    evening.exit(suddenly=True)
-    morning = claude("morning")
-    assert name_of(morning) == "claude-1"
-    assert "src/a.py" in morning.run("git reset -q --hard", check=False).question
-    assert "src/scratch.py" in morning.run("git clean -fdq", check=False).question
-    assert "took away" not in morning.run("rm src/scratch.py").text
-    morning.run("git stash -q && git stash pop -q")
-    morning.run("git stash pop -q")
-    morning.run(COMMIT_ALL)
-    assert box.done("git", "show", "--format=", "--name-only").split() == ["src/a.py", "src/new.py"]
-
-
-def test_a_name_whose_work_is_in_the_stash_goes_only_to_its_heir(box, repo, claude):
-    box.done("git", "worktree", "add", "-q", "../elsewhere")
+def test_a_name_is_not_given_again_while_its_work_is_in_the_stash(box, repo, claude):
     evening = claude("evening")
     evening.append("src/a.py")
     evening.run("git stash -q")
     evening.exit()
-    stranger = claude("stranger", cwd=repo.parent / "elsewhere")
-    assert name_of(stranger) == "claude-2"
-    heir = claude("heir")
-    assert name_of(heir) == "claude-1"
-    heir.run("git stash pop -q")
-    assert "src/a.py" in heir.run("git reset -q --hard", check=False).question
-    heir.run(COMMIT_ALL)
-
-
-def test_nothing_is_inherited_by_a_running_session_nor_beside_one_with_work(box, repo, claude):
-    ended, running = claude("ended"), claude("running")
-    ended.append("src/a.py")
-    ended.exit()
-    running.start_session(source="compact")
-    running.append("src/b.py")
-    assert "src/a.py" in running.run("git restore src/a.py", check=False).question
-    late = claude("late")
-    assert name_of(late) == "claude-3"
-    assert "src/a.py" in late.run("git restore src/a.py", check=False).question
-
-
-def test_a_resumed_session_gets_its_work_back_from_its_heir(box, repo, claude):
-    first = claude("one")
-    first.append("src/a.py")
-    first.exit()
-    heir, resumed = claude("heir"), claude("one", "resume")
-    refused = heir.run("git restore src/a.py", check=False)
-    assert refused.refusal
-    assert not refused.question
-    resumed.run("git reset -q --hard")
+    morning = claude("morning")
+    assert name_of(morning) == "claude-2"
+    morning.run("git stash pop -q")
+    assert "src/a.py" in morning.run("git reset -q --hard", check=False).question
+    morning.run(COMMIT_ALL)
 
 
 def test_subagents_are_apart_while_they_run_and_their_work_is_the_sessions_afterwards(box, repo, claude):

@@ -1,0 +1,77 @@
+"""`adopt`: correct the writer of uncommitted lines. No file changes."""
+
+from __future__ import annotations
+
+from synapse_git.agents import agent_names, agent_tasks
+from synapse_git.base import texts
+from synapse_git.changes.adoption import Outcome, Request
+from synapse_git.changes.work import by, matches
+from synapse_git.history.lines.writers import PERSON, YOU, Writer
+from synapse_git.history.recording import relabel
+from synapse_git.history.storage import activity
+from synapse_git.history.storage.store import FileSet
+from synapse_hub.core.refusals import Rejected
+from synapse_hub.guard.sessions.registry import Sessions
+from synapse_hub.watch.watched_checkout import WatchedCheckout
+
+# In `Writer.inherited`. It is no session's id, so a resumed session does not take the lines back.
+_ADOPTED = "adopted"
+
+
+def adopt(sessions: Sessions, watched: WatchedCheckout, request: Request) -> Outcome:
+    """Raises: Rejected, if the actor may take none of the lines; CheckoutError."""
+    chosen, recorder = by(request.writer), watched.recorder
+    with watched.lock:
+        watched.sync(thorough=True)
+        # Ignored files are seldom meant, so they have to be named.
+        states = recorder.store.files(recorder.id, FileSet.ALL if request.pathspecs else FileSet.NOT_IGNORED)
+        owners = {
+            path: [owner for owner in state.ownership.owners if chosen(owner)]
+            for path, state in sorted(states.items())
+            if matches(path, request.pathspecs)
+        }
+        successors = {owner: _successor(sessions, owner, request) for some in owners.values() for owner in some}
+        adopted = [path for path, some in owners.items() if any(successors[owner] for owner in some)]
+        left = [path for path, some in owners.items() if not all(successors[owner] for owner in some)]
+        if left and not adopted:
+            raise _refusal(request)
+        relabel.files(recorder.store, recorder.id, adopted, lambda owner: successors.get(owner) or owner)
+        watched.version += 1
+    watched.wake()
+    if adopted:
+        action = activity.Action.ADOPTION
+        activity.record(recorder.store, action, request.actor, adopted, writer=request.writer, to=request.receiver)
+    return Outcome(adopted, left)
+
+
+def _successor(sessions: Sessions, owner: Writer, request: Request) -> Writer | None:
+    """The writer that takes the place of ``owner``; None if the actor may not take those lines.
+
+    What an agent adopts stays marked, so that discarding it gets the verdict that it got before.
+    """
+    if not request.actor:
+        return PERSON if request.receiver == YOU else Writer((request.receiver,))
+    if owner.how == "git" or not owner.agents:
+        return None
+    if sessions.is_left_over(owner.agents, request.actor):
+        return Writer((request.actor,), inherited=_ADOPTED)
+    if owner.is_uncertain or (owner.is_guess and not any(_is_working(sessions, name) for name in owner.agents)):
+        return Writer((request.actor,), inherited=_ADOPTED, adopted_from=owner.agents)
+    return None
+
+
+def _is_working(sessions: Sessions, agent: str) -> bool:
+    """An agent whose turns no hook reports counts as working while it lives."""
+    task = agent_tasks.of(sessions.env, agent)
+    return sessions.is_live(agent) and (task is None or task.working)
+
+
+def _refusal(request: Request) -> Rejected:
+    whose = "the user's" if request.writer == YOU else f"{texts.said(request.writer)}'s"
+    detail = (
+        f"those lines are {whose}. An agent may adopt only what an earlier session has left, what is uncertain, "
+        "and what is only probably an idle agent's"
+    )
+    receiver = request.actor.partition(agent_names.SUBAGENT)[0]
+    typed = f"synapse-git adopt {texts.shell_operand(request.writer)} --to {texts.shell(receiver)}"
+    return Rejected("NOT_OWNER", detail, f"If they are yours, ask the user to run: {typed}")

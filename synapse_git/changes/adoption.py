@@ -1,0 +1,30 @@
+"""What `adopt` is asked, and what it answers."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from synapse_git.history.lines.writers import YOU
+
+
+@dataclass(frozen=True)
+class Request:
+    """``actor``: the agent that asks, '' for the person. ``to``: who gets the lines, '' for whoever asks."""
+
+    writer: str
+    actor: str = ""
+    to: str = ""
+    pathspecs: Sequence[str] = ()
+
+    @property
+    def receiver(self) -> str:
+        return self.to or self.actor or YOU
+
+
+@dataclass(frozen=True)
+class Outcome:
+    """``adopted``: the files in which lines have a new writer. ``left``: those with lines that may not be taken."""
+
+    adopted: Sequence[str]
+    left: Sequence[str]

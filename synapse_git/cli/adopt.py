@@ -1,0 +1,84 @@
+"""``adopt``: correct who wrote uncommitted lines. The hub does the work."""
+
+from __future__ import annotations
+
+import os
+
+import click
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import UsageError
+from synapse_git.changes.work import GIT, Work
+from synapse_git.cli.common import output, work_access
+from synapse_git.cli.common.command import complete_files, text
+from synapse_git.cli.common.context import Context
+from synapse_git.history.lines.writers import YOU
+from synapse_git.views.worktree_rows import is_uncertain
+
+_PATIENCE_S = 60.0
+
+
+@click.command(cls=work_access.WriterCommand)
+@click.argument("writer", type=text, shell_complete=work_access.complete_writers)
+@click.argument("paths", nargs=-1, metavar="[PATH...]", shell_complete=complete_files)
+@click.option(
+    "--to",
+    metavar="WRITER",
+    type=text,
+    shell_complete=work_access.complete_writers,
+    help="Give the lines to this agent, or to `you`. The default is whoever runs the command.",
+)
+def adopt(context: Context, writer: str, paths: tuple[str, ...], to: str | None) -> int:
+    """Make a writer's uncommitted lines yours, or another writer's. No file changes.
+
+    Use it where `diff` shows the wrong writer, or to take over what an ended session has left. `diff`, `commit` and the
+    claims follow, and `log` shows it. In its own checkout an agent may adopt what is left over, uncertain, or only
+    probably an idle agent's. It may then commit those lines, but not discard them more freely than before.
+
+    \b
+      synapse-git adopt claude-1                       # all of its lines
+      synapse-git adopt 'claude-1 or claude-2' gen.py  # the uncertain ones in a file
+      synapse-git adopt you src/a.py --to claude-2     # these were not yours
+    """
+    agent = work_access.acting_agent(context)
+    typed = f"synapse-git adopt {texts.shell_operand(writer)}" + (f" --to {texts.shell(to)}" if to else "")
+    with work_access.open_work(context) as work:
+        if not agent:
+            work = work_access.where_lines_are(context, work, [writer], typed)
+        pathspecs = work_access.pathspecs(context, work, paths)
+        work_access.check_known(context, work, writer)
+        work_access.check_paths(work, pathspecs)
+        _check_receiver(context, work, writer, to if to is not None else agent or YOU)
+        body = {
+            "root": repo_paths.to_wire(repo_paths.from_bytes(os.fsencode(work.tree.root))),
+            "writer": writer,
+            "agent": agent,
+            "to": to or "",
+            "paths": repo_paths.paths_to_wire(pathspecs),
+        }
+    answer = context.command("/v2/adopt", body, patience_s=_PATIENCE_S).document
+    if context.json:
+        output.structure({"writer": writer, "to": answer["to"], "adopted": answer["adopted"], "left": answer["left"]})
+        return 0
+    adopted, left = ([repo_paths.from_wire(path) for path in answer[key]] for key in ("adopted", "left"))
+    if adopted:
+        whose = "yours" if answer["to"] == (agent or YOU) else f"{texts.said(answer['to'])}'s"
+        output.result(f"{_changes_of(context, writer)} in {output.listed(adopted)} are {whose} now")
+    else:
+        output.result(f"nothing to adopt: there are no such changes{' in those files' if paths else ''}")
+    if left:
+        output.message(f"Left: those in {output.listed(left)}, which certainly are {texts.said(writer)}'s.")
+    return 0
+
+
+def _check_receiver(context: Context, work: Work, writer: str, receiver: str) -> None:
+    """Raises: UsageError."""
+    if receiver == writer:
+        raise UsageError("those lines are that writer's already. Name another: synapse-git adopt WRITER --to OTHER")
+    if not receiver or receiver == GIT or is_uncertain(receiver) or not work_access.is_known(context, work, receiver):
+        raise UsageError(f"--to: no writer is called {texts.shell(receiver)}. To see the names: synapse-git status")
+
+
+def _changes_of(context: Context, writer: str) -> str:
+    name = work_access.called(context, writer)
+    return "your changes" if name == YOU else f"the changes of {name}"

@@ -1,0 +1,144 @@
+"""Whatever the person does between an agent's turns, each notice is true when the agent reads it.
+
+The oracle knows only Git and the files: which lines the agent has written, and where those are now.
+"""
+
+import random
+import re
+
+import pytest
+
+from tests.faults.scale import times
+from tests.hub.watch.watching import recorded
+
+FILES = ("src/a.py", "src/b.py")
+
+
+class Day:
+    def __init__(self, box, repo, agent, seed):
+        self.box, self.repo, self.agent, self.random = box, repo, agent, random.Random(seed)
+        self.written = {path: [] for path in FILES}
+        self.steps = []
+        self.remember()
+
+    def git(self, *arguments):
+        return self.box.git(*arguments).out
+
+    def remember(self):
+        """What the agent knows at the end of its turn."""
+        self.branch = self.git("branch", "--show-current").strip()
+        self.contents = {path: (self.repo / path).read_text() for path in FILES}
+
+    def persons_step(self):
+        path = self.random.choice(FILES)
+        step = self.random.choice(
+            [
+                "git stash -q",
+                "git stash -q",
+                "git stash pop -q || git reset -q --hard",
+                "git stash pop -q || git reset -q --hard",
+                f"git switch -q {self.random.choice(['main', 'side'])}",
+                f"git restore {path}",
+                f"synapse-git recover {path}",
+                f"git commit -qm mine {path}",
+                f"{{ git show HEAD:{path}; echo 'stale = {len(self.steps)}'; }} >{path}",
+            ]
+        )
+        self.steps.append(step)
+        self.box.run("sh", "-c", step)
+        recorded(self.box)
+
+    def agents_turn(self):
+        self.steps.append("turn")
+        heard = self.agent.event("UserPromptSubmit", prompt="go on").text
+        self.check(heard)
+        has_switched = self.git("branch", "--show-current").strip() != self.branch
+        assert ("has switched" in heard) == has_switched, (heard, self.steps)
+        path, line = self.random.choice(FILES), f"written_in_step_{len(self.steps)} = True"
+        self.written[path].append(line)
+        later = self.agent.append(path, line).told
+        assert not later, (later, self.steps)
+        self.agent.event("Stop")
+        self.remember()
+        return heard
+
+    def check(self, heard):
+        for notice in heard.splitlines():
+            paths = [path for path in FILES if path in notice.partition(". ")[0]]
+            assert self.holds(notice, paths), (notice, self.steps)
+
+    def holds(self, notice, paths):
+        if switch := re.search(r"is on (\S+) now, not on (\S+) any more", notice):
+            return switch.groups() == (self.git("branch", "--show-current").strip(), self.branch)
+        if "into the stash" in notice:
+            stashed = self.git("log", "-g", "-p", "-m", "--first-parent", "stash")
+            return paths and all(any(line in stashed for line in self.missing(path)) for path in paths)
+        if "rejected" in notice or "taken away" in notice:
+            return paths and all(map(self.missing, paths))
+        if "has committed" in notice:
+            return paths and all(self.is_committed(path) for path in paths)
+        if "changed" in notice:
+            return paths and all((self.repo / path).read_text() != self.contents[path] for path in paths)
+        return False
+
+    def missing(self, path):
+        return [line for line in self.written[path] if line not in (self.repo / path).read_text()]
+
+    def is_committed(self, path):
+        return any(line in self.git("show", f"HEAD:{path}") for line in self.written[path])
+
+
+@pytest.mark.parametrize("seed", range(times(3, 60)))
+def test_each_notice_holds_when_it_is_delivered(box, repo, claude, seed):
+    box.done("git", "branch", "side")
+    day = Day(box, repo, claude("one"), seed)
+    heard = []
+    for _ in range(10):
+        heard.append(day.agents_turn())
+        for _ in range(day.random.randint(1, 4)):
+            day.persons_step()
+    assert any(heard)
+
+
+@pytest.mark.parametrize("staged", [False, True])
+def test_a_rejected_change_is_no_loss_to_warn_of(box, repo, claude, staged):
+    agent = claude("one")
+    agent.append("src/a.py", "accepted = 1")
+    box.done("git", *(["add"] if staged else ["commit", "-qm", "accepted"]), "src/a.py")
+    agent.append("src/a.py", "rejected = 2")
+    agent.event("Stop")
+    box.done("git", "restore", "src/a.py")
+    heard = agent.event("UserPromptSubmit", prompt="something else").text
+    assert ("Do not redo" in heard, "recover" in heard) == (True, False)
+    assert "took away" not in box.synapse("status").text
+    box.done("synapse-git", "recover", "src/a.py")
+    assert "rejected = 2" in (repo / "src/a.py").read_text()
+
+
+def test_the_same_while_the_agent_works_is_a_loss(box, repo, claude):
+    agent = claude("one")
+    agent.append("src/a.py")
+    box.done("git", "restore", "src/a.py")
+    recorded(box)
+    assert "synapse-git recover" in agent.run("true").text
+
+
+@pytest.mark.parametrize("has_heard", [False, True])
+def test_a_reversed_undo_is_told_only_to_an_agent_that_has_heard_of_it(box, repo, claude, has_heard):
+    agent = claude("one")
+    agent.append("src/a.py")
+    box.done("synapse-git", "undo", "claude-1")
+    if has_heard:
+        assert "has undone" in agent.run("true").text
+    box.done("synapse-git", "recover", "src/a.py")
+    heard = agent.run("true").text
+    assert ("was reversed" in heard, "has undone" in heard) == (has_heard, False)
+
+
+@pytest.mark.parametrize("is_idle", [False, True])
+def test_your_commit_says_that_an_agent_was_working_only_if_it_was(box, repo, claude, is_idle):
+    agent = claude("one")
+    agent.append("src/a.py")
+    if is_idle:
+        agent.event("Stop")
+    assert ("was still working" in box.git("commit", "-qam", "mine").text) != is_idle

@@ -1,0 +1,100 @@
+"""`adopt` corrects the writer of uncommitted lines, and is no way round a question."""
+
+import pytest
+
+from tests.hub.watch.watching import recorded
+
+
+@pytest.fixture
+def pair(box, repo, claude):
+    agents = claude("one"), claude("two")
+    for agent in agents:
+        agent.event("UserPromptSubmit", prompt="work")
+    return agents
+
+
+def writers(box):
+    return {
+        one["writer"]: [file["path"] for file in one["files"]]
+        for one in box.synapse("diff", "--json").json()["writers"]
+    }
+
+
+def claims(box):
+    return {(claim["owner"], *claim["paths"]) for claim in box.synapse("status", "--json").json()["claims"]}
+
+
+def generate(box, *agents):
+    """Somebody changes src/a.py while each of the agents runs a program that may write anything."""
+    calls = [agent.begin_command("make generate") for agent in agents]
+    box.write("src/a.py", "a = 1\ngenerated = True\n")
+    for agent, call in zip(agents, calls, strict=True):
+        agent.end(call)
+
+
+def advice_to_adopt(outcome):
+    return next(line for line in outcome.refusal.splitlines() if "adopt" in line).partition(":  ")[2]
+
+
+def test_the_person_gives_lines_to_anybody_and_the_claims_follow(box, repo, pair):
+    one, two = pair
+    one.append("src/a.py")
+    one.append("src/b.py")
+    before = box.done("git", "diff")
+    assert "are claude-2's now" in box.done("synapse-git", "adopt", "claude-1", "src/a.py", "--to", "claude-2")
+    assert writers(box) == {"claude-1": ["src/b.py"], "claude-2": ["src/a.py"]}
+    assert claims(box) == {("claude-1", "src/b.py"), ("claude-2", "src/a.py")}
+    assert "src/a.py yours" in two.run("true").text
+    assert box.synapse("adopt", "claude-1", "--json").json()["adopted"] == ["src/b.py"]
+    assert (writers(box)["you"], box.done("git", "diff")) == (["src/b.py"], before)
+    log = box.synapse("log").out
+    assert "gave claude-1's changes in src/a.py to claude-2" in log
+    assert "adopted claude-1's changes in src/b.py" in log
+    two.run("git restore src/a.py")
+
+
+def test_an_agent_adopts_uncertain_lines_to_commit_them_but_not_to_discard_them(box, pair):
+    one, two = pair
+    generate(box, one, two)
+    two.run("synapse-git adopt 'claude-1 or claude-2'")
+    assert writers(box) == {"claude-2": ["src/a.py"]}
+    for discard in ("git reset -q --hard", "git restore src/a.py"):
+        assert two.run(discard, check=False).question
+    two.run("git commit -qam generated")
+
+
+def test_an_agent_adopts_a_guess_only_from_an_idle_agent(box, repo, pair):
+    one, two = pair
+    generate(box, one)
+    adopt = advice_to_adopt(two.run("git restore src/a.py", check=False))
+    assert "NOT_OWNER" in two.run(adopt, check=False).text
+    one.event("Stop")
+    two.run(adopt)
+    assert two.run("git restore src/a.py", check=False).decision == "deny"
+    two.run("synapse-git undo claude-2 -- src/a.py", check=False)
+    assert "generated" in (repo / "src/a.py").read_text()
+    two.run("synapse-git commit -m generated")
+
+
+def test_an_agent_adopts_nothing_that_is_certain_and_gives_nothing_away(box, repo, pair):
+    one, two = pair
+    one.append("src/a.py")
+    two.append("src/two.py")
+    one.event("Stop")
+    box.write("src/b.py", "by hand\n")
+    recorded(box)
+    before = writers(box)
+    for words in ("claude-1", "you", "claude-2 --to claude-1", "claude-1 --to you"):
+        refused = two.run(f"synapse-git adopt {words}", check=False)
+        assert (refused.status, "NOT_OWNER" in refused.text) == (1, True), words
+    assert writers(box) == before
+
+
+@pytest.mark.parametrize(
+    "words",
+    [["nobody"], ["you"], ["you", "--to", "claude-9"], ["you", "--to", ""], ["you", "typo", "--to", "claude-1"]],
+)
+def test_a_mistyped_name_or_path_changes_nothing(box, pair, words):
+    box.write("src/b.py", "by hand\n")
+    assert box.synapse("adopt", *words).code == 2
+    assert writers(box) == {"you": ["src/b.py"]}

@@ -1,0 +1,110 @@
+"""What an ended session has left keeps its name and its task, and a later session can still go on with it."""
+
+import pytest
+
+COMMIT_ALL = "git add -A && git commit -qm all"
+
+
+@pytest.fixture
+def morning(box, repo, claude):
+    """The evening's session has ended without a word, while no hub ran."""
+    evening = claude("evening")
+    evening.event("UserPromptSubmit", prompt="try an experiment")
+    for path in ("src/a.py", "src/scratch.py", "src/aside.py"):
+        evening.append(path, f"experiment = '{path}'")
+    evening.run("git stash push -q --include-untracked -- src/aside.py")
+    box.stop_hub()
+    evening.exit(suddenly=True)
+    return claude("morning")
+
+
+def committed(box):
+    return box.done("git", "show", "--format=", "--name-only").split()
+
+
+def writers(box):
+    return {one["writer"] for one in box.synapse("diff", "--json").json()["writers"]}
+
+
+def test_it_keeps_its_name_and_task(box, morning):
+    morning.append("src/b.py")
+    assert writers(box) == {"claude-1", "claude-2"}
+    assert "try an experiment" in box.synapse("status", env={"COLUMNS": "200"}).text
+
+
+def test_it_is_discarded_by_name_but_not_wholesale(morning):
+    assert "src/a.py" in morning.run("git reset -q --hard", check=False).question
+    assert "src/scratch.py" in morning.run("git clean -fdq", check=False).question
+    assert "took away" not in morning.run("rm src/scratch.py && git restore src/a.py").text
+
+
+def test_a_session_without_work_of_its_own_commits_it_and_says_whose_it_was(box, morning):
+    morning.run("git stash -q && git stash pop -q")
+    morning.run("git stash pop -q")
+    assert "an earlier session, claude-1, left" in morning.run(COMMIT_ALL).text
+    assert committed(box) == ["src/a.py", "src/aside.py", "src/scratch.py"]
+
+
+def test_it_is_not_swept_into_a_commit_of_other_work(box, morning):
+    morning.append("src/b.py")
+    stopped = morning.run(COMMIT_ALL, check=False)
+    assert (stopped.decision, "src/scratch.py" in stopped.refusal) == ("deny", True)
+    assert box.done("git", "diff", "--cached") == ""
+    adopt = next(line for line in stopped.refusal.splitlines() if "adopt" in line).partition(":  ")[2]
+    morning.run(f"{adopt} && {COMMIT_ALL}")
+    assert committed(box) == ["src/a.py", "src/b.py", "src/scratch.py"]
+
+
+def test_a_file_goes_in_if_it_is_named_or_the_session_has_written_there_too(box, morning):
+    morning.edit("src/a.py", "experiment = ", "finished = not ")
+    morning.run("git add src/scratch.py && git commit -qam finished")
+    assert committed(box) == ["src/a.py", "src/scratch.py"]
+
+
+@pytest.mark.parametrize("options", ["", "--of claude-1 --of claude-2"])
+def test_our_commit_takes_what_the_session_has_built_on(box, repo, morning, options):
+    morning.edit("src/a.py", "experiment = 'src/a.py'", "experiment = run('src/a.py', finished=True)")
+    morning.run(f"synapse-git commit -m finished {options}")
+    assert box.done("git", "show", "HEAD:src/a.py") == (repo / "src/a.py").read_text()
+    assert ("src/scratch.py" in committed(box)) == bool(options)
+
+
+def test_for_a_session_that_ran_beside_it_it_is_the_persons(box, repo, claude):
+    ended, running = claude("ended"), claude("running")
+    ended.append("src/a.py")
+    ended.exit()
+    assert "src/a.py" in running.run("git restore src/a.py", check=False).question
+    assert "NOT_OWNER" in running.run("synapse-git adopt claude-1", check=False).text
+    assert "src/a.py" in running.run(COMMIT_ALL, check=False).question
+
+
+def test_a_resumed_session_has_its_work_again_but_not_what_was_adopted(box, morning, claude):
+    morning.run("synapse-git adopt claude-1 src/a.py")
+    resumed = claude("evening", "resume")
+    assert morning.run("rm src/scratch.py", check=False).decision == "deny"
+    assert resumed.run("git restore src/a.py", check=False).decision == "deny"
+    resumed.run("git clean -fdq")
+
+
+def test_turns_shows_where_a_new_session_has_got_the_name(box, repo, claude):
+    for session in ("monday", "tuesday"):
+        agent = claude(session)
+        agent.event("UserPromptSubmit", prompt=f"the work of {session}")
+        agent.append("src/a.py")
+        agent.run(COMMIT_ALL)
+        agent.exit()
+    lines = box.synapse("turns", "claude-1", env={"COLUMNS": "200"}).out.splitlines()
+    assert ["new session" in line for line in lines if "the work of" in line] == [False, True]
+
+
+def test_a_later_subagent_does_not_destroy_an_earlier_ones_work_unnoticed(box, repo, claude):
+    session = claude("one")
+    session.write("src/a.py", "a = 1\ndef length(text):\n    return len(text)\n", agent_id="x")
+    session.write("src/scratch.py", agent_id="x")
+    session.event("SubagentStop", agent_id="x")
+    stopped = session.run("git reset -q --hard", agent_id="y", check=False)
+    assert (stopped.decision, "earlier subagent" in stopped.refusal) == ("deny", True)
+    assert "took away" not in session.run("rm src/scratch.py", agent_id="y").text
+    assert "took away" in session.write("src/a.py", "a = 1\nARENA = []\n", agent_id="y").text
+    session.event("SubagentStop", agent_id="y")
+    session.run("git reset -q --hard")
