@@ -13,16 +13,17 @@ from synapse_git.base.interruptions import interruptible
 from synapse_git.changes import commit as committing
 from synapse_git.changes import whereabouts
 from synapse_git.changes.work import Work, by, names_of
-from synapse_git.cli.common import output, work_access
+from synapse_git.cli.common import output, progress_line, work_access
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.own_writer import own_writer
 from synapse_git.history.lines.writers import YOU
-from synapse_git.isolation import launch, places, private_copy, running
+from synapse_git.isolation import ignored_files, launch, places, private_copy, running
 from synapse_git.isolation.private_copy import Layer, PrivateCopy
 from synapse_git.repo import git
 
 _NOT_EXECUTABLE = 126
 _NOT_FOUND = 127
+_INTERRUPTED = 130
 
 
 def run(context: Context, words: Sequence[str], writers: Sequence[str], ignored: git.Question, *, clean: bool) -> int:
@@ -40,15 +41,19 @@ def run(context: Context, words: Sequence[str], writers: Sequence[str], ignored:
                 folder = stack.enter_context(places.reserved(context.env, here.common_dir, root, names))
             except OSError as error:
                 raise CheckoutError(f"no private copy can be made: {error}. To use another disk, set TMPDIR") from error
-            copy = PrivateCopy(folder, root, context.env, output.message)
-            with copy.refreshing(layers, ignored):
-                notes = [*_notes(context, work, layers, names)]
+            with progress_line.shown(context.env) as progress:
+                copy = PrivateCopy(folder, root, context.env, progress)
+                with copy.refreshing(layers, ignored):
+                    notes = [*_notes(context, work, layers, names)]
             prepared = launch.prepare(copy, words, context.directory, context.env)
             notes += [*copy.warnings, *prepared.warnings]
         for note in notes:
             output.message(f"note: {note}")
         status = _execute(prepared, quiet=context.json)
         changed = _changed_files(copy)
+        if left_out := status not in (0, _INTERRUPTED) and copy.left_out():
+            notes.append(ignored_files.left_out_note(left_out))
+            output.message(f"note: {notes[-1]}")
         if copy.has_new_commits():
             output.message("note: HEAD has moved in the private copy only. To commit: synapse-git commit -m TEXT")
     if changed:

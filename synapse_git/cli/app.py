@@ -32,7 +32,7 @@ SECTIONS = {
     "Set up": ("setup", "doctor", "uninstall"),
     "See and review": ("status", "diff", "turns", "log", "web"),
     "Keep or take back": ("commit", "undo", "recover", "adopt", "allow"),
-    "Test and branch": ("alone", "split", "land", "tidy", "conflicts"),
+    "Test and branch": ("alone", "split", "prepare", "port", "land", "tidy", "conflicts"),
     "One repository or agent": ("install", "agents"),
     "Claims by hand": ("claim", "release", "check", "renew", "handoff", "update", "checkpoint", "heartbeat", "with"),
     "Messages": ("send", "inbox"),

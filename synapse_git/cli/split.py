@@ -11,18 +11,21 @@ import click
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, HubUnreachable, Refused
+from synapse_git.base.interruptions import interruptible
 from synapse_git.changes import commit as committing
 from synapse_git.changes import index
 from synapse_git.changes.work import Work, by, is_called
-from synapse_git.cli.common import output, work_access, worktree_setup
+from synapse_git.cli.common import output, progress_line, work_access, worktree_setup
 from synapse_git.cli.common.command import command, text
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.own_writer import own_writer
 from synapse_git.history.storage import replacing
-from synapse_git.isolation import ignored_files, leads_back, moving, pnpm, poetry
+from synapse_git.isolation import differences, foreign_output, moving, prepared_state, project_step, start_point
 from synapse_git.isolation.moving import Obstacle
 from synapse_git.isolation.new_worktree import NewWorktree
+from synapse_git.isolation.preparation import Preparation
 from synapse_git.repo import checkout
+from synapse_git.repo.guard_settings import PREPARE_RUN
 
 _PATIENCE_S = 600.0
 _CLEAN_UP_PATIENCE_S = 10.0
@@ -39,15 +42,17 @@ _SHOWN = 5
     shell_complete=work_access.complete_writers,
     help="An agent's name, or `you`. The default is whoever runs the command.",
 )
-def split(context: Context, branch: str, writer: str | None) -> int:
+@click.option("--from", "start", metavar="REF", type=text, help="Start the branch there, and not at HEAD.")
+def split(context: Context, branch: str, writer: str | None, start: str | None) -> int:
     """Move your changes to a new worktree on the new branch BRANCH, and leave the others' here.
 
-    The worktree lies beside this checkout, and has its dependencies and files such as .env. Commit, push and land from
+    The worktree lies beside this checkout, and gets its environment as with `prepare`. Commit, push and land from
     there as usual. An agent may move only its own changes. If it is interrupted, run it again.
 
     \b
-      synapse-git split login                # your own changes
-      synapse-git split login --of claude-1  # an agent's
+      synapse-git split login                     # your own changes
+      synapse-git split login --of claude-1       # an agent's
+      synapse-git split login --from origin/main  # without the commits made here
     """
     here, agent = context.checkout, work_access.acting_agent(context)
     if agent and writer and not is_called(writer, agent):
@@ -60,25 +65,47 @@ def split(context: Context, branch: str, writer: str | None) -> int:
             raise CheckoutError(f"split cannot be used from a sandbox. {texts.OUTSIDE_SANDBOX}")
         writer = writer or own_writer(context, work)
         work_access.check_known(context, work, writer)
-        worktree = NewWorktree(here, branch, writer)
+        worktree = NewWorktree(here, branch, writer, start or "")
         worktree.check_branch()
         committing.check_possible(work.tree)
-        if obstacles := moving.obstacles(work, writer):
-            raise _refusal(context, obstacles)
-        try:
-            root, notes = worktree.make(context.env, output.message)
-        except OSError as error:
-            raise CheckoutError(f"the worktree cannot be made: {error}. Nothing was moved") from error
+        commit = worktree.first_commit()
+        _check_movable(context, work, writer, commit, start)
+        root, preparation = _make(context, work, writer, worktree, commit)
         worktree_setup.ensure_listed(context, checkout.find(root, context.env))
         answer = _ask_hub(context, work, {"worktree": _wire(root), "writer": writer, "agent": agent})
-        notes += _finish_environment(work.tree.root, root, context.env)
-        notes += [*_notes(work, writer, answer), *leads_back.warnings(work.tree.root, root, context.env)]
+        notes = [*_notes(work, writer, answer), *preparation.finish()]
+    if along := not start and start_point.commits_along(root, commit):
+        notes.append(along)
+    notes += _run_step(root, preparation)
     document = {"branch": branch, "worktree": _wire(root), "writer": writer, "notes": notes}
     context.answer(document | {key: answer[key] for key in ("moved", "left")}, _text(root, branch, answer, notes))
     return EXIT_REFUSED if answer["left"] else 0
 
 
-def _refusal(context: Context, obstacles: Sequence[Obstacle]) -> Refused:
+def _check_movable(context: Context, work: Work, writer: str, commit: str, start: str | None) -> None:
+    """Raises: Refused, CheckoutError."""
+    if obstacles := moving.obstacles(work, writer):
+        fix = "Split once those files are committed. To see whose the lines are: synapse-git diff"
+        raise _refusal(context, obstacles, fix)
+    if obstacles := [*start_point.obstacles(work, writer, commit, start)] if start else []:
+        raise _refusal(context, obstacles, "Split without --from, then commit and rebase in the new worktree")
+
+
+def _make(context: Context, work: Work, writer: str, worktree: NewWorktree, commit: str) -> tuple[str, Preparation]:
+    """The worktree's root, once it has the environment. Raises: CheckoutError."""
+    original = work.tree.root
+    differing = foreign_output.of_others(work.files(), by(writer)) | differences.of_commits(original, "HEAD", commit)
+    try:
+        root = worktree.make(commit)
+        with interruptible(), progress_line.shown(context.env) as progress:
+            preparation = Preparation(original, root, context.env, progress)
+            preparation.carry(differing)
+    except OSError as error:
+        raise CheckoutError(f"the worktree cannot be made: {error}. Nothing was moved") from error
+    return root, preparation
+
+
+def _refusal(context: Context, obstacles: Sequence[Obstacle], fix: str) -> Refused:
     def why(obstacle: Obstacle) -> str:
         others = " and ".join(work_access.called(context, name) for name in obstacle.others)
         reason = f"the changes cannot be separated from those of {others}" if others else obstacle.detail
@@ -86,7 +113,6 @@ def _refusal(context: Context, obstacles: Sequence[Obstacle]) -> Refused:
 
     more = [f"{len(obstacles) - _SHOWN} more files"] if len(obstacles) > _SHOWN else []
     detail = f"{'; '.join([*map(why, obstacles[:_SHOWN]), *more])}. Nothing was moved"
-    fix = "Split once those files are committed. To see whose the lines are: synapse-git diff"
     return Refused(output.problem("", detail) | {"fix": fix})
 
 
@@ -101,18 +127,17 @@ def _ask_hub(context: Context, work: Work, body: Mapping[str, object]) -> dict[s
         raise HubUnreachable(f"{error}\nNo change is lost. To finish, run the same command again") from error
 
 
-def _finish_environment(original: str, root: str, env: Mapping[str, str]) -> Iterator[str]:
-    """What depends on the moved changes. Yields notes. Raises: CheckoutError."""
-    environment = ignored_files.environment(original, env)
+def _run_step(root: str, preparation: Preparation) -> Iterator[str]:
+    """The changes have moved by now, so a failure is only a note."""
     try:
-        pnpm.link_local_packages(original, root, environment)
-    except OSError as error:
-        yield f"pnpm's local packages may have others' changes: {error}. Run there: pnpm install"
-    projects = (os.path.join(root, os.path.dirname(place)) for place in poetry.outside_virtualenvs(original, env))
-    if any(poetry.passes_over_venv(project, env) for project in projects):
-        yield "Poetry is set to ignore the worktree's .venv. Run there: export POETRY_VIRTUALENVS_IN_PROJECT=true"
-    if unignored := ignored_files.not_ignored_in(root, environment.carried):
-        yield f"do not commit {output.listed(unignored)}: the rule that ignores it here is not on the branch"
+        step = project_step.command(root)
+        if not step or prepared_state.has_run(root, step):
+            return
+        output.message(f"Running {PREPARE_RUN}: {texts.said(step)}")
+        if status := project_step.run(step, root, preparation.command_env()):
+            yield f"{PREPARE_RUN} failed with exit status {status}. To run it again there: synapse-git prepare"
+    except (CheckoutError, OSError) as error:
+        yield str(error)
 
 
 def _notes(work: Work, writer: str, answer: Mapping[str, Any]) -> Iterator[str]:
@@ -123,8 +148,6 @@ def _notes(work: Work, writer: str, answer: Mapping[str, Any]) -> Iterator[str]:
         yield f"the index had other lines of {_listed(answer['unstaged'])}. See: synapse-git recover --list PATH"
     for name, paths in work.uncertain([writer]).items():
         yield f"the changes in {output.listed(paths)} that {texts.said(name)} made stay here"
-    if work.tree.submodules():
-        yield "its submodules are empty. To fill them there: git submodule update --init --recursive"
     if submodules := work.submodules_with(by(writer)):
         yield f"the changes in the submodule {output.listed(submodules)} stay here"
 

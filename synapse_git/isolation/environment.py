@@ -1,18 +1,18 @@
-"""Give a new directory the environment of the original checkout, without a way back into the original."""
+"""Give a directory the environment of the original checkout, without a way back into the original."""
 
 from __future__ import annotations
 
 import os
 import stat
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Container, Iterator
 
-from synapse_git.base import repo_paths, texts
-from synapse_git.isolation import editable_installs, mirror, virtualenvs
+from synapse_git.base import repo_paths
+from synapse_git.history.storage import selection
+from synapse_git.isolation import editable_installs, mirror, virtualenvs, yarn
+from synapse_git.isolation.carried_files import FileCarrier
 from synapse_git.isolation.ignored_files import Environment
+from synapse_git.isolation.progress import FileCounter, Progress, silent
 from synapse_git.isolation.relocation import Relocation, of_sources
-
-# A carried file may be build output after all. At this age, a build tool makes it again. ZIP files allow no older one.
-_LONG_AGO_S = 400_000_000
 
 
 class Carrier:
@@ -22,84 +22,95 @@ class Carrier:
     """
 
     def __init__(
-        self,
-        original: str,
-        root: str,
-        environment: Environment,
-        relocation: Relocation,
-        progress: Callable[[str], None],
+        self, original: str, root: str, environment: Environment, relocation: Relocation, progress: Progress
     ) -> None:
         self._original = original
         self._root = root
         self._environment = environment
         self._relocation = relocation
         self._progress = progress
+        everything = of_sources(relocation, original)
+        self._files = FileCarrier(original, root, everything)
         # Sources that exist only in the original, such as an ignored clone of a library, stay in use there.
         left = environment.ignored.difference(environment.dependencies)
         staying = {f"{original}/{path}": f"{original}/{path}" for path in left}
         carried = {f"{original}/{path}": f"{root}/{path}" for path in environment.dependencies}
-        self.sources = of_sources(relocation, original).with_moves(staying | carried)
+        self.sources = everything.with_moves(staying | carried)
 
-    def carry(self) -> list[str]:
-        """Returns warnings."""
+    @property
+    def rewritten(self) -> list[str]:
+        """The single files that `carry` has written, and that are not equal to their sources."""
+        return self._files.rewritten
+
+    def carry(self, into: str, kept: Container[str] = ()) -> list[str]:
+        """Write all but the paths ``kept`` below ``into``, and return warnings.
+
+        ``into``: ``root``, or a directory from which the caller moves it all there.
+        """
         environment = self._environment
         warnings: list[str] = []
         for path, source in environment.virtualenvs.items():
-            virtualenvs.make_thin(source, mirror.make_parents(self._root, path), self.sources)
-            warnings += self.imports_left_behind(source)
+            if path not in kept:
+                place = virtualenvs.Place(f"{self._root}/{path}", mirror.make_parents(into, path))
+                virtualenvs.make(source, place, self.sources, self._counter(path, place.built_at))
+                warnings += self._imports_left_behind(source)
         for path in environment.dependencies:
-            self._copy(path)
-        unreadable = [
-            *self._copy_files(environment.included, self._copy),
-            *self._copy_files(environment.small_files, self._copy_small_file),
-        ]
-        if unreadable:
-            shown = texts.few([*map(repo_paths.show, unreadable)])
-            warnings.append(f"not copied, for lack of permission to read: {shown}")
-        return warnings
+            if path not in kept:
+                self._copy_dependency(path, mirror.make_parents(into, path))
+        included = {*environment.included}
+        for path in environment.files:
+            source = f"{self._original}/{path}"
+            if path in kept:
+                continue
+            if os.path.isfile(source):
+                self._files.carry(path, mirror.make_parents(into, path), keeps_time=path in included)
+            else:
+                self._copy_dependency(path, mirror.make_parents(into, path))
+        self._files.check(self._own_settings(kept))
+        return [*warnings, *self._files.warnings()]
 
-    def imports_left_behind(self, virtualenv: str) -> Iterator[str]:
-        """Warnings for the editable installs that the thin virtualenv still imports from the original."""
+    def _own_settings(self, kept: Container[str]) -> list[str]:
+        """Those that ``root`` has not got from us. Of the tracked ones, only those at its top."""
+        carried = {*self._environment.files}
+        at_top = [name for name in os.listdir(self._root) if name not in carried]
+        return sorted(filter(selection.is_settings, [*at_top, *(path for path in carried if path in kept)]))
+
+    def _imports_left_behind(self, virtualenv: str) -> Iterator[str]:
+        """Warnings for what the new virtualenv still has of the original's sources."""
         for path in dict.fromkeys(editable_installs.paths_in(virtualenv)):
             is_left = self.sources.path(path) == path != self._relocation.path(path)
             if is_left and not repo_paths.covers(os.path.realpath(virtualenv), os.path.realpath(path)):
                 yield f"Python still imports from {repo_paths.show(path)}, which Git ignores and the copy lacks"
+        for name, directory in editable_installs.snapshots(virtualenv).items():
+            if self.sources.path(directory) != directory:
+                yield (
+                    f"the Python package {repo_paths.show(name)} was installed as a copy of the original's sources. "
+                    "Install it there as editable"
+                )
 
-    def _copy_files(self, paths: Iterable[str], copy: Callable[[str], None]) -> list[str]:
-        """Returns those that may not be read. The copy of an earlier run would be outdated, so it is removed."""
-        unreadable = []
-        for path in paths:
-            try:
-                copy(path)
-            except FileNotFoundError:
-                continue
-            except PermissionError:
-                mirror.remove_below(self._root, path)
-                unreadable.append(path)
-        return unreadable
-
-    def _copy(self, path: str) -> None:
-        source, target = f"{self._original}/{path}", mirror.make_parents(self._root, path)
-        if os.path.isfile(source):
-            mirror.copy_file(source, target)
-        elif os.path.isdir(source):
-            if not os.path.lexists(target):
-                self._progress(f"Copying {repo_paths.show(path)}…")
-            mirror.copy_tree(source, target, self._retarget, self._relocation.content)
-        else:  # a sandbox may have hidden it since the last run
+    def _copy_dependency(self, path: str, target: str) -> None:
+        source = f"{self._original}/{path}"
+        if os.path.isdir(source):
+            rules = mirror.Rules(self._retarget, self._relocation.content, self._counter(path, target))
+            mirror.copy_tree(source, target, rules)
+        elif not os.path.isfile(source):  # a sandbox may have hidden it since the last run
             mirror.remove(target)
+        elif os.path.basename(path) in yarn.MAPS:
+            content = yarn.relocated_map(mirror.read(source), path, self._original, self._root)
+            mirror.put_file(target, content, stat.S_IMODE(os.stat(source).st_mode))
+            self.rewritten.append(path)
+        else:
+            mirror.copy_file(source, target)
+
+    def _counter(self, path: str, target: str) -> FileCounter:
+        """To refresh an earlier copy is quick."""
+        return FileCounter(path, silent if os.path.lexists(target) else self._progress)
 
     def _retarget(self, link: str, target: str) -> str:
         """A relative link that stays in the checkout leads into the copy as it is."""
         if not os.path.isabs(target):
-            if repo_paths.covers(self._root, os.path.normpath(f"{os.path.dirname(link)}/{target}")):
+            full = os.path.normpath(f"{os.path.dirname(link)}/{target}")
+            if repo_paths.covers(self._original, full):
                 return target
-            folder = self._original + os.path.dirname(link).removeprefix(self._root)
-            target = os.path.normpath(f"{folder}/{target}")
+            target = full
         return self._relocation.path(target)
-
-    def _copy_small_file(self, path: str) -> None:
-        """A link becomes a file, so that nothing is written through it."""
-        source, target = f"{self._original}/{path}", mirror.make_parents(self._root, path)
-        if mirror.put_file(target, mirror.read(source), stat.S_IMODE(os.stat(source).st_mode)):
-            os.utime(target, (_LONG_AGO_S, _LONG_AGO_S))

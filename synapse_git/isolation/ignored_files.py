@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import os
 import stat
-from collections.abc import Collection, Container, Iterable, Iterator, Mapping
+from collections.abc import Collection, Container, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
-from synapse_git.base import files, repo_paths
+from synapse_git.base import files, layout, repo_paths, texts
 from synapse_git.history.storage import selection
 from synapse_git.history.storage.selection import Patterns, Selection
-from synapse_git.isolation import poetry, virtualenvs
+from synapse_git.isolation import databases, poetry, virtualenvs
 from synapse_git.repo import git
 
 INCLUDE_FILE = ".worktreeinclude"
@@ -20,6 +20,13 @@ _DEPENDENCIES = (
     "node_modules bower_components vendor Pods .bundle .yarn .pnp.* *.egg-info "
     "uv.lock poetry.lock yarn.lock Cargo.lock Gemfile.lock composer.lock"
 )
+# Nobody misses these in a copy.
+_UNIMPORTANT = (
+    "__pycache__ .*cache *.cache .turbo .nx .tox .nox .hypothesis coverage htmlcov .nyc_output log logs *.log *.log.* "
+    "*-wal *-shm *-journal .idea .vscode .claude .codex .cursor .gemini .jj"
+)
+_MOST_NAMED = 8
+_SAMPLED_ENTRIES = 20
 _MAX_SMALL_FILE_BYTES = 1 << 20
 _SNIFFED_BYTES = 512
 
@@ -39,7 +46,11 @@ class Environment(NamedTuple):
 
     @property
     def carried(self) -> list[str]:
-        return [*self.virtualenvs, *self.dependencies, *self.small_files, *self.included]
+        return [*self.virtualenvs, *self.dependencies, *self.files]
+
+    @property
+    def files(self) -> list[str]:
+        return [*self.small_files, *self.included]
 
 
 def start_listing(root: str) -> git.Question:
@@ -62,10 +73,35 @@ def environment(root: str, env: Mapping[str, str], listing: git.Question | None 
     others = [path for path in ignored if not is_dependency(path) and not os.path.lexists(f"{root}/{path}/.git")]
     everything = frozenset({*ignored, *venvs})
     whole = {*venvs, *dependencies}
-    included = [path for path in _included(root) if is_within(path, everything) and not is_within(path, whole)]
+    wanted = (path for path in _included(root) if is_within(path, everything) and not is_within(path, whole))
+    included = [path for path in wanted if _may_be_copied(f"{root}/{path}")]
     small_files = sorted({*_small_files(root, others)}.difference(included)) if others else []
     originals = of_poetry | {path: f"{root}/{path}" for path in venvs}
     return Environment(everything, originals, dependencies, small_files, included)
+
+
+def left_out(original: str, root: str, environment: Environment) -> list[str]:
+    """The ignored directories and large files of ``original`` that ``root`` lacks, without caches and logs."""
+    carried = {*environment.carried}
+    partly_carried = {above for path in carried for above in repo_paths.upwards(os.path.dirname(path))}
+    is_unimportant = Patterns.of(_UNIMPORTANT.split()).cover
+    missing, waiting = [], [*environment.ignored]
+    while waiting:
+        path = waiting.pop()
+        full = f"{original}/{path}"
+        if path in carried or is_unimportant(path) or selection.is_compiled(path) or selection.is_temporary(path):
+            continue
+        with suppress(OSError):
+            if path in partly_carried:
+                waiting += [f"{path}/{name}" for name in os.listdir(full)]
+            elif not os.path.lexists(f"{root}/{path}") and not repo_paths.covers(full, root) and _is_worth_naming(full):
+                missing.append(path)
+    return sorted(missing)
+
+
+def left_out_note(paths: Sequence[str]) -> str:
+    shown = texts.few([*map(repo_paths.show, paths)], _MOST_NAMED)
+    return f"Git ignores {shown}, which did not come along. Build there, or list what is needed in {INCLUDE_FILE}"
 
 
 def not_ignored_in(root: str, paths: Collection[str]) -> list[str]:
@@ -78,6 +114,22 @@ def not_ignored_in(root: str, paths: Collection[str]) -> list[str]:
 def is_within(path: str, tops: Container[str]) -> bool:
     """Is ``path`` one of ``tops``, or below one?"""
     return any(above in tops for above in repo_paths.upwards(path))
+
+
+def _may_be_copied(full: str) -> bool:
+    return not databases.is_sidecar(full) and not _is_linked_worktree(full)
+
+
+def _is_worth_naming(full: str) -> bool:
+    """Not an empty directory, and no place of worktrees. Raises: OSError."""
+    if not os.path.isdir(full):
+        return full.endswith((".so", ".dylib")) or not _is_small_file(full)
+    places = [f"{full}/{name}" for name in os.listdir(full)]
+    return bool(places) and not any(map(_is_linked_worktree, [full, *places[:_SAMPLED_ENTRIES]]))
+
+
+def _is_linked_worktree(directory: str) -> bool:
+    return os.path.isfile(f"{directory}/.git") and os.path.exists(f"{layout.git_dir_of(directory)}/commondir")
 
 
 def _link_trees(root: str, ignored: Iterable[str]) -> Iterator[str]:

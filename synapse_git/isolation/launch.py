@@ -3,20 +3,14 @@
 from __future__ import annotations
 
 import os
-import re
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
-from synapse_git.isolation import editable_installs, mirror, virtualenvs
+from synapse_git.isolation import cargo, editable_installs, mirror, variables, virtualenvs
 from synapse_git.isolation.private_copy import PrivateCopy
 from synapse_git.isolation.relocation import Relocation
-
-# These would lead Git, or `cd -`, back to the original.
-_DROPPED = re.compile(r"OLDPWD|GIT_(DIR|WORK_TREE|COMMON_DIR|INDEX_FILE|OBJECT_DIRECTORY|PREFIX)")
-# These are the user's, also where the home directory is a checkout.
-_UNCHANGED = re.compile(r"HOME|TMPDIR|(XDG|SYNAPSE)_.*")
 
 
 class Launch(NamedTuple):
@@ -31,10 +25,9 @@ class Launch(NamedTuple):
 def prepare(copy: PrivateCopy, words: Sequence[str], directory: str, env: Mapping[str, str]) -> Launch:
     """``directory``: in the original. Raises: CheckoutError."""
     sources = copy.sources
-    env = {name: value for name, value in env.items() if not _DROPPED.fullmatch(name)}
     try:
         prefixes = editable_installs.prefixes_in_use(env, words)
-        thin = _thin_virtualenvs(copy, prefixes, sources)
+        thin = _thin_virtualenvs(copy, prefixes, env)
         there = os.path.normpath(f"{copy.root}/{os.path.relpath(os.path.realpath(directory), copy.original)}")
         if there != copy.root:
             mirror.make_directory(mirror.make_parents(copy.root, os.path.relpath(there, copy.root)))
@@ -46,32 +39,27 @@ def prepare(copy: PrivateCopy, words: Sequence[str], directory: str, env: Mappin
     if thin:
         programs = Relocation({f"{original}/bin": f"{path}/bin" for original, path in thin.items()})
         words = [*map(programs.text, words)]
-    moved = {name: value if _UNCHANGED.fullmatch(name) else relocation.text(value) for name, value in env.items()}
+    moved = variables.relocated(env, relocation)
+    for name in cargo.shared_directories(copy.root, there, moved):
+        moved[name] = f"{copy.state_folder}/cargo"
     if any(not repo_paths.covers(copy.original, original) for original in copy.virtualenvs):
         moved["POETRY_VIRTUALENVS_IN_PROJECT"] = "true"  # a setting may tell Poetry to pass over the thin one
-    if "PATH" in env:
-        moved["PATH"] = ":".join(_if_there(relocation, entry) for entry in env["PATH"].split(":"))
     if search_path := [*(env["PYTHONPATH"].split(":") if env.get("PYTHONPATH") else ()), *imported]:
         moved["PYTHONPATH"] = ":".join(map(sources.path, search_path))
     if named := [word for word in words[1:] if copy.relocation.text(word) != word]:
         warnings.append(f"the command names the original checkout: {texts.said(named[0], most=80)}. Use relative paths")
-    return Launch([_if_there(relocation, words[0]), *words[1:]], there, moved | {"PWD": there}, warnings)
+    return Launch([relocation.path_if_there(words[0]), *words[1:]], there, moved | {"PWD": there}, warnings)
 
 
-def _if_there(relocation: Relocation, path: str) -> str:
-    """A program that only the original has, such as an ignored toolchain, stays in use."""
-    moved = relocation.path(path)
-    return moved if os.path.exists(moved) else path
-
-
-def _thin_virtualenvs(copy: PrivateCopy, prefixes: Sequence[str], sources: Relocation) -> dict[str, str]:
+def _thin_virtualenvs(copy: PrivateCopy, prefixes: Sequence[str], env: Mapping[str, str]) -> dict[str, str]:
     """Make one for each virtualenv outside the checkout. Returns all that there are, by their originals."""
     thin = {os.path.realpath(original): path for original, path in copy.virtualenvs.items()}
     for prefix in filter(virtualenvs.is_virtualenv, prefixes):
         real = os.path.realpath(prefix)
         if real not in thin:
             thin[real] = f"{copy.state_folder}/venv{len(thin)}"
-            virtualenvs.make_thin(prefix, thin[real], sources)
+            for_uv = prefix == os.path.normpath(env.get("UV_PROJECT_ENVIRONMENT", ""))
+            virtualenvs.make(prefix, virtualenvs.Place(thin[real], thin[real]), copy.sources, for_uv=for_uv)
         thin[prefix] = thin[real]
     return thin
 

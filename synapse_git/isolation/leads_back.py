@@ -7,15 +7,25 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 
 from synapse_git.base import layout, repo_paths, texts
-from synapse_git.isolation import editable_installs, virtualenvs
+from synapse_git.isolation import cargo, editable_installs, virtualenvs
+from synapse_git.repo import git
 
 
 def warnings(original: str, root: str, env: Mapping[str, str]) -> Iterator[str]:
-    """For commands with ``env`` in the worktree ``root``. Both paths have no links in them."""
+    """For commands with ``env`` in the worktree ``root``. Both paths have no links in them. Raises: CheckoutError."""
     yield from _of_python(original, root, env)
     if links := [link for link in _package_links(root) if _is_source(link, original, root)]:
         link, shown = repo_paths.show(links[0]), repo_paths.show(original)
         yield f"{link} leads to the sources in {shown}. Install the dependencies in the worktree"
+    yield from _of_cargo(root, env)
+
+
+def _of_cargo(root: str, env: Mapping[str, str]) -> Iterator[str]:
+    shared = cargo.shared_directories(root, root, env)
+    if shared and git.output(root, "ls-files", "--", ":(glob)**/Cargo.toml"):
+        shown = repo_paths.show(next(iter(shared.values())))
+        settings = " ".join(f"{name}={texts.shell(f'{root}/target')}" for name in shared)
+        yield f"Cargo builds in {shown}, and may use what another checkout has built. Run there: export {settings}"
 
 
 def _of_python(original: str, root: str, env: Mapping[str, str]) -> Iterator[str]:

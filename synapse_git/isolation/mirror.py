@@ -10,50 +10,74 @@ import os
 import stat
 from collections.abc import Callable
 from contextlib import suppress
+from typing import NamedTuple
 
 from synapse_git.base import file_system, files
 
 # What tools keep among the dependencies for one checkout. Each checkout has its own.
-_CACHES = frozenset((".cache", ".vite", ".vite-temp", ".vitest", ".tmp", "__pycache__"))
-
-Retarget = Callable[[str, str], str]
-"""From the path of a link in the mirror and the target that it has in the source, the target that it gets."""
-Rewrite = Callable[[bytes], bytes]
+CACHES = frozenset((".cache", ".vite", ".vite-temp", ".vitest", ".tmp", "__pycache__"))
 
 
-def copy_tree(source: str, target: str, retarget: Retarget, rewrite: Rewrite) -> None:
-    """Mirror a directory of dependencies. ``rewrite`` is for the files that name absolute paths."""
+class Rules(NamedTuple):
+    """How `copy_tree` treats what it finds.
+
+    ``retarget``: from the path of a link in the source and its target there, the target that it gets.
+    ``rewrite``: for the files that name absolute paths. ``on_entry`` is called for each entry. ``skipped``: names.
+    ``keeps_hard_links``: a file that has several names gets one more instead of a copy.
+    """
+
+    retarget: Callable[[str, str], str]
+    rewrite: Callable[[bytes], bytes]
+    on_entry: Callable[[], None]
+    skipped: frozenset[str] = CACHES
+    keeps_hard_links: bool = False
+
+
+def copy_tree(source: str, target: str, rules: Rules) -> None:
+    """Mirror a directory of dependencies."""
     make_directory(target)
     with os.scandir(target) as listing:
         present = {entry.name: entry for entry in listing}
     with os.scandir(source) as listing:
-        entries = [entry for entry in listing if entry.name not in _CACHES]
+        entries = [entry for entry in listing if entry.name not in rules.skipped]
+    names_paths = source.endswith(("/.bin", "/.bundle"))
     for entry in entries:
+        rules.on_entry()
         path, existing = f"{target}/{entry.name}", present.pop(entry.name, None)
         try:
             if entry.is_symlink():
-                put_link(path, retarget(path, os.readlink(entry.path)))
+                put_link(path, rules.retarget(entry.path, os.readlink(entry.path)))
             elif entry.is_dir():
-                copy_tree(entry.path, path, retarget, rewrite)
+                copy_tree(entry.path, path, rules)
             elif not entry.is_file():
                 remove(path)
-            elif source.endswith("/.bin") or entry.name.startswith(".pnpm-workspace-state"):
-                put_file(path, rewrite(read(entry.path)), stat.S_IMODE(entry.stat().st_mode))
+            elif names_paths or entry.name.startswith(".pnpm-workspace-state"):
+                put_file(path, rules.rewrite(read(entry.path)), stat.S_IMODE(entry.stat().st_mode))
             elif not existing or _stamp(existing.stat(follow_symlinks=False)) != _stamp(entry.stat()):
-                _copy(entry.path, path, entry.stat())
+                if existing:
+                    remove(path)
+                if not (rules.keeps_hard_links and _link_again(entry, path)):
+                    _copy(entry.path, path, entry.stat())
         except (FileNotFoundError, PermissionError):  # an installer is at work, or a sandbox denies it
             remove(path)
-    for name in present.keys() - _CACHES:
+    for name in present.keys() - rules.skipped:
         remove(f"{target}/{name}")
+
+
+def is_copy(source: str, target: str) -> bool:
+    """Is ``target`` as `copy_file` has made it, and ``source`` unchanged since?"""
+    status = os.stat(source)
+    try:
+        return _stamp(os.lstat(target)) == _stamp(status)
+    except FileNotFoundError:
+        return False
 
 
 def copy_file(source: str, target: str) -> None:
     """It keeps its modification time, by which the next call knows it."""
-    status = os.stat(source)
-    with suppress(FileNotFoundError):
-        if _stamp(os.lstat(target)) == _stamp(status):
-            return
-    _copy(source, target, status)
+    if not is_copy(source, target):
+        remove(target)
+        _copy(source, target, os.stat(source))
 
 
 def put_file(target: str, content: bytes, permissions: int) -> bool:
@@ -144,8 +168,18 @@ def _stamp(status: os.stat_result) -> tuple[int, int, int]:
     return status.st_mode, status.st_size, status.st_mtime_ns
 
 
+def _link_again(entry: os.DirEntry[str], target: str) -> bool:
+    """False for a file with a single name, and across mounts."""
+    if entry.stat().st_nlink < 2:
+        return False
+    try:
+        os.link(entry.path, target)
+    except OSError:
+        return False
+    return True
+
+
 def _copy(source: str, target: str, status: os.stat_result) -> None:
-    remove(target)
     file_system.clone(source, target)
     os.chmod(target, stat.S_IMODE(status.st_mode))
     os.utime(target, ns=(status.st_atime_ns, status.st_mtime_ns))

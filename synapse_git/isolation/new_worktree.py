@@ -1,21 +1,19 @@
 """Make the branch and the worktree for `split`, or finish those that a killed `split` has begun.
 
-Git's own records say how far it got: the branch's reflog names the writer, and the worktree is locked until it has
-its environment.
+Git's own records say how far it got: the branch's reflog names the writer, and the worktree is locked until Git has
+filled it.
 """
 
 from __future__ import annotations
 
 import os
 import re
-from collections.abc import Callable, Mapping
 from contextlib import suppress
 from itertools import count
 
 from synapse_git.base import files, texts
 from synapse_git.base.errors import CheckoutError, UsageError
-from synapse_git.isolation import ignored_files, leads_back, mirror, relocation, virtualenvs
-from synapse_git.isolation.environment import Carrier
+from synapse_git.isolation import mirror
 from synapse_git.repo import checkout, git, refs
 from synapse_git.repo.checkout import Checkout
 
@@ -25,13 +23,19 @@ _MAX_REASON_BYTES = 4096
 
 
 class NewWorktree:
-    """For ``branch``, with the changes of ``writer`` in the checkout ``here``. Methods may raise `CheckoutError`."""
+    """For ``branch``, with the changes of ``writer`` in the checkout ``here``. Methods may raise `CheckoutError`.
 
-    def __init__(self, here: Checkout, branch: str, writer: str) -> None:
+    ``start``: the revision at which the branch begins, '' for HEAD.
+    """
+
+    def __init__(self, here: Checkout, branch: str, writer: str, start: str = "") -> None:
         self._here = here
         self._branch = branch
         self._ref = f"refs/heads/{branch}"
-        self._reflog_message = f"split: for the changes of {writer}"
+        self._reflog_message = f"split: for the changes of {writer}" + (
+            f" from {' '.join(start.split())}" if start else ""
+        )
+        self._start = start or "HEAD"
         self._lock_reason = f"synapse-git split {branch} has not finished"
 
     def check_branch(self) -> None:
@@ -47,21 +51,26 @@ class NewWorktree:
             if is_here or log[-1:] != [f"{tip} {self._reflog_message}"]:
                 raise UsageError(f"the branch {texts.said(self._branch)} exists already. Choose another name")
 
-    def make(self, env: Mapping[str, str], progress: Callable[[str], None]) -> tuple[str, list[str]]:
-        """Its root, and warnings about its environment. Raises: also OSError."""
+    def first_commit(self) -> str:
+        """Where the branch begins, or has begun in an earlier run. Raises: also UsageError."""
+        root = self._here.root
+        if commit := git.commit_id(root, self._ref) or git.commit_id(root, self._start):
+            return commit
+        raise UsageError(f"--from {texts.said(self._start)} is no commit here. Check the name, or fetch it: git fetch")
+
+    def make(self, commit: str) -> str:
+        """Returns its root. ``commit``: from `first_commit`. Raises: also OSError."""
         if not git.commit_id(self._here.root, self._ref):
-            self._git("update-ref", "--create-reflog", "-m", self._reflog_message, self._ref, "HEAD", "")
+            self._git("update-ref", "--create-reflog", "-m", self._reflog_message, self._ref, commit, "")
         git_dir = self._earlier_worktree()
         if not git_dir:
             root = self._free_path()
             self._git("worktree", "add", "--quiet", "--lock", "--reason", self._lock_reason, root, self._branch)
             git_dir = checkout.at(root)
         root = os.path.realpath(checkout.linked(git_dir))
-        if not self._is_unfinished(git_dir):
-            return root, []
-        warnings = _carry(os.path.realpath(self._here.root), root, env, progress)
-        self._git("worktree", "unlock", root)
-        return root, warnings
+        if self._is_unfinished(git_dir):
+            self._git("worktree", "unlock", root)
+        return root
 
     def _earlier_worktree(self) -> str:
         """Its git dir, '' if there is none. One that Git had not filled yet is removed."""
@@ -95,15 +104,3 @@ class NewWorktree:
 
 def _is_empty_directory(path: str) -> bool:
     return mirror.is_directory(path) and not os.listdir(path)
-
-
-def _carry(original: str, root: str, env: Mapping[str, str], progress: Callable[[str], None]) -> list[str]:
-    """A virtualenv outside that imports from the original gets a thin one too, as ``.venv``."""
-    environment = ignored_files.environment(original, env)
-    carrier = Carrier(original, root, environment, relocation.between(original, root, env), progress)
-    warnings = carrier.carry()
-    in_any_shell = {**env, "PYTHONPATH": ""}
-    outside = [*filter(virtualenvs.is_virtualenv, leads_back.pythons_into(original, root, in_any_shell))]
-    if outside and not environment.virtualenvs and not os.path.lexists(f"{root}/.venv"):
-        virtualenvs.make_thin(outside[0], f"{root}/.venv", carrier.sources)
-    return warnings

@@ -12,8 +12,9 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from itertools import count
+from typing import NamedTuple
 
-from synapse_git.base import files, hub_process, layout
+from synapse_git.base import files, hub_process, layout, repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.isolation import mirror
 
@@ -21,6 +22,24 @@ MAX_UNUSED_S = 3 * 86400
 
 # /var/tmp is on a disk, while /tmp often is in memory. A sandbox may leave only /dev/shm.
 _SYSTEM_PLACES = ("/var/tmp", "/tmp", "/dev/shm")  # noqa: S108 - `_top` checks the owner
+_BLOCK_BYTES = 512
+
+
+class DiskUse(NamedTuple):
+    """``size_bytes``: reflinks count in full. ``is_complete``: False if the count was cut short."""
+
+    copies: int
+    size_bytes: int
+    is_complete: bool
+    directories: list[str]
+
+    def describe(self) -> str:
+        size = texts.size(self.size_bytes) if self.is_complete else f"more than {texts.size(self.size_bytes)}"
+        copies = (
+            "1 private copy of `alone` takes" if self.copies == 1 else f"{self.copies} private copies of `alone` take"
+        )
+        where = " and ".join(map(repo_paths.show, self.directories))
+        return f"{copies} {size} in {where}. A copy is removed after {texts.span(MAX_UNUSED_S)} without use"
 
 
 @contextmanager
@@ -61,6 +80,24 @@ def remove_all(env: Mapping[str, str], common_dir: str) -> list[str]:
     for folder in folders:
         _remove_unless_in_use(folder)
     return [*filter(os.path.lexists, folders)]
+
+
+def disk_use(env: Mapping[str, str], patience_s: float = 2.0) -> DiskUse:
+    """Of the copies of all repositories. A file that is a hard link takes no space of its own."""
+    deadline = time.monotonic() + patience_s
+    folders = sorted(_folders(env))
+    tops = [*dict.fromkeys(map(os.path.dirname, folders))]
+    size_bytes, waiting = 0, [*folders]
+    while waiting and time.monotonic() < deadline:
+        with suppress(OSError), os.scandir(waiting.pop()) as listing:
+            for entry in listing:
+                status = entry.stat(follow_symlinks=False)
+                is_directory = entry.is_dir(follow_symlinks=False)
+                if is_directory:
+                    waiting.append(entry.path)
+                if is_directory or status.st_nlink == 1:
+                    size_bytes += status.st_blocks * _BLOCK_BYTES
+    return DiskUse(len(folders), size_bytes, not waiting, tops)
 
 
 def _name(common_dir: str, root: str, writers: Sequence[str]) -> str:

@@ -6,11 +6,9 @@ import base64
 import os
 import sys
 from collections.abc import Mapping
-from contextlib import suppress
-from typing import Any
 
 from synapse_git.base import digests, files, hub_process
-from synapse_git.isolation import mirror, virtualenvs
+from synapse_git.isolation import toml_files, virtualenvs
 from synapse_git.repo import git
 
 _HASH_LENGTH = 8
@@ -47,11 +45,11 @@ def _of_project(project: str, env: Mapping[str, str]) -> str:
         names = [name for name in os.listdir(folder) if name.rpartition("-py")[0].endswith(suffix)]
     except OSError:
         return ""
-    choices = _toml(f"{folder}/envs.toml")
+    choices = toml_files.read(f"{folder}/envs.toml")
 
     def rank(name: str) -> tuple[bool, float]:
         stem, _, version = name.rpartition("-py")
-        return _value(choices, stem, "minor") == version, files.written_at(f"{folder}/{name}/pyvenv.cfg")
+        return toml_files.value(choices, stem, "minor") == version, files.written_at(f"{folder}/{name}/pyvenv.cfg")
 
     usable = (name for name in names if virtualenvs.is_virtualenv(f"{folder}/{name}"))
     best = max(usable, key=rank, default="")
@@ -65,8 +63,8 @@ def _virtualenvs_folder(project: str, env: Mapping[str, str]) -> str:
 
 
 def _setting(project: str, env: Mapping[str, str], variable: str, *keys: str) -> str:
-    layers = map(_toml, (f"{project}/poetry.toml", f"{_settings_folder(env)}/config.toml"))
-    return env.get(variable) or next(filter(None, (_value(layer, *keys) for layer in layers)), "")
+    layers = map(toml_files.read, (f"{project}/poetry.toml", f"{_settings_folder(env)}/config.toml"))
+    return env.get(variable) or next(filter(None, (toml_files.value(layer, *keys) for layer in layers)), "")
 
 
 def _cache_folder(env: Mapping[str, str]) -> str:
@@ -83,20 +81,3 @@ def _users_folder(env: Mapping[str, str], variable: str, on_linux: str, on_macos
     usual = f"{hub_process.home(env)}/{on_macos if sys.platform == 'darwin' else on_linux}/pypoetry"
     chosen = f"{env[variable]}/pypoetry" if env.get(variable) else ""
     return chosen if os.path.isdir(chosen) else usual
-
-
-def _toml(path: str) -> dict[str, Any]:
-    """Empty if it is missing or invalid. Poetry itself reports the latter."""
-    with suppress(OSError, ValueError):
-        text = mirror.read(path).decode("utf-8-sig")
-        import tomllib  # slow to load, and most have no such file
-
-        return tomllib.loads(text)
-    return {}
-
-
-def _value(table: Any, *keys: str) -> str:
-    """The string or boolean under these nested keys as text, '' if there is none."""
-    for key in keys:
-        table = table.get(key) if isinstance(table, dict) else None
-    return str(table) if isinstance(table, str | bool) else ""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 import os
 import stat
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager, suppress
 from enum import Enum, auto
 from typing import NamedTuple
@@ -19,21 +19,27 @@ from synapse_git.changes.work import Work, by
 from synapse_git.history.lines.writers import Chosen
 from synapse_git.history.recording.git_objects import GITLINK, GitObjects
 from synapse_git.history.recording.working_tree import WorkingTree
-from synapse_git.isolation import ignored_files, mirror, own_changes, places, pnpm, relocation
+from synapse_git.isolation import foreign_output, ignored_files, mirror, own_changes, places, pnpm, relocation
 from synapse_git.isolation.copied_tree import CopiedTree
 from synapse_git.isolation.environment import Carrier
+from synapse_git.isolation.ignored_files import Environment
 from synapse_git.isolation.own_changes import Change
+from synapse_git.isolation.progress import Progress
 from synapse_git.repo import checkout, git, refs
 
 
 class Layer(NamedTuple):
-    """What the copy has of one repository. ``prefix``: '' or the path of a submodule, with a slash."""
+    """What the copy has of one repository. ``prefix``: '' or the path of a submodule, with a slash.
+
+    ``differing``: the files that the original has in another version.
+    """
 
     work: Work
     prefix: str
     head: str
     parts: Sequence[Part]
     changes: Sequence[Change]
+    differing: Collection[str]
 
 
 def layers(
@@ -48,11 +54,14 @@ def layers(
 
     def descend(inner: Work, prefix: str, recorded: str) -> Iterator[Layer]:
         tree = inner.tree
-        parts = commit.parts(inner.files(), chosen)
+        changed = inner.files()
+        parts = commit.parts(changed, chosen)
         for part in parts:
             access.check(tree.root, part.file.path)
         head = refs.head(tree.git_dir) if parts or not recorded else recorded
-        yield Layer(inner, prefix, head, parts, own_changes.changes(parts, chosen))
+        yield Layer(
+            inner, prefix, head, parts, own_changes.changes(parts, chosen), foreign_output.of_others(changed, chosen)
+        )
         moved = {part.file.path for part in parts}
         for path in tree.submodules():
             root, entry = tree.full(path), tree.objects.entry(head, path)
@@ -99,7 +108,7 @@ class PrivateCopy:
     ``virtualenvs``: the original's, each with its thin one.
     """
 
-    def __init__(self, folder: str, original: str, env: Mapping[str, str], progress: Callable[[str], None]) -> None:
+    def __init__(self, folder: str, original: str, env: Mapping[str, str], progress: Progress) -> None:
         self.original = original
         self.root = _root_in(folder, original)
         self.state_folder = f"{folder}/.synapse-git"
@@ -110,6 +119,7 @@ class PrivateCopy:
         self._progress = progress
         self._trees: dict[str, CopiedTree] = {}
         self._listings: dict[str, git.Question] = {}
+        self._environments: dict[str, Environment] = {}
 
     @contextmanager
     def refreshing(self, wanted: Sequence[Layer], ignored: git.Question) -> Iterator[None]:
@@ -133,6 +143,14 @@ class PrivateCopy:
     def changed_files(self) -> list[str]:
         """The tracked files that were written since the refresh. Raises: CheckoutError, OSError."""
         return [prefix + path for prefix, tree in self._trees.items() for path in tree.changed_since_refresh()]
+
+    def left_out(self) -> list[str]:
+        """What Git ignores in the original, and the copy lacks."""
+        paths = []
+        for prefix, environment in self._environments.items():
+            original, root = (f"{top}/{prefix}".rstrip("/") for top in (self.original, self.root))
+            paths += [prefix + path for path in ignored_files.left_out(original, root, environment)]
+        return paths
 
     def has_new_commits(self) -> bool:
         """Has the command committed? The next run discards that."""
@@ -170,9 +188,12 @@ class PrivateCopy:
             inner = [other.prefix for other in wanted if other is not layer and other.prefix.startswith(layer.prefix)]
             submodules = [prefix.removeprefix(layer.prefix).rstrip("/") for prefix in inner]
             environment = ignored_files.environment(original, self._env, self._listings.pop(original, None))
+            environment, notes = foreign_output.without_compiled(original, environment, layer.differing)
+            notes += foreign_output.lock_file_notes(environment, environment.carried, layer.differing)
+            self._environments[layer.prefix] = environment
             tree.finish_refresh(layer.head, layer.changes, [*environment.carried, *submodules])
             carrier = Carrier(original, root, environment, self.relocation, self._progress)
-            self.warnings += [*carrier.carry(), *self._links_back(tree, layer)]
+            self.warnings += [*carrier.carry(root), *notes, *self._links_back(tree, layer)]
             pnpm.link_local_packages(original, root, environment)
             self.sources = self.sources.with_moves(carrier.sources.moves)
             self.virtualenvs |= {source: f"{root}/{path}" for path, source in environment.virtualenvs.items()}

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 
-from synapse_git.base import layout, repo_paths
+from synapse_git.base import hub_process, layout, repo_paths
 
 # What may stand before and after a path in a text: it is no part of a longer name.
-_BEFORE, _AFTER = r"(?<![\w.~-])", r"(?![^/\s:;,'\"])"
+_BEFORE, _AFTER = r"(?<![\w.~-])", r"(?![^/\s:;,'\"`?)\]}<>])"
+
+_HOME_SPELLINGS = ("~", "$HOME", "${HOME}")
 
 
 class Relocation:
@@ -23,21 +25,33 @@ class Relocation:
         return Relocation({**self.moves, **more})
 
     def path(self, path: str) -> str:
-        """An absolute path, which may also get there through a linked directory. Any other stays as it is."""
+        """An absolute path, which may also get there through links. Any other stays as it is."""
         if path.startswith("/"):
-            through_links = os.path.join(os.path.realpath(os.path.dirname(path)), os.path.basename(path))
-            for spelling in map(os.path.normpath, (path, through_links)):
+            for spelling in _spellings(path):
                 for old, new in self.moves.items():
                     if repo_paths.covers(old, spelling):
                         return new + spelling.removeprefix(old)
         return path
 
+    def path_if_there(self, path: str) -> str:
+        """A program that only the original has, such as an ignored toolchain, stays in use."""
+        moved = self.path(path)
+        return moved if os.path.exists(moved) else path
+
     def text(self, text: str) -> str:
+        if not any(old in text for old in self.moves):  # far quicker than the pattern
+            return text
         return self._pattern.sub(lambda match: self.moves[match[1]], text)
 
     def content(self, content: bytes) -> bytes:
         """A binary file stays as it is."""
         return content if b"\0" in content else os.fsencode(self.text(os.fsdecode(content)))
+
+
+def _spellings(path: str) -> Iterator[str]:
+    yield os.path.normpath(path)
+    yield os.path.normpath(os.path.join(os.path.realpath(os.path.dirname(path)), os.path.basename(path)))
+    yield os.path.realpath(path)
 
 
 def of_sources(relocation: Relocation, original: str) -> Relocation:
@@ -51,4 +65,10 @@ def between(original: str, copy: str, env: Mapping[str, str]) -> Relocation:
     """``original`` has no links in it. The shell may know it by another name, which then moves too."""
     spellings = (above for above in repo_paths.upwards(env.get("PWD", "")) if above.startswith("/"))
     aliases = [above for above in spellings if os.path.realpath(above) == original]
-    return Relocation(dict.fromkeys([original, *aliases], copy))
+    names = [original, *aliases]
+    home = hub_process.home(env).rstrip("/")
+    in_home = [name.removeprefix(home) for name in names if name.startswith(f"{home}/")]
+    names += [start + rest for rest in in_home for start in _HOME_SPELLINGS]
+    # A worktree may lie inside the original. Paths that lead into it already must stay as they are.
+    names += [name + copy.removeprefix(original) for name in names if repo_paths.covers(original, copy)]
+    return Relocation(dict.fromkeys(names, copy))

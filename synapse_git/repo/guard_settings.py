@@ -56,12 +56,14 @@ HISTORY_EXCLUDE = "synapse.history.exclude"
 HISTORY_REBUILDABLE = "synapse.history.rebuildable"
 LAND_BY = "synapse.land.by"
 LAND_TEST = "synapse.land.test"
+PREPARE_RUN = "synapse.prepare.run"
 SETUP_EXCLUDE = "synapse.setup.exclude"
 _OTHER_KEYS = (
     "synapse.namespace",
     "synapse.notify",
     SETUP_EXCLUDE,
     SHARE,
+    PREPARE_RUN,
     HISTORY_EXCLUDE,
     HISTORY_REBUILDABLE,
     LAND_BY,

@@ -9,6 +9,7 @@ from tests.box import PROGRAMS
 from tests.changes.recorded import numbered
 from tests.isolation.test_environment import virtualenv
 from tests.isolation.test_package_managers import install_with_pnpm, poetry_virtualenv
+from tests.isolation.test_prepare import add_submodule
 from tests.permissions import CONFINED, needs_modes
 from tests.simulated_agent.agent import SimulatedAgent
 
@@ -104,3 +105,58 @@ def test_the_worktree_gets_poetrys_virtualenv_and_pnpms_packages_with_the_moved_
     assert (there / package / "long.txt").read_text() == numbered().replace("line 9", "by one")
     assert box.done(there / ".venv/bin/python", "-c", "import dep") == "dep of 3.11\n"
     assert box.done("git", "status", "--short", cwd=there) == " M long.txt\n"
+
+
+@pytest.fixture
+def library(box, repo):
+    add_submodule(box, repo, box.init("../library").resolve(), "library")
+
+
+def test_the_worktree_gets_submodules_and_the_projects_step_but_nothing_compiled_from_others(box, library, one):
+    box.write(".git/info/exclude", "*.out\n")
+    box.write("long.out", "by hand\n")
+    box.done("git", "config", "synapse.prepare.run", "grep -c 'by one' long.txt >built.out; exit 3")
+
+    answer = json.loads(one.run("synapse-git split cart --json").result.out)
+
+    there, notes = Path(answer["worktree"]), "\n".join(answer["notes"])
+    assert (there / "library/src/a.py").exists() and (there / "built.out").read_text() == "1\n"
+    assert not (there / "long.out").exists() and "long.out did not come along" in notes and "exit status 3" in notes
+    assert box.done("git", "status", "--short", cwd=there) == " M long.txt\n"
+
+
+@pytest.fixture
+def ahead(project):
+    """Main has a commit that origin/main lacks, and ana has a change."""
+    project.git("update-ref", "refs/remotes/origin/main", "HEAD")
+    project.run("you", "sed 's/^line 1$/committed/' long.txt >new; mv new long.txt; git commit -qam 'Not for review'")
+    project.synapse("install")
+    project.write("ana", "src/shop.py", "by ana\n")
+    return project
+
+
+def test_a_branch_from_the_remotes_main_has_no_other_commit_and_no_upstream(ahead, box):
+    assert box.synapse("split", "cart", "--of", "ana", "--from", "origin/mian").code == 2
+    for _ in range(2):
+        assert "note" not in ahead.synapse("split", "cart", "--of", "ana", "--from", "origin/main")
+    there = ahead.root.with_name("repo-cart")
+    assert ahead.git("rev-parse", "cart") == ahead.git("rev-parse", "origin/main")
+    assert box.done("git", "status", "--short", "--branch", cwd=there) == "## cart\n M src/shop.py\n"
+    assert "exists already" in box.synapse("split", "cart", "--of", "ana", "--from", "main").err
+
+
+def test_the_commits_that_come_along_are_named_with_a_way_to_drop_them(ahead, box):
+    (note,) = json.loads(ahead.synapse("split", "cart", "--of", "ana", "--json"))["notes"]
+    assert "1 commit that origin/main lacks" in note and "Not for review" in note
+    there = ahead.root.with_name("repo-cart")
+    box.done("sh", "-c", note.rpartition(": ")[2], cwd=there)
+    assert ahead.git("rev-parse", "cart") == ahead.git("rev-parse", "origin/main")
+    assert (there / "src/shop.py").read_text() == "by ana\n"
+
+
+def test_a_change_to_a_line_that_the_start_lacks_is_refused(ahead, box):
+    ahead.edit("ana", "long.txt", "committed", "by ana")
+    before = ahead.picture(), ahead.git("for-each-ref")
+    ended = box.synapse("split", "cart", "--of", "ana", "--from", "origin/main")
+    assert ended.code == 1 and "long.txt" in ended.err and "without --from" in ended.err
+    assert (ahead.picture(), ahead.git("for-each-ref")) == before

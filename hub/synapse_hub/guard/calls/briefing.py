@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import os
 from collections import defaultdict
 from collections.abc import Collection, Sequence
+from contextlib import suppress
 
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import AUTOMATIC
+from synapse_git.base.errors import CheckoutError
 from synapse_git.history.storage import upkeep
+from synapse_git.isolation import missing, ports, servers
 from synapse_git.repo import checkout, guard_settings
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
@@ -41,7 +45,8 @@ class Briefing:
             self._uncopied(run.agent, here, named)
 
     def worktrees(self, agent: str, here: Checkout) -> None:
-        """Say once that there is `land`, and which files will conflict."""
+        """Say once what the worktree lacks, that there is `land`, and which files will conflict."""
+        self._environment(agent, here.outer)
         self._worktrees.mention_land(agent, here)
         self._worktrees.lasting_conflicts(agent, here)
 
@@ -69,6 +74,20 @@ class Briefing:
         told += [f"  {_holding(claims, now, spelling)}" for claims in list(others.values())[:_MOST_OTHERS]]
         more = len(others) - _MOST_OTHERS
         return told + [f"  and {more} more: synapse-git status"] * (more > 0)
+
+    def _environment(self, agent: str, here: Checkout) -> None:
+        """The hub only looks. It copies and runs nothing, since it is outside the agent's sandbox."""
+        if here.git_dir == here.common_dir or not self._notices.first(agent, f"environment {here.root}"):
+            return
+        with suppress(CheckoutError, OSError):  # a broken main checkout is no reason to fail this worktree's hook
+            if lacking := missing.in_worktree(here.root, os.environ):
+                command = f"synapse-git prepare {texts.shell(here.root)}"
+                text = f"synapse-git: This worktree lacks {texts.few(lacking)}. Before you build or test, get that "
+                self._notices.add(agent, f"{text}from the main checkout, without an install:  {command}")
+            if servers.has_server(here.root):
+                ports.port_of(here.git_dir, "", os.environ)  # a sandbox can read a port, but cannot record a new one
+                text = "synapse-git: Other worktrees may run this project's server too. If you start it, use the "
+                self._notices.add(agent, f"{text}port of this worktree, which this prints:  synapse-git port")
 
     def _uncopied(self, agent: str, here: Checkout, paths: Sequence[str]) -> None:
         recorder = self._work.checkout(here).recorder

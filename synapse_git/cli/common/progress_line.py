@@ -1,0 +1,40 @@
+"""One line of progress on standard error. A terminal redraws it, and any other reader gets only the first."""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager, suppress
+
+from synapse_git.cli.common import output
+
+_USUAL_COLUMNS = 80
+
+
+@contextmanager
+def shown(env: Mapping[str, str]) -> Iterator[Callable[[str], None]]:
+    """A function that shows a line. On a terminal the line is erased at the end, so print nothing else meanwhile."""
+    redraws = sys.stderr is not None and output.on_terminal(sys.stderr, env)
+    has_shown = False
+
+    def show(line: str) -> None:
+        nonlocal has_shown
+        if redraws:
+            _draw(line)
+        elif not has_shown:
+            output.message(line)
+        has_shown = True
+
+    try:
+        yield show
+    finally:
+        if redraws and has_shown:
+            _draw("")
+
+
+def _draw(line: str) -> None:
+    with suppress(OSError):
+        columns = os.get_terminal_size(sys.stderr.fileno()).columns or _USUAL_COLUMNS
+        sys.stderr.write(f"\r\x1b[K{line[: columns - 1]}")
+        sys.stderr.flush()

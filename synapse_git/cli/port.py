@@ -1,0 +1,34 @@
+"""``port``: print a TCP port that belongs to this worktree."""
+
+from __future__ import annotations
+
+import errno
+
+import click
+
+from synapse_git.base import texts
+from synapse_git.base.errors import CheckoutError
+from synapse_git.cli.common.command import command, text
+from synapse_git.cli.common.context import Context
+from synapse_git.isolation import ports
+
+
+@command()
+@click.argument("name", required=False, type=text)
+def port(context: Context, name: str | None) -> None:
+    """Print a port for this worktree's server, which no other worktree gets.
+
+    It is free when it is first given, and stays the same until the worktree is removed. Each NAME has another. No
+    variable is set, so pass it on yourself.
+
+    \b
+      PORT=$(synapse-git port) npm run dev   # this worktree's port
+      postgres -p "$(synapse-git port db)"   # a second one
+    """
+    try:
+        number = ports.port_of(context.checkout.outer.git_dir, name or "", context.env)
+    except OSError as error:
+        is_denied = error.errno in (errno.EROFS, errno.EACCES, errno.EPERM)
+        fix = f". Once it is given, a sandbox can read it. {texts.OUTSIDE_SANDBOX}" if is_denied else ""
+        raise CheckoutError(f"a new port cannot be recorded: {error}{fix}") from error
+    context.answer({"port": number, "name": name}, str(number))

@@ -1,0 +1,90 @@
+"""Give each worktree TCP ports of its own. One file in the state directory lists those of all repositories."""
+
+from __future__ import annotations
+
+import errno
+import os
+import socket
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from typing import NamedTuple
+
+from synapse_git.base import digests, files, hub_process
+from synapse_git.base.errors import CheckoutError
+from synapse_git.base.versioned_files import Format
+from synapse_git.repo import checkout
+
+# Above the usual ports of development servers, and below those that systems give to outgoing connections.
+RANGE = range(20_000, 25_000)
+
+_FORMAT = Format(version=1, max_bytes=16 << 20)
+_PATIENCE_S = 10.0
+
+
+class _Owner(NamedTuple):
+    """A worktree is known by its git dir, which stays when it is moved. ``name``: '' for its default port."""
+
+    git_dir: str
+    name: str
+
+
+def port_of(git_dir: str, name: str, env: Mapping[str, str]) -> int:
+    """One that was given before needs no write, so a sandbox can ask for it. Raises: CheckoutError, OSError."""
+    owner = _Owner(os.path.realpath(git_dir), name)
+    folder = f"{hub_process.state_dir(env)}/ports"
+    path = f"{folder}/given.json"
+    if port := _read(path).get(owner):
+        return port
+    os.makedirs(os.path.dirname(folder), 0o700, exist_ok=True)
+    files.make_folder(folder)
+    with files.alone(folder, _PATIENCE_S):
+        given = {known: port for known, port in _read(path).items() if _exists(known.git_dir)}
+        if owner not in given:
+            given[owner] = _free_port(owner, {*given.values()})
+            _FORMAT.write(path, {"ports": [[*known, port] for known, port in given.items()]})
+        return given[owner]
+
+
+def _read(path: str) -> dict[_Owner, int]:
+    """Raises: NewerFormat."""
+    given = {}
+    rows = _FORMAT.read(path).get("ports")
+    for row in rows if isinstance(rows, list) else ():
+        match row:
+            case [str(git_dir), str(name), int(port)]:
+                given[_Owner(git_dir, name)] = port
+    return given
+
+
+def _exists(git_dir: str) -> bool:
+    """A worktree that was deleted without Git is gone too, unless it is locked, as on a removable disk."""
+    if not os.path.exists(f"{git_dir}/locked"):
+        with suppress(OSError):
+            return os.path.isdir(checkout.linked(git_dir))
+    return os.path.isdir(git_dir)
+
+
+def _free_port(owner: _Owner, taken: set[int]) -> int:
+    for port in _candidates(owner):
+        if port not in taken and not _is_in_use(port):
+            return port
+    raise CheckoutError(f"no port from {RANGE[0]} to {RANGE[-1]} is free. Remove worktrees that you no longer need")
+
+
+def _candidates(owner: _Owner) -> Iterator[int]:
+    """The start depends on the owner, so that other users' worktrees are unlikely to get the same ports."""
+    start = int.from_bytes(digests.of("sha256", os.fsencode("\0".join(owner)))[:4]) % len(RANGE)
+    yield from RANGE[start:]
+    yield from RANGE[:start]
+
+
+def _is_in_use(port: int) -> bool:
+    """On any address. The socket is bound for a moment, and never listens."""
+    for family in (socket.AF_INET, socket.AF_INET6):
+        try:
+            with socket.socket(family) as probe:
+                probe.bind(("", port))
+        except OSError as error:
+            if error.errno == errno.EADDRINUSE:
+                return True
+    return False

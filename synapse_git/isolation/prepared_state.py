@@ -1,0 +1,75 @@
+"""What `prepare` remembers of a worktree, in its git dir: the step that has run, and the rewritten files."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable
+from contextlib import suppress
+from typing import Any
+
+from synapse_git.base import digests, files, layout
+from synapse_git.base.versioned_files import Format, NewerFormat
+from synapse_git.repo import checkout_ids
+
+NAME = "prepared.json"
+
+_FORMAT = Format(version=1, max_bytes=16 << 20)
+_CHUNK_BYTES = 1 << 20
+
+
+def has_run(root: str, command: str) -> bool:
+    """Has this ``synapse.prepare.run`` succeeded in the worktree?"""
+    return bool(_read(root).get("run") == _digest_of_text(command))
+
+
+def remember_run(root: str, command: str) -> None:
+    _update(root, {"run": _digest_of_text(command)})
+
+
+def is_as_carried(root: str, path: str) -> bool:
+    """Is the file a copy that differs from its source only by what we did to it? Then nobody's work is in it."""
+    known = _digests(root).get(path)
+    return bool(known) and known == _digest_of_file(f"{root}/{path}")
+
+
+def remember_rewritten(root: str, paths: Iterable[str]) -> None:
+    if new := {path: _digest_of_file(f"{root}/{path}") for path in paths}:
+        _update(root, {"files": _digests(root) | new})
+
+
+def _digests(root: str) -> dict[str, str]:
+    known = _read(root).get("files")
+    return known if isinstance(known, dict) else {}
+
+
+def _path(root: str) -> str:
+    return f"{layout.git_dir_of(root)}/{checkout_ids.FOLDER}/{NAME}"
+
+
+def _read(root: str) -> dict[str, Any]:
+    with suppress(NewerFormat):
+        return _FORMAT.read(_path(root))
+    return {}
+
+
+def _update(root: str, fields: dict[str, Any]) -> None:
+    """A sandbox may forbid it. The step is then asked for again, and the files count as work."""
+    with suppress(OSError, NewerFormat):
+        files.make_folder(os.path.dirname(_path(root)))
+        _FORMAT.write(_path(root), _read(root) | fields)
+
+
+def _digest_of_text(text: str) -> str:
+    return digests.of("sha256", os.fsencode(text.strip())).hex()
+
+
+def _digest_of_file(full: str) -> str:
+    """'' if it cannot be read."""
+    digest = digests.stream("sha256")
+    try:
+        with files.open_file(full) as file:
+            while chunk := file.read(_CHUNK_BYTES):
+                digest.update(chunk)
+    except OSError:
+        return ""
+    return digest.hexdigest()
