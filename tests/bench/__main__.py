@@ -28,6 +28,7 @@ MEASURES = (
     "large",
     "diff",
     "alone",
+    "prepare",
     "status",
     "history",
     "turns",
