@@ -24,6 +24,7 @@ from synapse_git.cli.common.command import command
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.finding import Finding
 from synapse_git.client import hub_client
+from synapse_git.isolation import places
 from synapse_git.repo import checkout, checkout_ids, git, guard_settings, lfs, setup_scope
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.setup_scope import LeftAlone
@@ -86,6 +87,8 @@ def doctor(context: Context, fix: bool) -> int:
 def _findings(context: Context, *, with_trial: bool = False) -> Iterator[Finding]:
     yield from _programs(context.env)
     yield from _address(context.env)
+    if (use := places.disk_use(context.env)).copies:
+        yield Finding(None, use.describe())
     hub = _hub(context)
     yield hub
     if hub.ok is False:

@@ -10,6 +10,7 @@ from contextlib import ExitStack, contextmanager
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.interruptions import uninterrupted
+from synapse_git.isolation import missing
 from synapse_git.landing import branches, claims, combine, results, state, submodules
 from synapse_git.landing.branches import Branch
 from synapse_git.landing.checks import check_finished
@@ -106,9 +107,8 @@ class Lander:
                         self._tester.remember_green(combined)
                     return
             except NotLanded as failure:
-                if failure.reason is Reason.TESTS and self._tester.is_red_alone(branch, main, combined):
-                    outcome.notes.append(f"{main.shown} itself is red: the tests fail without this branch too")
-                    failure.fix = f"Mend {main.shown} or {guard_settings.LAND_TEST} first, then land again"
+                if failure.reason is Reason.TESTS:
+                    self._explain_red_tests(failure, branch, main, combined, outcome)
                 raise
             finally:
                 with uninterrupted():
@@ -119,6 +119,16 @@ class Lander:
             if self._has_tests:
                 check_finished(self._invocation, branch, self._state)
         raise NotLanded(Reason.BUSY, f"{main.shown} moved during each of {_MAX_ROUNDS} test runs", "Land again later")
+
+    def _explain_red_tests(
+        self, failure: NotLanded, branch: Branch, main: Branch, combined: str, outcome: Outcome
+    ) -> None:
+        """In a worktree without its environment, the tests fail on any commit. So main is blamed only after that."""
+        if advice := outcome.root and missing.advice(outcome.root, self._invocation.caller.env):
+            failure.fix = f"This may be because {advice}"
+        elif self._tester.is_red_alone(branch, main, combined):
+            outcome.notes.append(f"{main.shown} itself is red: the tests fail without this branch too")
+            failure.fix = f"Mend {main.shown} or {guard_settings.LAND_TEST} first, then land again"
 
     def _put_back(self, branch: Branch, main: Branch, combined: str, own_steps: Steps, outcome: Outcome) -> None:
         if combine.put_back(own_steps, branch, combined):

@@ -12,6 +12,7 @@ import psutil
 
 from synapse_git.base import files, process_table, processes, repo_paths, texts
 from synapse_git.history.storage import selection
+from synapse_git.isolation import prepared_state
 from synapse_git.landing import uncommitted_files
 from synapse_git.landing.branches import Branch
 from synapse_git.landing.steps import Steps
@@ -30,7 +31,6 @@ git config --remove-section "branch.$name" 2>/dev/null || true"""
 # Claude Code locks its worktree with a reason such as "claude session NAME (pid 123 start 456)".
 _PID = re.compile(rb"\bpid[ :=]+([1-9]\d{0,8})\b", re.IGNORECASE)
 _MAX_LOCK_BYTES = 4096
-_MAX_SETTINGS_BYTES = 1 << 20
 
 
 def obstacle(here: Checkout, branch: Branch, main_root: str, people: Sequence[str]) -> str:
@@ -160,14 +160,8 @@ def _untracked(root: str) -> Iterator[str]:
 
 
 def _has_twin(root: str, main_root: str, path: str) -> bool:
-    """Has main's checkout the same file? In a copy of its settings, paths may lead into the worktree instead."""
-    ours, theirs = f"{root}/{path}", f"{main_root}/{path}"
-    try:
-        if filecmp.cmp(ours, theirs, shallow=False):
+    """Has main's checkout the same file, or is it still the copy that `prepare` has made of that?"""
+    with suppress(OSError):
+        if filecmp.cmp(f"{root}/{path}", f"{main_root}/{path}", shallow=False):
             return True
-        if max(os.path.getsize(ours), os.path.getsize(theirs)) > _MAX_SETTINGS_BYTES:
-            return False
-        content = files.read(ours, _MAX_SETTINGS_BYTES).replace(os.fsencode(root), os.fsencode(main_root))
-        return content == files.read(theirs, _MAX_SETTINGS_BYTES)
-    except OSError:
-        return False
+    return prepared_state.is_as_carried(root, path)

@@ -185,3 +185,16 @@ def test_the_guard_reads_tidy_as_the_removal_of_the_merged_worktrees(project):
 
     assert effects("synapse-git tidy") == (Removes((str(done),)),)
     assert effects("synapse-git tidy --dry-run") == (Unknown(),)
+
+
+def test_an_agent_prepares_its_own_worktree_but_not_one_in_which_another_works(project):
+    project.commit("echo .env >.gitignore")
+    project.sh("echo TOKEN=1 >.env")
+    one, two = project.branch("one"), project.branch("two")
+    project.tests("test -e .env")
+    with session(project, one) as agent, session(project, two):
+        for name in ("two", two, f"-C {two}"):
+            assert "is in another worktree" in agent.run(f"synapse-git prepare {name}", check=False).refusal
+        failed = agent.run("synapse-git land", check=False).text
+        assert ("synapse-git prepare" in failed, "itself is red" in failed) == (True, False)
+        agent.run("synapse-git prepare && synapse-git land")

@@ -50,7 +50,7 @@ def test_whatever_would_be_lost_keeps_a_worktree(project, remote):
         "secret": "echo secret >.env",
         "locked": "git worktree lock .",
         "reused": "git reset -q --hard main",
-        "copied": "echo DB=$PWD/db >.env",
+        "copied": "synapse-git prepare && grep -q $PWD .env",
     }
     roots = {name: project.branch(name) for name in afterwards}
     project.sh(f"git push -q origin {' '.join(afterwards)}; git worktree add -q ../stacked -b stacked edited")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from synapse_hub.guard.shell.command import Word, joined
-from synapse_hub.guard.shell.effects import Administers, Lands, Step, Tidies, Unknown
+from synapse_hub.guard.shell.effects import Administers, Lands, Prepares, Step, Tidies, Unknown
 from synapse_hub.guard.shell.options import arguments
 
 ADOPT = "synapse-git adopt"
@@ -20,6 +20,10 @@ def own_step(words: list[Word], directory: str) -> Step:
             by_pr = None if options.isdisjoint(("pr", "no-pr")) else "no-pr" not in options
             lands = Lands(tuple(names), "all" in options, "into" in options, by_pr)
             return Step("synapse-git land", directory, (lands,))
+        case ["prepare"]:
+            return Step("synapse-git prepare", directory, (Prepares("."),))
+        case ["prepare", str(name)]:
+            return Step("synapse-git prepare", directory, (Prepares(name),))
         case ["tidy"]:
             return Step("synapse-git tidy", directory, (Tidies(),))
         case ["adopt", *_]:

@@ -12,6 +12,7 @@ from itertools import count
 from synapse_git.agents import agent_names
 from synapse_git.base import layout
 from synapse_git.base.libgit2 import pygit2
+from synapse_git.isolation import staging
 from synapse_git.landing import tidying
 from synapse_git.repo import checkout, git
 from synapse_hub.guard.rules.table import step_of
@@ -23,12 +24,14 @@ from synapse_hub.guard.shell.effects import (
     IfConfigured,
     IfPath,
     IfTurnedOff,
+    Prepares,
     Removes,
     RemovesWorktree,
     RunsAlias,
     Step,
     Tidies,
     Unknown,
+    Writes,
 )
 from synapse_hub.guard.shell.limits import Limit
 from synapse_hub.guard.shell.parser import read
@@ -112,6 +115,8 @@ def _settled(effects: Sequence[Effect], directory: str, overrides: Mapping[str, 
             case Tidies():
                 roots = _tidied(directory)
                 yield Removes(roots) if roots else Unknown()
+            case Prepares(name):
+                yield _prepared(directory, name)
             case RunsAlias():
                 yield Unknown()
             case _:
@@ -129,6 +134,17 @@ def _is_path(directory: str, word: str) -> bool:
     if git.commit_id(directory, word):
         return False
     return bool(git.output(directory, "ls-files", "--", word, ok=(0, 128)))
+
+
+def _prepared(directory: str, name: str) -> Effect:
+    """It adds files to that worktree, beginning with its staging directory."""
+    path = joined(directory, name)
+    root = checkout.root_around(path) if os.path.isabs(path) and os.path.isdir(path) else ""
+    if not root and directory and (own := checkout.root_around(directory)):
+        git_dirs = checkout.every(checkout.shared(checkout.at(own)))[1:]
+        with suppress(OSError):
+            root = next((checkout.linked(git_dir) for git_dir in git_dirs if checkout.branch(git_dir) == name), "")
+    return Writes(f"{root}/{staging.NAME}", in_place=True) if root else Unknown()
 
 
 def _tidied(directory: str) -> tuple[str, ...]:

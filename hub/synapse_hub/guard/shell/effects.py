@@ -260,6 +260,13 @@ class RemovesWorktree:
 
 
 @dataclass(frozen=True)
+class Prepares:
+    """``synapse-git prepare``. ``name``: a worktree's path or branch."""
+
+    name: str
+
+
+@dataclass(frozen=True)
 class RunsAlias:
     """``name`` is no command of Git's own. ``options``: those of Git itself, before it."""
 
@@ -294,6 +301,7 @@ Effect: TypeAlias = (
     | IfTurnedOff
     | RemovesWorktree
     | Tidies
+    | Prepares
     | RunsAlias
 )
 

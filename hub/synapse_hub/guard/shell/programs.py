@@ -63,7 +63,7 @@ _READING_VERBS = {
 # Of these programs, only the subcommands with one of these words write.
 _WRITING_VERBS = {
     **dict.fromkeys(("gh", "glab"), _names("checkout co clone download sync merge fork develop")),
-    "synapse-git": _names("recover with undo commit split land install uninstall apply run export"),
+    "synapse-git": _names("recover with undo commit split prepare land install uninstall apply run export"),
 }
 # Test runners and checkers write caches and reports, but no tracked file.
 _CHECKERS = _names(
