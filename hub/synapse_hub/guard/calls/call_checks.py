@@ -21,7 +21,7 @@ from synapse_hub.guard.objection import Objection
 from synapse_hub.guard.rules import advice, file_lookups, git_dir_lookups, lookup, resolve, stash_lookups
 from synapse_hub.guard.rules.decision import Allow, Ask, Deny, Verdict, decide
 from synapse_hub.guard.rules.enforcement import enforce
-from synapse_hub.guard.rules.facts import Claimed, Finding, Loss
+from synapse_hub.guard.rules.facts import Claimed, Finding, ForeignWorktree, Loss
 from synapse_hub.guard.rules.scene import Guard, Scene
 from synapse_hub.guard.sessions.approvals import Approval
 from synapse_hub.guard.shell.effects import TakesStash, Unknown, Writes
@@ -108,10 +108,12 @@ class CallChecks:
         """The verdict once claims count too. What is known here needs no answer of another hub."""
         local = decide(findings)
         claimed = []
+        # A check of the claims counts as working there, which would let a second attempt through.
+        foreign = {finding.fact.root for finding in findings if isinstance(finding.fact, ForeignWorktree)}
         # Whoever stashes, resets or removes does not wait for the files, so their holder has nothing to do.
         is_edit = bool(intent.edits) or any(isinstance(one, Writes) for step in intent.steps for one in step.effects)
         for here, paths in scene.touched.values():
-            if isinstance(local, Deny) and here.owned_elsewhere():
+            if here.root in foreign or (isinstance(local, Deny) and here.owned_elsewhere()):
                 continue
             giving_way = () if isinstance(local, Deny) else self._giving_way(scene.agent, here, intent)
             asked = [path for path in paths if path not in giving_way]
