@@ -8,20 +8,12 @@ from enum import IntEnum
 from functools import cache
 from typing import NamedTuple
 
+from synapse_git.history.attribution import manifests
 from synapse_git.history.storage.selection import Patterns
 from synapse_git.repo import git, guard_settings
 from synapse_git.repo.checkout import Checkout
 
 _CHANGELOG = re.compile(r"(changelog|changes|history|news|release[-_]?notes)(\.(md|rst|txt|adoc))?", re.IGNORECASE)
-_MANIFESTS = """
-    package.json package-lock.json npm-shrinkwrap.json yarn.lock pnpm-lock.yaml bun.lock deno.json deno.lock
-    pyproject.toml requirements*.txt requirements*.in *-requirements.txt Pipfile Pipfile.lock setup.cfg
-    uv.lock poetry.lock pdm.lock pylock.toml environment.yml pixi.toml pixi.lock
-    Cargo.toml Cargo.lock go.mod go.sum Gemfile Gemfile.lock composer.json composer.lock mix.exs mix.lock
-    pom.xml build.gradle build.gradle.kts libs.versions.toml gradle.lockfile
-    *.csproj Directory.Packages.props packages.lock.json vcpkg.json conanfile.txt
-    Package.swift Package.resolved Podfile Podfile.lock pubspec.yaml pubspec.lock flake.lock .gitignore
-"""
 # Values that drop the default and all earlier values, and those that bring the default back.
 _OFF = ("", "false", "no", "off", "none", "0")
 _ON = ("true", "yes", "on", "1")
@@ -104,7 +96,7 @@ def _decide(rules: tuple[Rule, ...], path: str) -> Shared:
 
 @cache
 def _manifests() -> Patterns:
-    return Patterns.of(_MANIFESTS.split())
+    return Patterns.of([*manifests.PATTERNS.split(), ".gitignore"])
 
 
 def is_changelog(path: str) -> bool:

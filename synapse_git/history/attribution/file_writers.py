@@ -11,7 +11,7 @@ import msgspec
 from msgspec.structs import replace
 
 from synapse_git.base import repo_paths
-from synapse_git.history.attribution import evidence
+from synapse_git.history.attribution import evidence, manifests
 from synapse_git.history.attribution.evidence import Earlier, Evidence, Finding, Suspect
 from synapse_git.history.attribution.writing_steps import Kind, Reach, Scope, WritingStep
 from synapse_git.history.lines.writers import PERSON, Cause, Writer
@@ -202,6 +202,10 @@ def settled(writer: Writer, call: Call, still_open: Collection[Call]) -> Writer:
 
 def _standing(step: WritingStep, call: Call, changed: Changed) -> Evidence:
     worktree = changed.worktree
+    if step.reach is Reach.INSTALLED and not changed.ignored:
+        relative = os.path.relpath(changed.path, worktree.root or "/")
+        if not manifests.is_written_by_installers(relative):
+            return Evidence.NONE
     return evidence.standing_of(
         step,
         changed.path,

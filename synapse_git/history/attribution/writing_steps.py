@@ -27,12 +27,14 @@ class Reach(StrEnum):
 
     ``SEARCHED``: any that it finds, with its own text. ``UNKNOWN``: any, with a text that we do not have.
     ``UNTRACKED``: the caches and reports of a test runner.
+    ``INSTALLED``: the manifests, lock files and ignored files of a package manager.
     """
 
     NAMED = "named"
     SEARCHED = "searched"
     UNKNOWN = "unknown"
     UNTRACKED = "untracked"
+    INSTALLED = "installed"
 
 
 class Scope(msgspec.Struct, frozen=True, omit_defaults=True):

@@ -16,7 +16,7 @@ from synapse_git.history.attribution.writing_steps import Kind, Reach, Scope, Wr
 from synapse_hub.guard.calls import script_text
 from synapse_hub.guard.calls.call_scopes import Surroundings
 from synapse_hub.guard.calls.intent import Intent
-from synapse_hub.guard.shell import programs
+from synapse_hub.guard.shell import installers, programs
 from synapse_hub.guard.shell.command import Command, joined
 from synapse_hub.guard.shell.options import arguments
 from synapse_hub.guard.shell.wrappers import SHELLS
@@ -119,7 +119,8 @@ class _StepReader:
         elif formatted := programs.formatted_files(command):
             yield self._placed(WritingStep(Kind.PROGRAM, Reach.NAMED), command, formatted)
         else:
-            yield self._placed(WritingStep(Kind.PROGRAM, Reach.UNKNOWN, self._hashed("\n".join(given))), command, given)
+            reach = Reach.INSTALLED if installers.is_install(command) else Reach.UNKNOWN
+            yield self._placed(WritingStep(Kind.PROGRAM, reach, self._hashed("\n".join(given))), command, given)
 
     def _of_patch(self, command: Command) -> Iterator[WritingStep]:
         given = _arguments(command)
