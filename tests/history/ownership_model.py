@@ -1,6 +1,7 @@
 """Whose each uncommitted line is and what is lost, for files in which every line is one unique word.
 
 It shares no code with the product and computes no diff. It compares sets of lines before and after each step.
+Where a line may as well have been typed again as moved or brought back, it accepts either writer.
 """
 
 from __future__ import annotations
@@ -58,6 +59,8 @@ class Model:
         self.owners = {}
         self.stashes = []
         self._last_lost = {}
+        self._was_own_discard = False
+        self._also_allowed = {}
         self._undone = set()
         self._files = {}
 
@@ -78,16 +81,16 @@ class Model:
         if kind == "paste":
             moved = {mark.text: owner for mark, owner in returning.items() if mark.sign == ADDED}
 
-        removed_count = sum(map(len, before.values())) - sum(map(len, files.values()))
-
-        def owner_of(mark):
-            earlier = self.owners.get(mark) or returning.get(mark)
-            # It may have copied the lines before. Two equal lines are no copy, and the person keeps a copy.
-            if kind == "cut" and earlier == writer != "you" and mark.sign == ADDED and removed_count > 2:
-                return moved.get(mark.text, writer)
-            return earlier or (mark.sign == ADDED and moved.get(mark.text)) or writer
-
-        self.owners = {mark: owner_of(mark) for mark in now}
+        owners, self._also_allowed = {}, {}
+        for mark in now:
+            earlier = self.owners.get(mark)
+            moved_from = moved.get(mark.text) if mark.sign == ADDED else None
+            owners[mark] = earlier or returning.get(mark) or moved_from or writer
+            if kind == "cut" and earlier == writer != "you" and moved_from:  # a copy, or equal lines by chance
+                self._also_allowed[mark] = moved_from
+            elif kind == "undo" and self._was_own_discard and not earlier:
+                self._also_allowed[mark] = writer
+        self.owners = owners
         if kind == "stash":
             self.stashes.append(gone)
             return set()
@@ -96,14 +99,19 @@ class Model:
         if kind == "commit" or exact:
             return set()
         lost = {mark: owner for mark, owner in gone.items() if not self._survives(mark, before, files, kind)}
-        # One line of a new file that its owner has deleted counts as typed again by whoever brings it back.
-        is_own_line = [*lost.values()] == [writer] and all(mark.path not in {*head, *files} for mark in lost)
-        self._last_lost = {} if is_own_line and kind == "destroy" else lost
+        self._last_lost = lost
+        self._was_own_discard = {*lost.values()} == {writer}
         return {
             Lost(mark.path, owner, mark.text if mark.sign == ADDED else "")
             for mark, owner in lost.items()
             if owner != writer
         }
+
+    def follow(self, found):
+        """Where the last step allows two answers, go on with the product's. ``found``: its owners of each mark."""
+        for mark, other in self._also_allowed.items():
+            if found.get(mark) == {other}:
+                self.owners[mark] = other
 
     def _survives(self, mark, before, files, kind):
         word = mark.text.strip()

@@ -83,7 +83,9 @@ class Work:
             assert self.files == before
             return False
         losses = self._model.step(step.writer, step.kind, self.head, self.files, exact=step.how == "edit")
-        self._compare("owners", self._expected_owners(), dict(driver.owners()))
+        owners = dict(driver.owners())
+        self._model.follow(owners)
+        self._compare("owners", self._expected_owners(), owners)
         new = set(driver.losses()) - self._known_losses
         self._compare("losses", losses, {Lost(*loss[1:]) for loss in new})
         if step.kind in ("undo", "paste"):
