@@ -37,17 +37,20 @@ _PROGRESS_EVERY = 200
     "--at", type=click.DateTime(_TIMES), metavar="TIME", help="As it was at 14:05:12, or 2026-08-14T14:05:12."
 )
 @click.option("--list", "only_list", is_flag=True, help="Change nothing: list every content that PATH had.")
+@click.option("--force", is_flag=True, help="Replace what was written after the loss, instead of merging it.")
 @click.option("--forget", is_flag=True, help="Erase all copies of PATH, for example of a secret.")
-def recover(context: Context, paths: tuple[str, ...], at: datetime | None, only_list: bool, forget: bool) -> None:
+def recover(
+    context: Context, paths: tuple[str, ...], at: datetime | None, only_list: bool, force: bool, forget: bool
+) -> None:
     """Bring back work that was lost: overwritten, deleted, reset or stashed before it was committed.
 
     Without PATH, list what was lost, newest first, in all worktrees of this repository. With a file, bring it back;
-    with a directory, all that was lost in it last. What is there now is kept first.
+    with a directory, all that was lost in it last. Later work in a file stays, and a copy of the file is kept first.
 
     Copies are kept for 14 days, of ignored files such as .env too. They lie outside the repository, so this also works
     after that was deleted.
     """
-    if forget and (not paths or at or only_list):
+    if forget and (not paths or at or only_list or force):
         raise UsageError("--forget takes paths, and no other option: synapse-git recover --forget PATH")
     if at and not paths:
         raise UsageError("--at needs the file or directory to bring back: synapse-git recover PATH --at TIME")
@@ -60,7 +63,7 @@ def recover(context: Context, paths: tuple[str, ...], at: datetime | None, only_
     elif only_list:
         _list_versions(context, paths)
     else:
-        _bring_back(context, paths, _instant(at))
+        _bring_back(context, paths, _instant(at), force=force)
 
 
 def _refuse_pattern(context: Context, given: str) -> None:
@@ -143,7 +146,7 @@ def _versions(opened: Opened) -> list[Version]:
     )
 
 
-def _bring_back(context: Context, paths: Sequence[str], at: float) -> None:
+def _bring_back(context: Context, paths: Sequence[str], at: float, *, force: bool) -> None:
     def progress(done: int, total: int) -> None:
         if done and not done % _PROGRESS_EVERY and output.on_terminal(sys.stderr, context.env):
             output.message(f"{done} of {total} files\x1b[A")
@@ -155,7 +158,7 @@ def _bring_back(context: Context, paths: Sequence[str], at: float) -> None:
                 opened = histories.at(given)
                 archive = _archive(opened)
                 places.append(opened)
-                outcomes.append(archive.bring_back(opened.root, opened.path, at, progress))
+                outcomes.append(archive.bring_back(opened.root, opened.path, at, progress, force=force))
             except CheckoutError as error:
                 problems.append(str(error))
         recovered = [one for outcome in outcomes for one in outcome.recovered]
@@ -173,7 +176,7 @@ def _bring_back(context: Context, paths: Sequence[str], at: float) -> None:
     if not recovered:
         raise CheckoutError("\n".join([*problems, *hints]))
     document = {
-        "recovered": [_document(one.version) | {"kept_at": one.kept_at} for one in recovered],
+        "recovered": [_document(one.version) | {"kept_at": one.kept_at, "merged": one.is_merged} for one in recovered],
         "missing": [_document(one) | {"why": why} for one, why in failed],
         "deleted": repo_paths.paths_to_wire([path for _, files in deleted for path in files]),
     }
@@ -201,6 +204,8 @@ def _recovered_lines(recovered: Sequence[Recovered], earlier: int) -> Iterator[s
     for one in recovered[:_SHOWN]:
         version = one.version
         back = f"is back as it was at {_moment(version.copy.at)}" if version.copy.mode else "is deleted again"
+        if one.is_merged:
+            back = "has its lost lines back, and keeps the later changes"
         yield f"{repo_paths.show(version.path)} {back}{_whence(one.root, version)}"
         if version.copy.outdated:
             yield "  it changed after that, but no later copy was kept"

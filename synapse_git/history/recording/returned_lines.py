@@ -11,10 +11,11 @@ from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
 
+from synapse_git.history.lines import line_owners
 from synapse_git.history.lines.line_matching import is_significant
 from synapse_git.history.lines.line_owners import Undone
 from synapse_git.history.lines.writers import NOBODY
-from synapse_git.history.recording.drafts import Draft
+from synapse_git.history.recording.drafts import Draft, recorded_content
 from synapse_git.history.recording.rewinds import REWIND
 from synapse_git.history.recording.survival import divide
 from synapse_git.history.recording.working_tree import WorkingTree, git_mode
@@ -75,6 +76,8 @@ class Returns:
         if undo and not _is_typed_over_undo(draft, added, removed):
             self._reverse(undo, draft)
             return
+        if draft.cause.restores and self._is_merged_reversal(earlier[0], draft):
+            return
         is_put_back = any(one.path == draft.path and _has_content(draft, one.entry.before) for one in earlier)
         for stored in earlier:
             stored = self.reduced.get(stored.id, stored)
@@ -110,6 +113,16 @@ class Returns:
         if old is None or old.copy.blob == undo.entry.after.blob:  # only what the undo had put there goes
             draft.undone = []
         self.reduced[undo.id] = undo._replace(status=Status.CLOSED)
+
+    def _is_merged_reversal(self, last: Stored, draft: Draft) -> bool:
+        """If `recover` has merged the lines of this undo with later work, give them back to their owners."""
+        state = last.entry.undone
+        if state is None or last.path != draft.path:
+            return False
+        lines = state.ownership.with_text(recorded_content(state, self._store.blobs).texts).lines or ()
+        draft.returned += [*line_owners.added_hunks(lines), *line_owners.removed_hunks(lines)]
+        self.reduced[last.id] = last._replace(status=Status.CLOSED)
+        return True
 
     def _follow(self, draft: Draft, stored: Stored, added: Counter[bytes], removed: Counter[bytes]) -> None:
         entry = stored.entry

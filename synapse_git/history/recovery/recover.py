@@ -19,6 +19,7 @@ from synapse_git.history.recording.git_objects import GITLINK, GitObjects, TreeE
 from synapse_git.history.recording.reading import Reading, has_content
 from synapse_git.history.recording.recorder import Cause, Recorder
 from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.recovery import later_work
 from synapse_git.history.recovery.write_back import replacer_for, write_back
 from synapse_git.history.storage import legacy_versions, selection, versions
 from synapse_git.history.storage.store import FileSet, HistoryError, Store
@@ -28,14 +29,22 @@ from synapse_git.repo import checkout, git, uncommitted
 # Removals by one writer that follow each other within this time are one loss.
 _SAME_LOSS_S = 30.0
 _SAME_MISHAP_S = 600.0
+_TOUCHES_LATER_WORK = (
+    "it has changed since, and the two cannot be merged. To replace the present content, of which a copy is kept, "
+    "add --force"
+)
 
 
 class Recovered(NamedTuple):
-    """``version`` stands in the worktree at ``root`` again. ``kept_at``: when what stood there was copied, else 0."""
+    """``version`` stands in the worktree at ``root`` again. ``kept_at``: when what stood there was copied, else 0.
+
+    ``is_merged``: the file also has the work that was done in it after the loss.
+    """
 
     version: Version
     root: str
     kept_at: float
+    is_merged: bool = False
 
 
 class Outcome(NamedTuple):
@@ -92,8 +101,13 @@ class Archive:
         found += [version for version, _ in self._earlier() if version.path == path]
         return sorted([one for one in found if one.root == root] or found, key=lambda one: -one.copy.at)
 
-    def bring_back(self, root: str, path: str, at: float, progress: Callable[[int, int], None]) -> Outcome:
-        """A file, or the last loss beneath a directory. With ``at`` (Unix seconds): as it was then."""
+    def bring_back(
+        self, root: str, path: str, at: float, progress: Callable[[int, int], None], *, force: bool = False
+    ) -> Outcome:
+        """A file, or the last loss beneath a directory. With ``at`` (Unix seconds): as it was then.
+
+        What was written after the loss stays, unless ``at`` or ``force`` is given.
+        """
         target = f"{root}/{os.fsdecode(repo_paths.to_bytes(path))}".rstrip("/")
         if at:
             return self._write_all(self._as_of(root, path, target, at), progress)
@@ -111,15 +125,26 @@ class Archive:
         if _swaps_file_and_directory(target, beneath):
             one_file = []
         last = one_file or _last_loss_with_content(beneath)
-        changed = {one.full: one for one in last if _has_changed_since(one)}
-        unchanged = [one for one in last if one.full not in changed]
+        outcome = self._reverse(last, progress, force=force)
+        return outcome._replace(earlier=0 if one_file else len(beneath) - len(last))
+
+    def _reverse(self, lost: Sequence[Version], progress: Callable[[int, int], None], *, force: bool) -> Outcome:
+        untouched, merged, replaced, failed = [], {}, [], []
+        for version in lost:
+            if not _has_changed_since(version):
+                untouched.append(version)
+            elif force:
+                replaced.append(version)
+            elif combined := later_work.combined(self.store, self.common_dir, version):
+                merged[combined.full] = combined
+            else:
+                failed.append((version, _TOUCHES_LATER_WORK))
+        reversals = [version for version in (*untouched, *merged.values()) if version.stored and version.is_kept]
         with suppress(HistoryError):  # then the recovery is listed as a removal in its turn
-            pending_recoveries.announce(self.store, (one for one in unchanged if one.stored and one.is_kept))
-        if one_file:
-            return self._write_all(one_file, progress)
-        outcome = self._write_all(unchanged, progress)
-        failed = [*outcome.failed, *((one, "it has changed since") for one in changed.values())]
-        return Outcome(outcome.recovered, failed, len(beneath) - len(last))
+            pending_recoveries.announce(self.store, reversals)
+        outcome = self._write_all([*untouched, *merged.values(), *replaced], progress)
+        recovered = [one._replace(is_merged=one.version.full in merged) for one in outcome.recovered]
+        return Outcome(recovered, [*outcome.failed, *failed])
 
     def deleted_as_committed(self, root: str, within: str) -> list[str]:
         """The committed files at or beneath ``within`` that are missing. Git has them, so the history keeps no copy."""

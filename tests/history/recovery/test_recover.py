@@ -100,7 +100,7 @@ def test_what_is_there_now_is_kept_and_the_printed_command_brings_it_back(box, p
     file.unlink()
     keep(box)
     file.write_text("somebody else's\n")
-    told = recover(box, "my notes")
+    told = recover(box, "my notes", "--force")
     assert file.read_text() == "mine\n"
     (command,) = re.findall("what was there is kept: (.*)", told)
     box.done("sh", "-c", command)
@@ -223,7 +223,7 @@ def test_the_only_copy_is_never_replaced(box, place, monkeypatch):
     keep(box)
     box.write("notes", "somebody else's\n")
     monkeypatch.setattr(Blobs, "_write", full)
-    assert re.search("notes is left as it is: .*No space left", refused(box, "notes"))
+    assert re.search("notes is left as it is: .*No space left", refused(box, "notes", "--force"))
     assert (place / "notes").read_text() == "somebody else's\n"
 
 
