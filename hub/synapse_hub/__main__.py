@@ -49,6 +49,8 @@ from synapse_hub.journal.journal import Journal, JournalBroken
 from synapse_hub.journal.sqlite_store import StoreError, refuse_network_disk
 from synapse_hub.service.overrides import ingest
 from synapse_hub.service.services import Services
+from synapse_hub.service.splitting import Splitting
+from synapse_hub.service.undoing import Undoing
 from synapse_hub.team.membership import Membership
 from synapse_hub.watch.supervisor import WatcherProcess
 from synapse_hub.writer import Hub
@@ -205,7 +207,10 @@ def _run(state: str) -> bool:
         app = make_app(services)
         server = Server(configured(app), services)
         listening = Listening(state, app, services, server)
-        add_host_routes(app, services, Host(hooks, listening.open_for_peers, WebPage(services, server).link))
+        undoing = Undoing(hooks.histories, hooks.checkout_at, hooks.after_undo.follow)
+        splitting = Splitting(hooks.histories, hooks.checkout_at, hooks.after_split.follow)
+        host = Host(hooks, undoing, splitting, listening.open_for_peers, WebPage(services, server).link)
+        add_host_routes(app, services, host)
 
         async def started() -> None:
             loop.add_signal_handler(signal.SIGHUP, listening.reload)

@@ -16,7 +16,7 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.interruptions import handled_by
-from synapse_git.changes import cross_check, index, separation, staged_versions
+from synapse_git.changes import index, separation, staged_versions
 from synapse_git.changes.index import Index
 from synapse_git.changes.scratch import scratch_directory
 from synapse_git.changes.work import Blob, FileWork, Work
@@ -88,8 +88,9 @@ def parts(files: Sequence[FileWork], chosen: Chosen) -> list[Part]:
     """What a commit of the chosen writers contains. Raises: CheckoutError."""
     found = []
     for file in (file for file in files if any(map(chosen, file.owners))):
-        is_divided = file.others(chosen) and file.divisible_lines is not None
-        blob = file.part(chosen, file.texts_to_commit(chosen)) if is_divided else Blob(file.mode, file.content)
+        blob = Blob(file.mode, file.content)
+        if file.others(chosen) and (lines := file.divisible_lines) is not None:
+            blob = file.part(chosen, separation.to_commit(lines, chosen).texts)
         is_committed = file.base and file.base.mode == blob.mode and has_content(file.base, blob.content)
         is_empty = not file.base and blob.content == b"" and not any(map(chosen, file.owned.whole))
         if not is_committed and not is_empty:
@@ -97,13 +98,12 @@ def parts(files: Sequence[FileWork], chosen: Chosen) -> list[Part]:
     return found
 
 
-def objection(tree: WorkingTree, part: Part, chosen: Chosen) -> str:
-    """Why a divided file must not go in; '' if it may. Raises: CheckoutError."""
-    lines = part.file.owned.lines
-    if not part.partial or lines is None:
-        return ""
-    division = cross_check.Division(lines, separation.to_commit(lines, chosen), part.blob.content or b"")
-    return cross_check.against_head(tree, division, part.file.original)
+def objection(tree: WorkingTree, part: Part, chosen: Chosen) -> str:  # noqa: ARG001
+    """Why the line owners of a divided file cannot be trusted; '' if they can."""
+    original = b"".join(line.text for line in part.file.owned.lines or () if not line.added_by)
+    if part.partial and part.file.original and not has_content(part.file.original, original):
+        return "its line owners do not fit the committed version"
+    return ""
 
 
 def check_writable(git_dir: str, common_dir: str) -> None:

@@ -7,14 +7,15 @@ from collections.abc import Iterable, Sequence
 from functools import cached_property
 from typing import NamedTuple
 
-from synapse_git.changes import index
+from synapse_git.changes import index, separation
 from synapse_git.changes.work import Blob
 from synapse_git.history.lines import line_matching, line_owners
+from synapse_git.history.lines.line_matching import Hunk
 from synapse_git.history.lines.line_owners import Line
-from synapse_git.history.lines.writers import Writer
+from synapse_git.history.lines.writers import NOBODY, Writer, Writers
 from synapse_git.history.recording.git_objects import GITLINK, TreeEntry
 from synapse_git.history.recording.working_tree import WorkingTree, git_mode
-from synapse_git.history.storage.records import Copy
+from synapse_git.history.storage.records import Copy, Place
 from synapse_git.history.storage.store import Store, Stored
 from synapse_git.repo import refs
 
@@ -167,10 +168,12 @@ class FileVersions:
 
 
 class Write(NamedTuple):
-    """``result``: None if it was not kept."""
+    """``result``: None if it was not kept. ``places``: see `Entry`. ``undoes``: for an undo, whose changes it took."""
 
     writer: Writer
     result: Blob | None
+    places: Sequence[Place] = ()
+    undoes: Writers = NOBODY
 
 
 def without_detours(first: Blob, writes: Iterable[Write]) -> list[Write]:
@@ -199,11 +202,36 @@ def replayed(first: Blob, writes: Sequence[Write]) -> list[Line] | None:
     if start is None:
         return None
     lines = line_owners.from_head(start)
-    for writer, result in writes:
-        if (texts := _text_of(result)) is None:
+    for write in writes:
+        if (texts := _text_of(write.result)) is None:
             return None
-        lines = line_owners.settle(line_owners.write(lines, writer, texts, exact=True).lines, frozenset({writer}))
+        lines = after_undo(lines, write.undoes, texts) or written(lines, write.writer, texts, write.places)
     return lines
+
+
+def after_undo(lines: Sequence[Line], undone: Writers, texts: Sequence[bytes]) -> list[Line] | None:
+    """The lines as if the ``undone`` writers had never written. None if that does not give ``texts``."""
+    if not undone:
+        return None
+    rest = separation.without(lines, lambda owners: owners - undone).lines
+    return rest if line_owners.current(rest) == texts else None
+
+
+def written(lines: Sequence[Line], writer: Writer, texts: Sequence[bytes], places: Sequence[Place]) -> list[Line]:
+    """The owners after an exact write. It is located by a diff, unless ``places`` fit."""
+    hunks = _hunks_at(places, line_owners.current(lines), texts)
+    result = line_owners.write(lines, writer, texts, exact=True, hunks=hunks)
+    return line_owners.settle(result.lines, frozenset({writer}))
+
+
+def _hunks_at(places: Sequence[Place], old: Sequence[bytes], new: Sequence[bytes]) -> list[Hunk] | None:
+    hunks, rebuilt, done = [], list[bytes](), 0
+    for start, end, count in places:
+        rebuilt += old[done:start]
+        hunks.append(Hunk(start, end, list(new[len(rebuilt) : len(rebuilt) + count])))
+        rebuilt += hunks[-1].new
+        done = end
+    return hunks if hunks and [*rebuilt, *old[done:]] == list(new) else None
 
 
 def _text_of(blob: Blob | None) -> list[bytes] | None:

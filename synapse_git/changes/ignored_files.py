@@ -5,28 +5,13 @@ from __future__ import annotations
 import os
 from collections.abc import Collection
 from itertools import takewhile
-from typing import NamedTuple
 
-import msgspec
-
-from synapse_git.changes.undo_steps import Left, Step, load
+from synapse_git.changes.undo_request import Left, Updated
+from synapse_git.changes.undo_steps import Proposal, Span, Step, load
 from synapse_git.changes.undo_turns import ChosenTurns
 from synapse_git.changes.work import Work, matches
 from synapse_git.history.storage.records import Entry
 from synapse_git.history.storage.store import Stored
-
-
-class Updated(msgspec.Struct, frozen=True):
-    """A file that stays as the turn left it. ``at``: the time of its earlier copy, 0 if there is none."""
-
-    path: str
-    at: float
-
-
-class Plan(NamedTuple):
-    steps: list[Step]
-    left: list[Left]
-    updated: list[Updated]
 
 
 def _overwritten(work: Work, chosen: ChosenTurns, pathspecs: Collection[str]) -> dict[str, list[Stored]]:
@@ -50,26 +35,30 @@ def _overwritten(work: Work, chosen: ChosenTurns, pathspecs: Collection[str]) ->
     return {path: since_first(path) for path in sorted(firsts)}
 
 
-def plan(work: Work, chosen: ChosenTurns, pathspecs: Collection[str]) -> Plan:
-    """A file goes back to how it was before the turns, unless it was written since. Raises: CheckoutError."""
-    result = Plan([], [], [])
+def propose(work: Work, chosen: ChosenTurns, pathspecs: Collection[str], proposal: Proposal) -> list[Updated]:
+    """A file goes back to how it was before the turns. Returns those that stay, as they were written since.
+
+    Raises: CheckoutError.
+    """
+    updated = []
     for path, history in _overwritten(work, chosen, pathspecs).items():
         entries = [stored.entry for stored in history]
         earlier, state = entries[0].before, work.store.file(work.worktree, path)
-        if earlier is None:
+        if earlier is None or path in proposal.steps:  # a file may have been ignored for a part of the turn
             continue
         if state and state.copy.blob and (state.copy.mode, state.copy.blob) == (earlier.mode, earlier.blob):
             continue
         is_alone = all(chosen.includes(stored) or _is_back(stored, history) for stored in history)
         is_known = state.ignored if state else not os.path.lexists(work.tree.full(path))
         if not (is_alone and is_known and any(map(_destroys, entries))):
-            result.updated.append(Updated(path, earlier.at if work.store.blobs.is_intact(earlier.blob) else 0.0))
+            updated.append(Updated(path, earlier.at if work.store.blobs.is_intact(earlier.blob) else 0.0))
         elif target := load(work, earlier):
-            result.steps.append(Step(path, state, target, raw=True, heir=min(entries[0].owners, default=None)))
+            proposal.add(Step(path, state, target, raw=True, heir=min(entries[0].owners, default=None)))
+            proposal.earlier[path] = Span(0.0, entries[0].at)
         else:
             detail = "the turn destroyed this ignored file, and the history has no copy of its last content"
-            result.left.append(Left(path, "failed", detail=detail))
-    return result
+            proposal.left.append(Left(path, "failed", detail=detail))
+    return updated
 
 
 def _is_back(stored: Stored, history: list[Stored]) -> bool:

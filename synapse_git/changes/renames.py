@@ -7,34 +7,40 @@ have lines there too, theirs can be separated only against HEAD's version under 
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from itertools import groupby
 
-from synapse_git.history.lines import line_owners
-from synapse_git.history.lines.line_matching import is_significant
+from synapse_git.history.lines import line_matching, line_order, line_owners
 from synapse_git.history.lines.line_owners import Line, Undone
-from synapse_git.history.lines.writers import Writers
+from synapse_git.history.lines.writers import NOBODY, Writers
 
 
-def kept_share(lines: Iterable[Line], head: Sequence[bytes], movers: Writers) -> float:
-    """The share of the significant lines of ``head`` that ``movers`` have added to the new file ``lines``."""
-    moved = {line.text for line in lines if any(one.overlaps(mover) for one in line.added_by for mover in movers)}
-    wanted = set(filter(is_significant, head))
-    return len(wanted & moved) / len(wanted) if wanted else 0.0
+def moved_texts(lines: Iterable[Line], movers: Writers) -> list[bytes]:
+    """The lines that ``movers`` have added to a new file."""
+    return [line.text for line in lines if line_order.overlap(line.added_by, movers)]
 
 
 def against(lines: Sequence[Line], head: Sequence[bytes], movers: Writers, removals: Sequence[Undone]) -> list[Line]:
     """The new file's ``lines`` as changes to ``head``. ``removals``: those made before the move.
 
-    Any other missing line counts as removed by the writer of the lines in its place, or else by the movers.
+    Only a line that the movers have added can be one of ``head``.
     """
+    moved = [index for index, line in enumerate(lines) if line_order.overlap(line.added_by, movers)]
+    pairs = line_matching.equal_pairs([lines[index].text for index in moved], head)
     result: list[Line] = []
-    for _, group in groupby(line_owners.rebase(lines, head), lambda line: bool(line.added_by or line.removed_by)):
-        block = list(group)
-        adders = {line.added_by for line in block if line.added_by}
-        result += line_owners.settle(block, adders.pop() if len(adders) == 1 else movers, removals)
+    start = head_start = 0
+    for end, head_end in (*((moved[at], at_head) for at, at_head in pairs), (len(lines), len(head))):
+        result += _with_missing(lines[start:end], head[head_start:head_end], movers, removals)
+        result += [Line(line.text, NOBODY, line.removed_by) for line in lines[end : end + 1]]
+        start, head_start = end + 1, head_end + 1
     return result
 
 
-def as_new_file(lines: Iterable[Line], movers: Writers) -> list[Line]:
-    """The reverse of `against`: the lines as the history has them."""
-    return [line._replace(added_by=line.added_by or movers) for line in lines if not line.removed_by]
+def _with_missing(
+    lines: Sequence[Line], missing: Sequence[bytes], movers: Writers, removals: Sequence[Undone]
+) -> Sequence[Line]:
+    """Lines of HEAD that the new file has no trace of. The movers removed them, unless ``removals`` know better."""
+    if not missing:
+        return lines
+    if any(line_order.overlap(line.added_by, movers) for line in lines) and not removals[1:]:
+        replaced = next(index for index, line in enumerate(lines) if line_order.overlap(line.added_by, movers))
+        return [*lines[:replaced], *(Line(text, NOBODY, movers) for text in missing), *lines[replaced:]]
+    return line_owners.settle(line_owners.diffed_against(lines, missing), movers, removals)

@@ -1,35 +1,41 @@
-"""Separate some writers' lines of a file from the others'. Pure."""
+"""Select some writers' lines of a file. Whether the result may stand alone is decided in `dividing`. Pure."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from itertools import compress, groupby
+from itertools import groupby
 from typing import NamedTuple
 
-from synapse_git.changes import dependencies, json_commas
-from synapse_git.history.lines import line_matching, line_owners, line_refactorings
+from synapse_git.changes import json_commas
+from synapse_git.history.lines import line_matching, line_order, line_owners, line_refactorings, line_touch_ups
 from synapse_git.history.lines.line_matching import Hunk, is_significant, without_end
-from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.line_owners import Line, is_changed
 from synapse_git.history.lines.writers import NOBODY, Chosen, Writers
 
+Strip = Callable[[Writers], Writers]
+"""Gives the owners that a change keeps in an undo. The change goes if there are none."""
 
-class Place(NamedTuple):
-    """Changes that an undo leaves, from the 1-based ``line`` of its result on, because ``builders`` rely on them."""
 
-    line: int
-    builders: Writers
+class Selection(NamedTuple):
+    """``kept``: for each of ``lines``, whether the result has it."""
+
+    lines: Sequence[Line]
+    kept: Sequence[bool]
+
+    @property
+    def texts(self) -> list[bytes]:
+        return [line.text for line, is_kept in zip(self.lines, self.kept, strict=True) if is_kept]
 
 
 class Remainder(NamedTuple):
-    """``before``: the earlier lines, with each touch-up that goes as a replacement of lines by its writer.
-
-    ``kept``: for each of those, whether the file has it afterwards.
-    """
+    """``lines``: the file after an undo. In ``selection``, each touch-up that goes is a replacement by its writer."""
 
     lines: list[Line]
-    left: list[Place]
-    before: list[Line]
-    kept: list[bool]
+    selection: Selection
+
+    @property
+    def content(self) -> bytes:
+        return b"".join(line_owners.current(self.lines))
 
 
 def join(texts: Sequence[bytes]) -> bytes:
@@ -37,84 +43,100 @@ def join(texts: Sequence[bytes]) -> bytes:
     return b"".join(line_matching.with_ends(texts))
 
 
-def prerequisites(lines: Sequence[Line], chosen: Chosen) -> Writers:
-    """The other writers whose lines those of the chosen ones build on."""
-    found = [one for block in _blocks_to_commit(lines) for one in dependencies.in_block(block)]
-    found += [one for of_line in dependencies.by_line(lines).values() for one in of_line]
-    return NOBODY.union(
-        *(one.authors for one in found if any(map(chosen, one.builders)) and not any(map(chosen, one.authors)))
-    )
+def blocks(lines: Sequence[Line]) -> Iterator[range]:
+    """The indexes of each run of changed lines."""
+    for is_block, group in groupby(range(len(lines)), lambda index: is_changed(lines[index])):
+        if is_block:
+            indexes = list(group)
+            yield range(indexes[0], indexes[-1] + 1)
 
 
-def to_commit(lines: Iterable[Line], chosen: Chosen) -> list[bool]:
-    """For each line, whether a commit of the chosen writers has it. One that another has only deleted stays out."""
-    kept = []
-    for block in _blocks_to_commit(lines):
-        replaced = dependencies.replaced(block)
-        for line in block:
+def rewritten(block: Sequence[Line]) -> set[Line]:
+    """The uncommitted lines in whose place another writer has put its own."""
+    adders = NOBODY.union(*{line.added_by for line in block if not line.removed_by})
+    gone = set()
+    for line in reversed(block):
+        if line.added_by and line_order.overlap(line.removed_by, adders):
+            gone.add(line)
+            adders |= line.added_by
+    return gone
+
+
+# ---- commit ----
+
+
+def to_commit(lines: Sequence[Line], chosen: Chosen) -> Selection:
+    """The chosen writers' changes. A line of theirs that another has only deleted stays out."""
+    lines = as_committed(lines, chosen)
+    kept = [True] * len(lines)
+    for block in blocks(lines):
+        replaced = rewritten(lines[block.start : block.stop])
+        for index in block:
+            line = lines[index]
             is_deleted = line.added_by and line.removed_by and line not in replaced
             is_added = not line.added_by or any(map(chosen, line.added_by))
-            kept.append(is_added and not is_deleted and not any(map(chosen, line.removed_by)))
-    return kept
+            kept[index] = is_added and not is_deleted and not any(map(chosen, line.removed_by))
+    return Selection(lines, kept)
 
 
-def as_committed(lines: Iterable[Line]) -> list[Line]:
-    """``lines`` with the owners that a commit goes by: a refactored line that another has replaced is that writer's."""
-    return [line for block in _blocks_to_commit(lines) for line in block]
+def as_committed(lines: Sequence[Line], chosen: Chosen) -> list[Line]:
+    """``lines`` with the owners that a commit of the chosen writers goes by.
 
-
-def rewriters(lines: Sequence[Line], chosen: Chosen) -> Writers:
-    """The other writers without whom a commit of the chosen ones has text that is neither in HEAD nor in the file."""
-    existing = {without_end(line.text) for line in lines if not (line.added_by and line.removed_by)}
-    committed = compress(lines, to_commit(lines, chosen))
-    return NOBODY.union(*(line.removed_by for line in committed if without_end(line.text) not in existing))
-
-
-def joined_with(lines: Sequence[Line], chosen: Chosen) -> Writers:
-    """The other writers who have rewritten lines of the chosen ones, or whose lines those have rewritten."""
-    runs = [*_blocks_to_commit(lines)]
-    pairs = [line.added_by | line.removed_by for block in runs for line in dependencies.replaced(block)]
-    pairs += [one.builders | one.authors for block in runs for one in dependencies.displacements(block)]
-    return frozenset(writer for pair in pairs if any(map(chosen, pair)) for writer in pair if not chosen(writer))
-
-
-def without(lines: Sequence[Line], strip: Callable[[Writers], Writers], *, force: bool = False) -> Remainder:
-    """Take changes out. ``strip`` gives the owners that a change keeps; it goes if there are none.
-
-    A run of changed lines stays as it is if a remaining change builds on one that would go, unless ``force``.
+    Whoever has replaced a refactored line counts as having replaced HEAD's, so the refactoring goes along with it.
+    But a commit of the renamer alone has its whole rename.
     """
-    result: list[Line] = []
-    left: list[Place] = []
-    before: list[Line] = []
-    is_kept: list[bool] = []
-    number, start, by_line = 1, 0, dependencies.by_line(lines)
-    for block in blocks(lines):
-        found = dependencies.in_block(block).union(*(by_line.get(start + at, ()) for at in range(len(block))))
-        start += len(block)
-        builders = NOBODY.union(*(strip(one.builders) for one in found if not strip(one.authors)))
-        after: Sequence[Line | None] = block
-        if builders and not force:
-            left.append(Place(number, builders))
-            before += block
-        else:
-            apart = _touch_ups_apart(block, strip)
-            before += apart
-            after = [_stripped(line, strip) for line in apart]
-            if later := _touched_up_again(filter(None, after), strip):
-                left.append(Place(number, later))
-        present = [line is not None and not line.removed_by for line in after]
-        result += filter(None, after)
-        is_kept += present
-        number += sum(present)
-    return Remainder(_mended(result, b"".join(line_owners.current(lines))), left, before, is_kept)
+    result = list(lines)
+    for index in line_refactorings.replaced(lines):
+        if any(map(chosen, lines[index].removed_by)) or not _is_needed_alone(lines, index):
+            _skip_refactoring(result, index)
+    return result
 
 
-def _stripped(line: Line, strip: Callable[[Writers], Writers]) -> Line | None:
+def _is_needed_alone(lines: Sequence[Line], index: int) -> bool:
+    """Is this replaced line part of a change of nesting, or of a rename whose new name the file still has?"""
+    original, line = lines[index - 1 : index + 1]
+    if line.is_crossing:
+        return True
+    swaps = line_touch_ups.swaps(original.text, line.text) or ()
+    new_names = {swap.new for swap in swaps if not line_touch_ups.is_keyword_swap(swap)}
+    return bool(new_names) and new_names <= line_touch_ups.names_in(b"".join(line_owners.current(lines)))
+
+
+def _skip_refactoring(lines: list[Line], index: int) -> None:
+    replacers = lines[index].removed_by
+    lines[index - 1] = lines[index - 1]._replace(removed_by=replacers)
+    lines[index] = lines[index]._replace(added_by=replacers)
+
+
+# ---- undo ----
+
+
+def without(lines: Sequence[Line], strip: Strip) -> Remainder:
+    """Take changes out, whatever has been built on them."""
+    lines = list(lines)
+    for index in [*line_refactorings.replaced(lines)]:
+        if lines[index].is_crossing and not strip(lines[index].added_by):  # it came later than the line's replacement
+            _skip_refactoring(lines, index)
+    apart = _touch_ups_apart(lines, strip)
+    rest, kept = [], []
+    for line in apart:
+        stripped = _stripped(line, strip)
+        if stripped and not (stripped.added_by and stripped.added_by == stripped.removed_by):
+            rest.append(stripped)
+        kept.append(stripped is not None and not stripped.removed_by)
+    return Remainder(_mended(rest, b"".join(line_owners.current(lines))), Selection(apart, kept))
+
+
+def _stripped(line: Line, strip: Strip) -> Line | None:
+    if not is_changed(line):
+        return line
     adders = strip(line.added_by)
-    return line._replace(added_by=adders, removed_by=strip(line.removed_by)) if adders or not line.added_by else None
+    if line.added_by and not adders:
+        return None
+    return line._replace(added_by=adders, removed_by=strip(line.removed_by))
 
 
-def _touch_ups_apart(block: Sequence[Line], strip: Callable[[Writers], Writers]) -> list[Line]:
+def _touch_ups_apart(block: Sequence[Line], strip: Strip) -> list[Line]:
     """``block`` with the touch-ups that go written out: the earlier lines as removed, the present ones as added."""
     result: list[Line] = []
     at = 0
@@ -144,12 +166,6 @@ def _reads_as(group: Sequence[Line], texts: Sequence[bytes]) -> bool:
     return is_whole and [line.text.rstrip(b",\r\n") for line in group] == [text.rstrip(b",\r\n") for text in texts]
 
 
-def _touched_up_again(lines: Iterable[Line], strip: Callable[[Writers], Writers]) -> Writers:
-    """The writers whose touch-ups lie on top of one that was to go, so that it has to stay."""
-    buried = (line for line, touch_up in line_owners.touch_ups(lines) if not (touch_up.committed or strip(touch_up.by)))
-    return NOBODY.union(*(line.touch_up.by for line in buried if line.touch_up))
-
-
 def _mended(lines: list[Line], whole: bytes) -> list[Line]:
     """With the line ends and commas that are due now. On a line of HEAD, they are a change of the next writer below."""
     texts = json_commas.mended(line_matching.with_ends(line_owners.current(lines)), whole)
@@ -174,25 +190,6 @@ def _loses_final_newline(lines: Sequence[Line], whole: bytes) -> bool:
     if last is None or not last.added_by or whole.endswith(b"\n") or last_in_head.endswith(b"\n"):
         return False
     return without_end(last.text) not in (b"", last_in_head)
-
-
-def blocks(lines: Iterable[Line]) -> Iterator[list[Line]]:
-    """Runs of changed lines, and of unchanged ones."""
-    return (list(block) for _, block in groupby(lines, _is_changed))
-
-
-def _blocks_to_commit(lines: Iterable[Line]) -> Iterator[list[Line]]:
-    """The same, as if whoever has replaced a refactored line had replaced HEAD's. The refactoring then goes along."""
-    for block in blocks(lines):
-        for index in [*line_refactorings.replaced(block)]:
-            writers = block[index].removed_by
-            block[index - 1] = block[index - 1]._replace(removed_by=writers)
-            block[index] = block[index]._replace(added_by=writers)
-        yield block
-
-
-def _is_changed(line: Line) -> bool:
-    return bool(line.added_by or line.removed_by)
 
 
 # ---- another version of the file, such as the staged one ----
@@ -221,7 +218,7 @@ def align(lines: Sequence[Line], texts: Sequence[bytes]) -> list[Span]:
     hunks = line_matching.hunks(ended, [text if text.endswith(b"\n") else text + b"\0\n" for text in texts])
 
     def unchanged(hunk: Hunk) -> int:
-        return sum(not _is_changed(line) for line in lines[hunk.start : hunk.end])
+        return sum(not is_changed(line) for line in lines[hunk.start : hunk.end])
 
     spans, done = [], 0
     for index, found in enumerate(hunks):

@@ -17,7 +17,6 @@ from synapse_git.changes import file_versions, filters, patches, separation
 from synapse_git.changes.file_versions import MISSING, Change, FileVersions, Write
 from synapse_git.changes.patches import FileStat, Sides
 from synapse_git.changes.work import Blob, is_called
-from synapse_git.history.lines import line_owners
 from synapse_git.history.lines.writers import PERSON, Writer
 from synapse_git.history.recording.git_objects import GitObjects
 from synapse_git.history.recording.working_tree import WorkingTree
@@ -254,5 +253,5 @@ def _pair(versions: FileVersions, own: Sequence[Change]) -> tuple[Blob, Blob] | 
     lines = file_versions.replayed(first, file_versions.without_detours(first, writes))
     if lines is None:
         return first, last
-    others = b"".join(line_owners.current(separation.without(lines, lambda owners: owners - {agent}, force=True).lines))
+    others = separation.without(lines, lambda owners: owners - {agent}).content
     return (Blob(first.mode or last.mode, others) if others or first.mode else MISSING), last

@@ -6,30 +6,17 @@ import os
 import time
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from itertools import islice
-from typing import Literal, NamedTuple
+from typing import NamedTuple
 
-import msgspec
 from msgspec.structs import replace
 
-from synapse_git.base import repo_paths
-from synapse_git.changes import (
-    ignored_files,
-    index,
-    line_ends,
-    patches,
-    turn_review,
-    undo_moves,
-    undo_steps,
-    undo_turns,
-    worktree_files,
-)
-from synapse_git.changes.ignored_files import Updated
-from synapse_git.changes.undo_steps import Left, Plan, Step
-from synapse_git.changes.undo_turns import ChosenTurns
+from synapse_git.changes import file_versions, index, patches, undo_plan, undo_steps, worktree_files
+from synapse_git.changes.undo_plan import Plan
+from synapse_git.changes.undo_request import Done, Left, Outcome, Preview, Request, Result, Unstaged
+from synapse_git.changes.undo_steps import Step
 from synapse_git.changes.unstaging import Unstaging
 from synapse_git.changes.work import Blob, FileWork, Work, by, names_of
-from synapse_git.history.lines import line_owners
+from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.writers import PERSON, YOU, Cause, Writer
 from synapse_git.history.recording import relabel
 from synapse_git.history.recording.git_objects import GITLINK, TreeEntry
@@ -44,72 +31,6 @@ from synapse_git.history.storage.replacing import Changed, Replacer, Snapshot
 from synapse_git.repo import refs
 
 _LOCK_PATIENCE_S = 3.0
-_MAX_SEARCHED_TURNS = 20
-
-Result = Literal["deleted", "clean", "modified", "restored"]
-
-
-class Request(NamedTuple):
-    """``writer``: whose changes; ``actor``: the agent that asks, '' for the person; ``pathspecs``: empty for all.
-
-    ``last``, ``turn``, ``since``: only those of its last turn, of that turn, or of it and all later ones.
-    ``force``: also where others have built on them, or no copy is kept. ``dry_run``: change nothing.
-    """
-
-    writer: str
-    actor: str = ""
-    pathspecs: Sequence[str] = ()
-    last: bool = False
-    force: bool = False
-    turn: int = 0
-    since: int = 0
-    dry_run: bool = False
-
-    @property
-    def acting(self) -> Writer:
-        return Writer((self.actor,)) if self.actor else PERSON
-
-
-class Done(msgspec.Struct, frozen=True):
-    """``result``: the file is gone, is as HEAD has it, still has changes, or is an ignored one that is back.
-
-    ``kept``: `recover` can reverse it. ``writers``: whose changes it still has; None in a dry run.
-    """
-
-    path: str
-    result: Result
-    kept: bool = True
-    writers: Sequence[str] | None = None
-
-
-class Unstaged(msgspec.Struct, frozen=True):
-    """The index had lines that the file did not. ``at``: the time of that version's copy."""
-
-    path: str
-    at: float
-
-
-class Preview(NamedTuple):
-    """``patch``: from the files as they are. It leaves out ignored files, and those without a copy."""
-
-    done: list[Done]
-    patch: bytes
-
-
-class Outcome(NamedTuple):
-    """``ignored``: the ignored files that the turns changed, and that stay as they are.
-
-    ``turns``: the numbers of the chosen ones. ``earlier_turn``: if those had nothing to undo, the last one before
-    them that has; else 0. ``preview``: for a dry run, what it would do. ``done`` is empty then.
-    """
-
-    done: list[Done]
-    left: list[Left]
-    ignored: Sequence[Updated] = ()
-    unstaged: Sequence[Unstaged] = ()
-    turns: Sequence[int] = ()
-    earlier_turn: int = 0
-    preview: Preview | None = None
 
 
 class _Write(NamedTuple):
@@ -123,76 +44,62 @@ class _Write(NamedTuple):
 
 
 def undo(recorder: Recorder, request: Request, cause_of: CauseOf) -> Outcome:
-    """Nobody else may use ``recorder`` meanwhile. ``cause_of``: for other writers' changes. Raises: CheckoutError."""
+    """All of it or, if there is an obstacle, nothing. Nobody else may use ``recorder`` meanwhile.
+
+    ``cause_of``: for other writers' changes. Raises: CheckoutError, UsageError.
+    """
     work = Work.of(recorder)
     work.take_uncertain([request.writer], request.pathspecs)
-    # An agent discards what it has inherited only by name.
-    named = bool(request.pathspecs) and repo_paths.ROOT not in request.pathspecs
-    inherited = named or not request.actor
-    chosen = _chosen_turns(work, request)
-    strip = chosen.strip if chosen else undo_steps.stripper(request.writer, inherited=inherited)
     with index.locked(work.tree, _LOCK_PATIENCE_S):
         _copy_large_files(recorder, work, request, cause_of)
         _repair_copies(work, request)
-        if chosen:
-            plan, updated = _plan_turns(work, request, chosen, inherited=inherited)
-        else:
-            changed = work.files(request.pathspecs)
-            plan, updated = undo_steps.plan_all(work, changed, request.writer, strip, force=request.force), []
-        plan = undo_moves.without_halves(work, plan, by(request.writer))
-        outcome = Outcome([], [], updated, turns=[turn.number for turn in chosen.turns] if chosen else ())
-        if chosen and not any((*plan, updated)):
-            outcome = outcome._replace(earlier_turn=_earlier_turn(work, request, chosen))
+        plan = undo_plan.plan(work, request)
+        outcome = _outcome_so_far(work, request, plan)
         with index.private_copy(work.tree) as real:
             staged = real.entries([step.path for step in plan.steps])
-        steps = [step for step in plan.steps if _is_possible(step, staged.get(step.path), request, plan.left)]
+        steps = [step for step in plan.steps if _is_possible(step, staged.get(step.path), request, plan.obstacles)]
         files = {step.path: file for step in steps if (file := work.file(step.path))}
         relabelled = [step for step in steps if _only_relabels(step, files.get(step.path))]
         changing = [step for step in steps if not _only_relabels(step, files.get(step.path))]
-        since = chosen.start if chosen else 0.0
-        firsts = {step.path: _first_in_a_row(work, step.path, request, since) for step in changing}
-        earlier = {path: first.before if first else None for path, first in firsts.items()}
-        changing = [_with_earlier_line_ends(work, step, firsts[step.path], request) for step in changing]
-        writes = _prepare(work, changing, files, earlier, plan.left)
+        since = plan.turns.start if plan.turns else 0.0
+        earlier = {step.path: _before_writer(work, step.path, request, since) for step in changing}
+        writes = _prepare(work, changing, files, earlier, plan.obstacles)
+        if plan.obstacles and not request.force:
+            preview = Preview([], b"") if request.dry_run else None
+            return outcome._replace(left=_sorted(plan.obstacles), ignored=(), preview=preview, refused=True)
+        left = [*plan.obstacles, *plan.left]
         if request.dry_run:
-            return outcome._replace(left=_sorted(plan.left), preview=_preview(work, writes))
+            return outcome._replace(left=_sorted(left), preview=_preview(work, writes, plan))
         copies = {write.step.path: write.copy for write in writes}
-        unstaging = Unstaging(work, files, staged, strip, request.acting)
+        unstaging = Unstaging(work, files, staged, plan.strip, request.acting)
         unstaging.begin([write.step for write in writes])
-        written = _write(work, writes, plan.left)
-        _record(recorder, request, written, copies, cause_of)
+        exact = {write.step.path: _with_exact_owners(write.step, files.get(write.step.path)) for write in writes}
+        written = _write(work, writes, left)
+        _record(recorder, request, written, copies, cause_of, outcome.turns)
         for step in (*written, *relabelled):
-            _set_owners(work, step)
+            _set_owners(work, exact.get(step.path, step))
         unstaging.end([step.path for step in written])
-    paths = sorted(step.path for step in written)
-    return outcome._replace(
-        done=[Done(path, _result(work, path), _is_kept(copies[path]), _writers(work, path)) for path in paths],
-        left=_sorted(plan.left),
-        unstaged=[Unstaged(path, unstaging.kept_at[path]) for path in paths if path in unstaging.kept_at],
-    )
+    done, unstaged = [], []
+    for path in sorted(step.path for step in written):
+        done.append(Done(path, _result(work, path), _is_kept(copies[path]), _writers(work, path), path in plan.guessed))
+        if path in unstaging.kept_at:
+            unstaged.append(Unstaged(path, unstaging.kept_at[path]))
+    return outcome._replace(done=done, left=_sorted(left), unstaged=unstaged)
 
 
-def _chosen_turns(work: Work, request: Request) -> ChosenTurns | None:
-    if not (request.last or request.turn or request.since):
-        return None
-    first = turn_review.find(work.store, request.writer, request.turn or request.since or None)
-    return ChosenTurns(work.store, request.writer, first, onwards=bool(request.since))
-
-
-def _earlier_turn(work: Work, request: Request, chosen: ChosenTurns) -> int:
-    with_changes = turn_review.earlier_with_changes(work.store, request.writer, chosen.turns[0])
-    for turn in islice(with_changes, _MAX_SEARCHED_TURNS):
-        plan, _ = _plan_turns(work, request, ChosenTurns(work.store, request.writer, turn), inherited=True)
-        if any(plan):
-            return turn.number
-    return 0
+def _outcome_so_far(work: Work, request: Request, plan: Plan) -> Outcome:
+    if plan.turns is None:
+        return Outcome([], [])
+    earlier_turn = undo_plan.earlier_turn(work, request, plan.turns) if plan.is_empty else 0
+    numbers = [turn.number for turn in plan.turns.turns]
+    return Outcome([], [], plan.ignored, turns=numbers, earlier_turn=earlier_turn)
 
 
 def _sorted(left: Sequence[Left]) -> list[Left]:
     return sorted(left, key=lambda place: (place.path, place.line))
 
 
-def _preview(work: Work, writes: Sequence[_Write]) -> Preview:
+def _preview(work: Work, writes: Sequence[_Write], plan: Plan) -> Preview:
     """Ignored files may hold secrets, so they are only named."""
     done, sides, head = [], {}, refs.head(work.tree.git_dir)
     ignored = work.tree.ignored([write.step.path for write in writes if write.step.state is None])
@@ -201,7 +108,9 @@ def _preview(work: Work, writes: Sequence[_Write]) -> Preview:
         is_ignored = step.state.ignored if step.state else step.path in ignored and not base
         is_clean = base and base.mode == target.mode and (step.target is None or has_content(base, target.content))
         result: Result = "restored" if is_ignored else "clean" if is_clean else "modified"
-        done.append(Done(step.path, result if target.mode else "deleted", _is_kept(copy)))
+        done.append(
+            Done(step.path, result if target.mode else "deleted", _is_kept(copy), guessed=step.path in plan.guessed)
+        )
         if not is_ignored and not work.is_hidden(step.path) and (standing := undo_steps.load(work, copy)):
             sides[step.path] = standing, target
     return Preview(done, patches.between(work.tree, sides, patches.TO_READ))
@@ -226,15 +135,6 @@ def _repair_copies(work: Work, request: Request) -> None:
             backups.keep(blobs, full, replacing.snapshot(full))
             if state.stored and (content := blobs.get(state.copy.blob)):
                 blobs.put(work.tree.as_stored({file.path: content}).get(file.path, content))
-
-
-def _plan_turns(work: Work, request: Request, chosen: ChosenTurns, *, inherited: bool) -> tuple[Plan, list[Updated]]:
-    plan = undo_turns.plan_turns(work, chosen, request.pathspecs, inherited=inherited, force=request.force)
-    ignored = ignored_files.plan(work, chosen, request.pathspecs)
-    planned = {step.path for step in plan.steps}  # a file may have been ignored for a part of the turn
-    plan.steps.extend(step for step in ignored.steps if step.path not in planned)
-    plan.left.extend(ignored.left)
-    return plan, ignored.updated
 
 
 def _is_possible(step: Step, staged: TreeEntry | None, request: Request, left: list[Left]) -> bool:
@@ -271,26 +171,15 @@ def _writers(work: Work, path: str) -> list[str]:
 # ---- the files ----
 
 
-def _first_in_a_row(work: Work, path: str, request: Request, since: float) -> Entry | None:
-    """The first of the writer's latest changes in a row since that time; None if no copy was made before it."""
-    first = None
-    for entry in (stored.entry for stored in work.store.entries_of(work.worktree, path)):
+def _before_writer(work: Work, path: str, request: Request, since: float) -> Copy | None:
+    """The file before the writer's latest changes in a row since that time. It has the permissions and line ends."""
+    copy = None
+    for stored in work.store.entries_of(work.worktree, path):
+        entry = stored.entry
         if entry.at < since or entry.undone or not by(request.writer)(entry.writer):
             break
-        first = entry
-    return first if first and first.before and first.before.mode else None
-
-
-def _with_earlier_line_ends(work: Work, step: Step, first: Entry | None, request: Request) -> Step:
-    """A writer who converts a file's line ends also converts those of the others' lines, which stay theirs."""
-    if step.raw or not (step.target and step.target.content and step.state and first and first.before):
-        return step
-    if step.state.stored or any(map(by(request.writer), first.owners)):
-        return step
-    earlier = undo_steps.load(work, first.before)
-    if earlier and earlier.content and line_ends.are_all_that_differs(earlier.content, step.target.content):
-        return step._replace(target=step.target._replace(content=earlier.content))
-    return step
+        copy = entry.before
+    return copy if copy and copy.mode else None
 
 
 def _prepare(
@@ -389,7 +278,12 @@ def _in_worktree_form(
 
 
 def _record(
-    recorder: Recorder, request: Request, steps: Sequence[Step], copies: Mapping[str, Copy], cause_of: CauseOf
+    recorder: Recorder,
+    request: Request,
+    steps: Sequence[Step],
+    copies: Mapping[str, Copy],
+    cause_of: CauseOf,
+    turns: Sequence[int],
 ) -> None:
     """Each file gets one entry, marked as an undo."""
     store, by_path = recorder.store, {step.path: step for step in steps}
@@ -409,8 +303,21 @@ def _record(
             entry = own.entry if own else Entry(time.time(), call=call, reason=reason)
             # A turn may have left the file as HEAD has it, and then there is no state.
             undone = step.state or FileState(copies[step.path], Stamp(), Ownership(), entry.at)
-            entry = replace(entry, writer=request.acting, before=copies[step.path], removal=True, undone=undone)
+            entry = replace(
+                entry, writer=request.acting, before=copies[step.path], removal=True, undone=undone, places=step.places
+            )
+            entry = replace(entry, undone_turns=tuple((request.writer, number) for number in turns))
             store.put_entry(recorder.id, step.path, entry, replaces=own.id if own else None)
+
+
+def _with_exact_owners(step: Step, file: FileWork | None) -> Step:
+    """The undo of turns knows where it changes the file, but not whose the other lines are."""
+    lines = file.owned.lines if file and not file.origin else None
+    if step.owned or not (step.places and step.heir and step.target and file and lines):
+        return step
+    content = step.target.content or b""
+    texts = line_matching.split(content.replace(b"\r\n", b"\n") if file.state.stored else content)
+    return step._replace(owned=file.owned._replace(lines=file_versions.written(lines, step.heir, texts, step.places)))
 
 
 def _set_owners(work: Work, step: Step) -> None:

@@ -1,29 +1,25 @@
-"""Plan the undo of some of an agent's turns. Line owners have no times, so the entries since then are replayed."""
+"""Propose the undo of some of an agent's turns. Line owners have no times, so the entries since then are replayed."""
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Iterator, Sequence
-from itertools import dropwhile, groupby, takewhile
+from collections.abc import Iterator, Sequence
+from itertools import dropwhile, groupby
 
-from synapse_git.changes import cross_check, file_versions, index, separation, turn_review
+from synapse_git.changes import file_versions, index, separation, turn_review
+from synapse_git.changes.adopted_entries import AdoptedEntries
+from synapse_git.changes.dividing.cuts import Cut, Paths
 from synapse_git.changes.file_versions import MISSING, Change, FileVersions, Version, Write
-from synapse_git.changes.undo_steps import (
-    ONE_PIECE,
-    Left,
-    Plan,
-    Step,
-    leave_unconverted,
-    sparing_hidden_content,
-    unverified,
-)
+from synapse_git.changes.lineages import MAX_ENTRIES, Lineage, Lineages
+from synapse_git.changes.undo_request import Left, Request
+from synapse_git.changes.undo_steps import ONE_PIECE, Proposal, Span, Step
 from synapse_git.changes.work import Blob, Work, is_called, matches, names_of
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_matching import fingerprint
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, PERSON, Writer, Writers
 from synapse_git.history.storage import turns
-from synapse_git.history.storage.store import Store, Stored
+from synapse_git.history.storage.store import Stored
 from synapse_git.history.storage.turns import Turn
 from synapse_git.repo import refs
 
@@ -32,20 +28,23 @@ _UNDO = Writer(how="background")
 
 
 class ChosenTurns:
-    """The turn ``first`` of ``agent``, and with ``onwards`` all later ones. In a replay, each turn is a writer."""
+    """The turn ``first`` of the request's writer, and with ``since`` all later ones. In a replay, each is a writer."""
 
-    def __init__(self, store: Store, agent: str, first: Turn, *, onwards: bool = False) -> None:
-        later = [turn for turn in turns.of(store, agent) if turn.number > first.number]
-        self.agent = agent
-        self.turns = [first, *later] if onwards else [first]
+    def __init__(self, work: Work, request: Request, first: Turn) -> None:
+        every = turns.of(work.store, request.writer)
+        later = [turn for turn in every if turn.number > first.number]
+        self.agent = request.writer
+        self.turns = [first, *later] if request.since else [first]
         self.start, self.end = first.start, self.turns[-1].end
         # Did another session have the name then?
         self.is_inherited = bool(later) and later[-1].session != first.session
-        self._by_writer = {Writer((f"turn {turn.number}",)): turn for turn in (first, *later)}
-        self._chosen = frozenset(writer for writer, turn in self._by_writer.items() if turn.start < self.end)
+        self._request = request
+        self._adopted = AdoptedEntries(work, request.writer)
+        self._by_writer = {Writer((f"turn {turn.number}",)): turn for turn in every}
+        self._chosen = frozenset(Writer((f"turn {turn.number}",)) for turn in self.turns)
 
     def includes(self, stored: Stored | None) -> bool:
-        return bool(stored and turn_review.is_by(self.agent, stored.entry) and self.start <= stored.entry.at < self.end)
+        return stored is not None and self._is_by_agent(stored) and self.start <= stored.entry.at < self.end
 
     def writer_of(self, stored: Stored | None) -> Writer:
         """A change that is not on record counts as the person's."""
@@ -53,102 +52,174 @@ class ChosenTurns:
             return _UNDO if stored else PERSON
         entry = stored.entry
         during = (writer for writer, turn in self._by_writer.items() if turn.start <= entry.at < turn.end)
-        return next(during, entry.writer) if turn_review.is_by(self.agent, entry) else entry.writer
+        if self._is_by_agent(stored):
+            return next(during, entry.writer)
+        if turn_review.is_by(self.agent, entry):
+            return self._adopted.new_writer(stored) or entry.writer
+        return entry.writer
+
+    def undone_by(self, stored: Stored | None) -> Writers:
+        """The turns of this agent that the change has undone."""
+        undone = stored.entry.undone_turns if stored else ()
+        return frozenset(writer for writer, turn in self._by_writer.items() if (self.agent, turn.number) in undone)
+
+    def start_of(self, writers: Writers) -> float:
+        """When the first of these turns began, or the first chosen one if that is earlier."""
+        return min([self.start, *(self._by_writer[writer].start for writer in writers)])
 
     def strip(self, owners: Writers) -> Writers:
         return owners - self._chosen
 
-    def built_on(self, path: str, builders: Writers, line: int = 0) -> Left:
-        later = sorted(turn.number for writer, turn in self._by_writer.items() if writer in builders)
-        return Left(path, "built_on", self.names_of(builders), line, turns=later)
+    def built_on(self, path: str, builders: Writers, line: int = 0, detail: str = "") -> Left:
+        numbers = (turn.number for writer, turn in self._by_writer.items() if writer in builders)
+        later = sorted(number for number in numbers if number > self.turns[0].number)
+        return Left(path, "built_on", self.names_of(builders), line, detail, later)
 
     def names_of(self, writers: Writers) -> list[str]:
         return names_of(Writer((self.agent,)) if writer in self._by_writer else writer for writer in writers)
 
+    def _is_by_agent(self, stored: Stored) -> bool:
+        if not turn_review.is_by(self.agent, stored.entry) or self._request.spares(stored.entry.writer):
+            return False
+        return self._adopted.new_writer(stored) is None
 
-def plan_turns(work: Work, chosen: ChosenTurns, pathspecs: Collection[str], *, inherited: bool, force: bool) -> Plan:
+
+def propose(work: Work, chosen: ChosenTurns, request: Request, *, inherited: bool) -> Proposal:
     """Take out what the turns changed in files that Git does not ignore.
 
     ``inherited``: also the changes of an ended session. Raises: CheckoutError.
     """
-    plan = Plan([], [])
-    firsts: dict[str, int] = {}
-    sharing: dict[str, list[str]] = {}
-    for stored in work.store.entries_naming(chosen.agent, chosen.start, chosen.end):
-        entry, path = stored.entry, stored.path
-        if stored.worktree != work.worktree or entry.ignored or not matches(path, pathspecs) or work.is_hidden(path):
-            continue
-        if chosen.includes(stored):
-            firsts.setdefault(path, stored.id)
-        elif entry.writer.how != "git" and not entry.undone and entry.writer.may_be(chosen.agent):
-            sharing[path] = [name for name in entry.writer.agents if not is_called(name, chosen.agent)]
-    plan.left.extend(Left(path, "shared", names) for path, names in sharing.items())
-    for path in leave_unconverted(plan, work, firsts):
-        del firsts[path]
+    proposal = Proposal()
     versions = FileVersions(work.store, work.tree)
-    filtered = {file.path for file in work.files(pathspecs) if file.path in firsts and file.is_filtered}
-    files = [_File(work, versions, chosen, path, firsts[path], is_filtered=path in filtered) for path in sorted(firsts)]
+    firsts = _first_entries(work, chosen, request, proposal)
+    undone, earlier = _undone_since(work, chosen)
+    follow = Lineages(work, versions, min((stored.entry.at for stored in earlier), default=chosen.start) - 1)
+    starts = dict(firsts)
+    for stored in filter(follow.has_same_head, earlier):
+        starts[stored.path] = min(stored.id, starts.get(stored.path, stored.id))
+    changed = {file.path: file for file in work.files()}
+    lineages = {start: follow.of(path, start) for path, start in sorted(starts.items())}
+    files = []
+    for start, lineage in lineages.items():
+        if start in follow.continued:  # another lineage has this file under an earlier name
+            continue
+        if not any(chosen.includes(change.stored) for change in lineage.changes):
+            continue
+        now = changed.get(lineage.paths[-1])
+        if any(matches(name, request.pathspecs) for name in lineage.paths):
+            files.append(_File(work, versions, chosen, lineage, undone, is_filtered=bool(now and now.is_filtered)))
     versions.check_out(version for file in files for version in file.versions)
     for file in files:
         if chosen.is_inherited and not inherited and file.has_inherited_lines:
-            plan.left.append(Left(file.path, "inherited"))
+            proposal.left.append(Left(file.path, "inherited"))
         else:
-            file.plan(plan, force=force)
-    # Git's version stands in for each one that was clean, since the history has no copy of those.
-    once_clean = {file.path for file in files if file.was_clean}
-    from_head = [step.path for step in plan.steps if step.path in once_clean]
-    return plan if force else sparing_hidden_content(work, plan, from_head)
+            file.propose(proposal, force=request.force)
+    return proposal
+
+
+def _first_entries(work: Work, chosen: ChosenTurns, request: Request, proposal: Proposal) -> dict[str, int]:
+    """By path, the id of the turns' first entry. What is not theirs for certain is noted in ``proposal``."""
+    firsts: dict[str, int] = {}
+    left: dict[str, Left] = {}
+    for stored in work.store.entries_naming(chosen.agent, chosen.start, chosen.end):
+        writer, path = stored.entry.writer, stored.path
+        if stored.worktree != work.worktree or stored.entry.ignored or work.is_hidden(path):
+            continue
+        if chosen.includes(stored):
+            firsts.setdefault(path, stored.id)
+            if writer.is_guess:
+                proposal.guessed.add(path)
+        elif writer.how == "git" or stored.entry.undone or not writer.may_be(chosen.agent):
+            continue
+        elif others := [name for name in writer.agents if not is_called(name, chosen.agent)]:
+            left[path] = Left(path, "shared", others)
+        elif request.doubts(writer):
+            left[path] = Left(path, "unconfirmed")
+    proposal.left += [place for path, place in left.items() if matches(path, request.pathspecs)]
+    return firsts
+
+
+def _undone_since(work: Work, chosen: ChosenTurns) -> tuple[Writers, list[Stored]]:
+    """The other turns that were undone after the chosen ones began, and the changes of the earlier ones.
+
+    A replay begins with those. Otherwise it would bring back a line that the chosen turns removed or moved.
+    """
+    undone, found = NOBODY, []
+    since = chosen.start
+    while True:
+        for stored in work.store.recent_entries(work.worktree, after=since, among_last=MAX_ENTRIES):
+            undone |= chosen.undone_by(stored)
+        if (earliest := chosen.start_of(undone)) >= since:
+            break
+        since = earliest
+    for stored in work.store.entries_naming(chosen.agent, since, chosen.start):
+        if stored.worktree == work.worktree and not stored.entry.ignored and chosen.writer_of(stored) in undone:
+            found.append(stored)
+    return chosen.strip(undone), found
 
 
 class _File:
-    """One file, from the entry with the id ``first_id`` on."""
+    """One file, from the turns' first change on. ``path``: its present name. ``undone``: see `_undone_since`."""
 
     def __init__(
-        self, work: Work, versions: FileVersions, chosen: ChosenTurns, path: str, first_id: int, *, is_filtered: bool
+        self,
+        work: Work,
+        versions: FileVersions,
+        chosen: ChosenTurns,
+        lineage: Lineage,
+        undone: Writers,
+        *,
+        is_filtered: bool,
     ) -> None:
-        self.path = path
+        first_path, self.path = lineage.paths[0], lineage.paths[-1]
         self._work = work
         self._versions = versions
         self._chosen = chosen
+        self._lineage = lineage
+        self._undone = undone
         self._is_filtered = is_filtered
         self._is_undone = False
-        self._state = state = work.store.file(work.worktree, path)
-        entries = [*takewhile(lambda stored: stored.id >= first_id, work.store.entries_of(work.worktree, path))][::-1]
-        self._changes = [versions.change(stored) for stored in entries]
-        self._head = Version.of_git(path, index.file_at(work.tree, refs.head(work.tree.git_dir), path))
-        previous = work.store.entry_before(entries[0]) if entries[0].entry.rebased else None
-        self._head_then = versions.at_head(previous or entries[0])
-        self._now = Version.of_copy(path, state.copy) if state else self._head
+        self._state = state = work.store.file(work.worktree, self.path)
+        self._changes = lineage.changes
+        head = refs.head(work.tree.git_dir)
+        self._head = Version.of_git(first_path, index.file_at(work.tree, head, first_path))
+        if state:
+            self._now = Version.of_copy(self.path, state.copy)
+        else:
+            self._now = Version.of_git(self.path, index.file_at(work.tree, head, self.path))
+        self._head_then, heads = self._head, {self._head}
+        if not lineage.renames:  # `Lineages` follows a rename only where HEAD is as it was
+            entries = [change.stored for change in lineage.changes if change.stored]
+            previous = work.store.entry_before(entries[0]) if entries[0].entry.rebased else None
+            self._head_then = versions.at_head(previous or entries[0])
+            heads = {self._head_then, *map(versions.at_head, entries)}
         # Then some of the turns may be committed.
-        self._head_has_moved = {self._head_then, *map(versions.at_head, entries)} != {self._head}
+        self._head_has_moved = heads != {self._head}
 
     @property
     def versions(self) -> list[Version]:
         return [self._head, self._head_then, *(version for change in self._changes for version in change[:2])]
 
     @property
-    def was_clean(self) -> bool:
-        return any(change.before.in_git or change.after.in_git for change in self._changes)
-
-    @property
     def has_inherited_lines(self) -> bool:
         return bool(self._state and any(owner.inherited for owner in self._state.ownership.owners))
 
-    def plan(self, plan: Plan, *, force: bool) -> None:
+    def propose(self, proposal: Proposal, *, force: bool) -> None:
         if self._state and self._state.ignored:
             return
-        planned = Plan([], [])
-        if changes := self._uncommitted_changes():
-            self._plan(planned, changes, force=force)
+        known = len(proposal.steps), len(proposal.obstacles), len(proposal.left)
+        if renamers := self._later_renamers():
+            proposal.obstacles.append(self._chosen.built_on(self.path, renamers, detail="the file was renamed again"))
+        elif changes := self._uncommitted_changes():
+            self._propose(proposal, changes, force=force)
         if self._head_has_moved and self._is_in(self._head, since=self._head_then):
-            planned.left.append(Left(self.path, "committed"))
-        if movers := self._movers():
-            planned.left.append(self._chosen.built_on(self.path, movers))
-        is_explained = planned.steps or planned.left or self._is_undone
+            proposal.left.append(Left(self.path, "committed"))
+        is_explained = self._is_undone or known != (len(proposal.steps), len(proposal.obstacles), len(proposal.left))
         if not is_explained and self._state and self._is_in(self._now, since=self._changes[0].before):
-            planned.left.append(Left(self.path, "written_again"))
-        plan.steps.extend(planned.steps)
-        plan.left.extend(planned.left)
+            proposal.left.append(Left(self.path, "written_again"))
+        # Git's version stands in for each one that was clean, since the history has no copy of those.
+        if any(change.before.in_git or change.after.in_git for change in self._changes):
+            proposal.from_git.add(self.path)
 
     def _uncommitted_changes(self) -> list[Change]:
         """From the first chosen one to the file as it is now; empty if none of the chosen ones can be uncommitted."""
@@ -157,7 +228,7 @@ class _File:
             from_clean = (at for at, change in enumerate(changes) if change.stored and change.stored.entry.is_from_head)
             start = max(from_clean, default=0)
             changes = changes[start + self._is_pop(start) :] if self._state else []
-        changes = [*dropwhile(lambda change: not self._chosen.includes(change.stored), changes)]
+            changes = [*dropwhile(lambda change: not self._chosen.includes(change.stored), changes)]
         return self._versions.without_gaps([*changes, Change(self._now, self._now)])[:-1]
 
     def _is_pop(self, at: int) -> bool:
@@ -168,44 +239,91 @@ class _File:
         before, after = (Counter(map(fingerprint, self._lines(side).elements())) for side in self._changes[at][:2])
         return any(hunk.is_in(after - before, before - after) for hunk in stashed.entry.stashed)
 
-    def _plan(self, plan: Plan, changes: Sequence[Change], *, force: bool) -> None:
+    def _propose(self, proposal: Proposal, changes: Sequence[Change], *, force: bool) -> None:
         path, chosen, load = self.path, self._chosen, self._versions.load
         first, now = load(changes[0].before), load(self._now)
         if first is None or now is None:
-            plan.left.append(Left(path, "no_copy"))
+            proposal.obstacles.append(Left(path, "no_copy"))
             return
-        every = (Write(chosen.writer_of(change.stored), load(change.after)) for change in changes)
-        writes = file_versions.without_detours(first, every)
+        writes = file_versions.without_detours(first, map(self._write, changes))
         writers = frozenset(write.writer for write in writes)
         others = chosen.strip(writers)
-        if others == writers:
+        if others == writers and self._earlier_path() == path:
             return
-        heir = Writer((chosen.agent,))
         lines = None if self._is_filtered else file_versions.replayed(first, writes)
+        if lines is not None:
+            # The undo of an earlier turn has left no entry here if a later turn had already deleted its lines.
+            lines = file_versions.after_undo(lines, self._undone, line_owners.current(lines)) or lines
+            if others <= {_UNDO, *self._undone} and not chosen.strip(line_owners.owners(lines)):
+                others = NOBODY
         if not others and (not self._head_has_moved or lines is None):
-            plan.steps.append(Step(path, self._state, first, raw=True, lines=lines, heir=heir))
-            return
-        if self._is_filtered:
-            plan.left.append(Left(path, "filtered", chosen.names_of(others), detail=ONE_PIECE))
-            return
-        lines = self._uncommitted(lines) if lines is not None and self._head_has_moved else lines
+            self._add_steps(proposal, first, lines, changes[0].stored and Span.before(changes[0].stored.entry))
+            if lines is not None:
+                selection = separation.Selection(lines, [not line.added_by for line in lines])
+                proposal.cuts[path] = self._cut(first, first, now, selection, is_earlier=True)
+        elif self._is_filtered:
+            proposal.obstacles.append(Left(path, "filtered", chosen.names_of(others), detail=ONE_PIECE))
+        elif not self._divide(proposal, lines, first, writes, force=force):
+            proposal.obstacles.append(chosen.built_on(path, others))
+
+    def _divide(
+        self, proposal: Proposal, lines: list[Line] | None, first: Blob, writes: Sequence[Write], *, force: bool
+    ) -> bool:
+        """Take the turns out from among later changes. False if the file is one piece for that."""
+        now = self._versions.load(self._now) or MISSING
+        others = self._chosen.strip(frozenset(write.writer for write in writes))
+        if lines is not None and self._head_has_moved:
+            lines = self._uncommitted(lines)
         if lines is None or not now.mode or (not first.mode and self._needs_its_creation(others, force=force)):
-            plan.left.append(chosen.built_on(path, others))
-            return
+            return False
         lines = [*self._without_undone(lines)]
-        remainder = separation.without(lines, chosen.strip, force=force)
-        plan.left.extend(chosen.built_on(path, place.builders, place.line) for place in remainder.left)
-        content = b"".join(line_owners.current(remainder.lines))
+        remainder = separation.without(lines, self._chosen.strip)
         is_mode_known = first.mode and not self._head_has_moved and self._work.records_modes
         mode = _others_mode(first, writes, others) if is_mode_known else now.mode
-        if Blob(mode, content) == now:
-            return
-        division = cross_check.Division(remainder.before, remainder.kept, content)
-        if not force and (objection := cross_check.objection(self._work.tree, division)):
-            plan.left.append(unverified(path, objection))
-            return
-        target = Blob(mode, content) if content or first.mode else MISSING
-        plan.steps.append(Step(path, self._state, target, raw=True, lines=lines, heir=heir))
+        target = Blob(mode, remainder.content) if remainder.content or first.mode else MISSING
+        if target != now or self._earlier_path() != self.path:
+            self._add_steps(proposal, target, lines)
+        is_head = target == self._versions.load(self._head)
+        proposal.cuts[self.path] = self._cut(first, target, now, remainder.selection, is_earlier=is_head)
+        return True
+
+    def _write(self, change: Change) -> Write:
+        places = change.stored.entry.places if change.stored else ()
+        writer, undoes = self._chosen.writer_of(change.stored), self._chosen.undone_by(change.stored)
+        return Write(writer, self._versions.load(change.after), places, undoes)
+
+    def _later_renamers(self) -> Writers:
+        """Who else has renamed the file after the turns did."""
+        since = dropwhile(lambda rename: not self._chosen.includes(rename.stored), self._lineage.lasting_renames)
+        return self._chosen.strip(frozenset(self._chosen.writer_of(rename.stored) for rename in since))
+
+    def _earlier_path(self) -> str:
+        """The file's name without the turns. A later rename by somebody else stays."""
+        path = self.path
+        for rename in reversed(self._lineage.lasting_renames):
+            if not self._chosen.includes(rename.stored):
+                break
+            path = rename.old
+        return path
+
+    def _add_steps(self, proposal: Proposal, target: Blob, lines: list[Line] | None, span: Span | None = None) -> None:
+        """``span``: when the file was ``target``, if it ever was."""
+        path, heir = self._earlier_path(), Writer((self._chosen.agent,))
+        if path == self.path:
+            proposal.add(Step(path, self._state, target, raw=True, lines=lines, heir=heir))
+        else:
+            proposal.add(Step(self.path, self._state, MISSING, raw=True, heir=heir, moves_to=path))
+            proposal.add(Step(path, self._work.store.file(self._work.worktree, path), target, raw=True, heir=heir))
+        if span:
+            proposal.earlier |= dict.fromkeys((path, self.path), span)
+
+    def _cut(self, first: Blob, target: Blob, now: Blob, selection: separation.Selection, *, is_earlier: bool) -> Cut:
+        paths = Paths(
+            self._lineage.paths[0] if first.mode else "",
+            self._earlier_path() if target.mode else "",
+            self.path if now.mode else "",
+        )
+        return Cut(paths, selection, target.content or b"", lambda owners: bool(self._chosen.strip(owners)), is_earlier)
 
     def _without_undone(self, lines: Sequence[Line]) -> Iterator[Line]:
         """An undo of an earlier turn may have taken out what the turns wrote. What that replaced stays out too."""
@@ -220,21 +338,6 @@ class _File:
             for line in block:
                 stays_out = is_undone and is_chosen(line.removed_by)
                 yield line._replace(removed_by=frozenset({_UNDO})) if stays_out else line
-
-    def _movers(self) -> Writers:
-        """Who has renamed the file since the turns created it. The history has that as a deletion that lost nothing."""
-        entries = (change.stored for change in reversed(self._changes) if change.stored)
-        last = next((stored for stored in entries if not (stored.entry.undone or stored.entry.restored)), None)
-        if (
-            self._changes[0].before.mode
-            or self._now.mode
-            or self._head_has_moved
-            or not last
-            or self._chosen.includes(last)
-        ):
-            return NOBODY
-        is_renamed = not (last.entry.is_open or last.entry.after.mode) and last.entry.before is not None
-        return frozenset({self._chosen.writer_of(last)}) if is_renamed else NOBODY
 
     def _needs_its_creation(self, others: Writers, *, force: bool) -> bool:
         """For a file that the turns created: was it renamed, or has a later turn gone on with it?"""
@@ -284,7 +387,7 @@ class _File:
 def _others_mode(first: Blob, writes: Sequence[Write], others: Writers) -> int:
     """The mode that another writer set last, or else that of ``first``."""
     mode = previous = first.mode
-    for writer, result in writes:
+    for writer, result, *_ in writes:
         if result and result.mode:
             if result.mode != previous and writer in others:
                 mode = result.mode

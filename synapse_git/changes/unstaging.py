@@ -8,7 +8,8 @@ from collections.abc import Collection, Mapping, Sequence
 from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes import index, separation, staged_versions, worktree_files
-from synapse_git.changes.undo_steps import Step, Strip
+from synapse_git.changes.separation import Strip
+from synapse_git.changes.undo_steps import Step
 from synapse_git.changes.work import Blob, FileWork, Work
 from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.line_owners import Line

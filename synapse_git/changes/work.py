@@ -7,7 +7,6 @@ import stat
 from collections.abc import Callable, Collection, Iterable, Sequence
 from fnmatch import fnmatchcase
 from functools import cache, cached_property
-from itertools import compress
 from typing import TYPE_CHECKING, NamedTuple
 
 from msgspec.structs import replace
@@ -33,8 +32,6 @@ GIT = "git"
 """The name for the untouched result of a merge, pick or rebase in progress."""
 REGULAR = 0o100644
 EXECUTABLE = 0o100755
-# As in Git, a new file is a renamed one if it has this share of that file.
-_RENAME_SHARE = 0.5
 
 
 def by(*names: str) -> Chosen:
@@ -177,9 +174,12 @@ class FileWork:
         """As `origin`, for any number of writers. It reads all deleted files."""
         if self.base or (lines := self._recorded.lines) is None:
             return None
-        shares = ((renames.kept_share(lines, one.head, one.file.owners), one) for one in self._deleted())
-        share, best = max(shares, key=lambda pair: pair[0], default=(0.0, None))
-        return best if share >= _RENAME_SHARE and not self.is_filtered else None
+
+        def share(origin: Origin) -> float:
+            return line_matching.kept_share(origin.head, renames.moved_texts(lines, origin.file.owners))
+
+        best = max(self._deleted(), key=share, default=None)
+        return best if best and share(best) >= line_matching.RENAME_SHARE and not self.is_filtered else None
 
     @cached_property
     def _recorded(self) -> Owned:
@@ -187,12 +187,11 @@ class FileWork:
         content = None if ownership.runs is None else self.content
         return ownership.with_text(None if content is None else line_matching.split(content))
 
-    @cached_property
-    def runs(self) -> Sequence[Run]:
+    def runs(self, chosen: Chosen) -> Sequence[Run]:
         """Its line owners as `only` shows them. The content is read only if one writer has replaced another's line."""
         runs = self.state.ownership.runs or ()
         if any(run.added_by and run.removed_by for run in runs) and (lines := self._recorded.lines):
-            return Ownership.of(Owned(separation.as_committed(lines))).runs or ()
+            return Ownership.of(Owned(separation.as_committed(lines, chosen))).runs or ()
         return runs
 
     @cached_property
@@ -216,18 +215,13 @@ class FileWork:
         """HEAD's version with the chosen writers' changes, or the whole file if it is one piece."""
         if not self.others(chosen) or (lines := self.divisible_lines) is None:
             return Blob(self.mode, self.content)
-        return self.part(chosen, line_owners.with_only(separation.as_committed(lines), chosen))
+        return self.part(chosen, line_owners.with_only(separation.as_committed(lines, chosen), chosen))
 
     def part(self, chosen: Chosen, texts: Sequence[bytes]) -> Blob:
         """A version that has the lines ``texts``, and a new mode if that is a change of the chosen writers."""
         whole = self.owned.whole
         mode = self.mode if not whole or any(map(chosen, whole)) else self.earlier_mode
         return Blob(mode, separation.join(json_commas.mended(texts, self.content or b"")))
-
-    def texts_to_commit(self, chosen: Chosen) -> list[bytes]:
-        """See `separation.to_commit`. Only for a file with line owners."""
-        lines = self.owned.lines or ()
-        return [line.text for line in compress(lines, separation.to_commit(lines, chosen))]
 
     def place_for(self, chosen: Chosen) -> FileWork:
         """The file that has `only` the chosen writers' changes: the origin, if the rename is not one of them."""
@@ -239,16 +233,13 @@ class FileWork:
         return self.original.mode if self.original else REGULAR
 
     def prerequisites(self, chosen: Chosen) -> Writers:
-        """The other writers without whose changes those of the chosen ones make no sense."""
-        lines = self.owned.lines
-        if lines is None:
-            return NOBODY
-        if self.place_for(chosen) is not self:
-            return self.owned.whole | separation.prerequisites(lines, chosen)
-        is_new = not self.base and not self.origin
-        if is_new and self.mode == EXECUTABLE and not any(map(chosen, line_owners.owners(lines))):
-            return self.others(chosen)
-        return separation.prerequisites(lines, chosen)
+        """The other writers whose changes touch those of the chosen ones. `commit_plan.missing` knows better."""
+        lines, touching = self.owned.lines or (), NOBODY
+        for block in separation.blocks(lines):
+            owners = line_owners.owners(lines[block.start : block.stop])
+            if any(map(chosen, owners)):
+                touching |= owners
+        return touching & self.others(chosen)
 
     def others_in(self, mode: int, content: bytes | None, chosen: Chosen) -> Writers:
         """The other writers whose changes are in this version, such as a staged one. In doubt, all of them."""
@@ -256,7 +247,7 @@ class FileWork:
         lines, whole = self.owned.lines, self.owned.whole
         if not others or lines is None or content is None:
             return others
-        if Blob(mode, content) == self.part(chosen, self.texts_to_commit(chosen)):
+        if Blob(mode, content) == self.part(chosen, separation.to_commit(lines, chosen).texts):
             return NOBODY
         changes = {*separation.writers_in(separation.align(lines, line_matching.split(content)))}
         changes |= {whole} if whole and mode != self.earlier_mode else set()
@@ -285,6 +276,10 @@ class Work:
         state = self.store.file(self.worktree, path)
         return next(iter(self._visible({path: state})), None) if state and not state.ignored else None
 
+    def lines(self) -> dict[str, Sequence[Line]]:
+        """The line owners of all text files, by path."""
+        return {file.path: file.owned.lines for file in self.files() if file.owned.lines}
+
     def take_uncertain(self, names: Sequence[str], paths: Iterable[str]) -> None:
         """These writers have named ``paths``, which gives them the uncertain lines there. Nothing is stored."""
         self._takers |= dict.fromkeys(paths, names)
@@ -312,9 +307,9 @@ class Work:
     def count(self, file: FileWork, chosen: Chosen) -> tuple[int, int]:
         """The lines that the chosen writers have added and removed. A binary file has none."""
         if not file.mode:
-            return 0, len(self._lines_in_head(file))
+            return 0, len(self.lines_in_head(file))
         added = removed = 0
-        for run in file.runs:
+        for run in file.runs(chosen):
             if any(map(chosen, run.removed_by)):
                 removed += 0 if run.added_by else run.count
             elif any(map(chosen, run.added_by)):
@@ -331,6 +326,13 @@ class Work:
             if any(chosen(owner) for state in states for owner in state.ownership.owners):
                 found.append(path)
         return found
+
+    def lines_in_head(self, file: FileWork) -> list[bytes]:
+        """HEAD's version of the file. Empty for a file that is binary or large."""
+        if not file.base or not stat.S_ISREG(file.base.mode):
+            return []
+        content = self.tree.objects.read(file.base.id, HISTORY_MAX_FILE_BYTES) or b""
+        return [] if b"\0" in content else line_matching.split(content)
 
     def is_hidden(self, path: str) -> bool:
         return path in self.tree.hidden_paths()
@@ -377,14 +379,7 @@ class Work:
     def _deleted(self) -> list[Origin]:
         states = self.store.files(self.worktree, FileSet.WITHOUT_BLOB_NOT_IGNORED)
         gone = self._visible({path: state for path, state in states.items() if not state.copy.mode})
-        return [Origin(file, texts) for file in gone if (texts := self._lines_in_head(file))]
-
-    def _lines_in_head(self, file: FileWork) -> list[bytes]:
-        """Empty for a file that is binary or large."""
-        if not file.base or not stat.S_ISREG(file.base.mode):
-            return []
-        content = self.tree.objects.read(file.base.id, HISTORY_MAX_FILE_BYTES) or b""
-        return [] if b"\0" in content else line_matching.split(content)
+        return [Origin(file, texts) for file in gone if (texts := self.lines_in_head(file))]
 
     def _is_nobodys(self, path: str, state: FileState) -> bool:
         """Is it a sandbox's placeholder, or a repository such as a worktree inside this one?"""

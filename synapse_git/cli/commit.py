@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 
 import click
 
-from synapse_git.agents import agent_states
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError, Refused, UsageError
 from synapse_git.base.interruptions import interruptible
 from synapse_git.changes import commit as committing
-from synapse_git.changes import index, moves, separation
+from synapse_git.changes import commit_plan, index, moves
 from synapse_git.changes.commit import Invocation, Outcome, Overtaken, Part
-from synapse_git.changes.work import FileWork, Work, by, names_of
+from synapse_git.changes.work import Work, by, names_of
+from synapse_git.cli import commit_refusal
+from synapse_git.cli.commit_refusal import typed_command
 from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.command import command, complete_files
 from synapse_git.cli.common.context import Context
@@ -26,7 +27,6 @@ from synapse_git.repo import refs
 _LOCK_PATIENCE_S = 15.0
 _ATTEMPTS = 3
 _SHOWN = 10
-_OTHER_FILES = "synapse-git commit -m TEXT -- PATH…"
 
 
 @command()
@@ -34,6 +34,7 @@ _OTHER_FILES = "synapse-git commit -m TEXT -- PATH…"
 @click.option("-m", "--message", "messages", multiple=True, metavar="TEXT", help="Without it, Git opens your editor.")
 @click.option("-F", "--file", metavar="FILE", help="Take the message from FILE, or from standard input for -.")
 @writers_option
+@click.option("--force", is_flag=True, help="Also if it uses a name that only the others' uncommitted lines define.")
 @click.option("-a", is_flag=True, expose_value=False, help="No effect: all of the writer's changes go in anyway.")
 @click.option("-q", "--quiet", is_flag=True, help="Leave out Git's summary of the commit.")
 @click.option("-s", "--signoff", is_flag=True, help="Add a Signed-off-by trailer.")
@@ -45,6 +46,7 @@ def commit(
     messages: tuple[str, ...],
     file: str | None,
     writers: tuple[str, ...],
+    force: bool,
     **flags: bool,
 ) -> None:
     """Commit one writer's changes, and leave the others' lines uncommitted.
@@ -66,7 +68,7 @@ def commit(
     options += [f"--{name.replace('_', '-')}" for name, given in flags.items() if given]
     committing.check_writable(context.checkout.git_dir, context.checkout.common_dir)
     with work_access.open_work(context) as here, interruptible():
-        work = work_access.where_lines_are(context, here, writers, _typed(writers))
+        work = work_access.where_lines_are(context, here, writers, typed_command(writers))
         if work is not here:
             committing.check_writable(work.tree.git_dir, work.tree.common_dir)
         pathspecs = work_access.pathspecs(context, work, paths)
@@ -75,12 +77,13 @@ def commit(
                 work_access.check_own(context, writer, "commit")
         names = [*writers] or [own_writer(context, work)]
         work.take_uncertain(names, pathspecs)
-        planned, outcome = _commit(context, work, names, pathspecs, Invocation(options, env, edits, context.json))
+        invocation = Invocation(options, env, edits, context.json)
+        planned, outcome = _commit(context, work, names, pathspecs, invocation, force=force)
         if not outcome.commit:
             raise _failure(outcome)
         _report(context, work, names, planned, outcome)
-        work_access.mention_uncertain(work, names, pathspecs, f"{_typed(writers)} -m TEXT")
-        work_access.mention_submodules(work, names, _typed(writers))
+        work_access.mention_uncertain(work, names, pathspecs, f"{typed_command(writers)} -m TEXT")
+        work_access.mention_submodules(work, names, typed_command(writers))
 
 
 def _is_joined(context: Context, work: Work, other: str, writers: Sequence[str], pathspecs: Sequence[str]) -> bool:
@@ -92,19 +95,19 @@ def _is_joined(context: Context, work: Work, other: str, writers: Sequence[str],
     if agent not in writers or other in (agent, YOU):
         return False
     files = [file for file in work.files(pathspecs) if any(map(by(other), file.owners))]
-    joined = moves.joined_files(work.files(), by(agent))
+    joined = moves.joined_files(work.lines(), by(agent))
     return bool(files) and all(any(map(by(other), joined.get(file.path, ()))) for file in files)
 
 
 def _commit(
-    context: Context, work: Work, names: Sequence[str], pathspecs: Sequence[str], invocation: Invocation
+    context: Context, work: Work, names: Sequence[str], pathspecs: Sequence[str], invocation: Invocation, *, force: bool
 ) -> tuple[list[Part], Outcome]:
     with index.locked(work.tree, _LOCK_PATIENCE_S, lambda: output.message("Waiting for another Git command to end…")):
         committing.check_possible(work.tree)
         for _ in range(_ATTEMPTS):
             head = refs.head(work.tree.git_dir)
             work_access.refresh(context, work.store, work.tree.root)
-            planned = _plan(context, work, names, pathspecs)
+            planned = _plan(context, work, names, pathspecs, force=force)
             output.flush()
             try:
                 return planned, committing.commit(work, head, by(*names), planned, invocation)
@@ -113,7 +116,7 @@ def _commit(
     raise CheckoutError(f"{why}. Nothing was committed. Try again, or name the other files: -- PATH")
 
 
-def _plan(context: Context, work: Work, names: Sequence[str], pathspecs: Sequence[str]) -> list[Part]:
+def _plan(context: Context, work: Work, names: Sequence[str], pathspecs: Sequence[str], *, force: bool) -> list[Part]:
     """Raises: Refused, UsageError."""
     chosen = by(*names)
     work_access.check_paths(work, pathspecs)
@@ -123,89 +126,19 @@ def _plan(context: Context, work: Work, names: Sequence[str], pathspecs: Sequenc
     if unreadable := work_access.unreadable(context, work, files):
         detail = f"{output.listed(sorted(unreadable))} cannot be read here. Nothing was committed"
         raise CheckoutError(f"{detail}. Run it outside the sandbox, or name the other files: -- PATH")
-    planned = committing.parts(files, chosen)
-    if not planned:
-        work_access.mention_uncertain(work, names, pathspecs, f"{_typed(names)} -m TEXT")
-        work_access.mention_submodules(work, names, _typed(names))
-        work_access.mention_worktrees(work, names, _typed(names))
+    # The person may commit a file that is one piece with all that the others did to it.
+    asked = commit_plan.Request(names, pathspecs, force=force, takes_whole_files=not work_access.acting_agent(context))
+    plan = commit_plan.plan(work, asked)
+    if not plan.parts:
+        work_access.mention_uncertain(work, names, pathspecs, f"{typed_command(names)} -m TEXT")
+        work_access.mention_submodules(work, names, typed_command(names))
+        work_access.mention_worktrees(work, names, typed_command(names))
         where = " in those paths" if pathspecs else ""
         detail = f"nothing to commit: there are no uncommitted changes{where} by {_listed(names)}"
         raise _refused(detail, "See whose there are: synapse-git diff --stat")
-    _check_separable(context, work, [part.file for part in planned], names)
-    for part in planned:
-        if objection := committing.objection(work.tree, part, chosen):
-            detail = f"{repo_paths.show(part.file.path)} cannot be divided safely: {objection}"
-            raise _only_together(context, detail, part.file.others(chosen), names)
-    return planned
-
-
-def _check_separable(context: Context, work: Work, files: Sequence[FileWork], names: Sequence[str]) -> None:
-    """Raises: Refused, if the changes cannot go in without those of other writers."""
-    chosen, agent = by(*names), work_access.acting_agent(context)
-    shared = [file for file in files if file.others(chosen)]
-
-    def involved(writers_in: Callable[[FileWork], Writers]) -> tuple[str, Writers]:
-        by_path = {file.path: writers for file in shared if (writers := writers_in(file))}
-        return output.listed([*by_path]), NOBODY.union(*by_path.values())
-
-    paths, others = involved(lambda file: file.others(chosen) if file.is_filtered else NOBODY)
-    if others:
-        detail = f"Git converts {paths} with a filter, so the changes of {_called(context, others)} cannot be left out"
-        raise _only_together(context, detail, others, names)
-    if agent:
-        _check_not_joined(context, work, files, agent, chosen)
-    paths, others = involved(lambda file: separation.rewriters(file.owned.lines or (), chosen))
-    if others:
-        detail = f"in {paths}, lines of {_listed(names)} were rewritten by {_called(context, others)}"
-        raise _only_together(context, f"{detail}, and their earlier text is not in the file any more", others, names)
-    # A file without line owners would go in with all that the others did to it.
-    paths, others = involved(
-        lambda file: file.others(chosen) if agent and file.owned.lines is None else file.prerequisites(chosen)
-    )
-    if not others:
-        return
-    detail = f"in {paths}, the changes of {_listed(names)} build on uncommitted ones of {_called(context, others)}"
-    if any(_needs(file, by(*names_of(others)), chosen) for file in shared):
-        raise _only_together(context, detail, others, names)
-    states = agent_states.read(context.hub)
-    if agent and (idle := [name for name in names_of(others) if states.of(name).state in ("idle", "ended")]):
-        raise _only_together(context, f"{detail}, and {idle[0]} is idle", others, names)
-    if agent:
-        fix = f"Wait until those are committed, or commit your other files: {_OTHER_FILES}"
-    else:
-        fix = f"Commit those first, or all together: {_typed([*names_of(others), *names])}"
-    raise _refused(f"{detail}. Nothing was committed", fix)
-
-
-def _check_not_joined(context: Context, work: Work, files: Sequence[FileWork], agent: str, chosen: Chosen) -> None:
-    """Raises: Refused, with the command that commits both, where the agent and another have rewritten each other."""
-    joined = moves.joined_files(work.files(), chosen, {file.path for file in files})
-    paths, others = sorted(joined), NOBODY.union(*joined.values())
-    if not paths or YOU in names_of(others):
-        return
-    detail = f"in {output.listed(paths)}, your changes and those of {_called(context, others)} are in the same lines"
-    typed = " ".join(work_access.typed_path(os.path.join(context.checkout.root, path)) for path in paths)
-    together = f"{_typed([agent, *names_of(others)])} -m TEXT -- {typed}"
-    states = agent_states.read(context.hub)
-    if working := [name for name in names_of(others) if states.of(name).state == "working"]:
-        fix = f"Commit your other files: {_OTHER_FILES}. Once {_listed(working)} is idle, commit both: {together}"
-    else:
-        fix = f"Commit both together, and then the rest of yours: {together}"
-    raise _refused(f"{detail}. Nothing was committed", fix)
-
-
-def _needs(file: FileWork, first: Chosen, second: Chosen) -> bool:
-    """Does a commit of the ``first`` writers need changes of the ``second`` ones?"""
-    return any(map(second, file.prerequisites(first) | separation.rewriters(file.owned.lines or (), first)))
-
-
-def _only_together(context: Context, detail: str, others: Writers, names: Sequence[str]) -> Refused:
-    together = _typed([*names_of(others), *names])
-    if work_access.acting_agent(context):
-        fix = f"Commit your other files: {_OTHER_FILES}. The user can commit all together: {together}"
-    else:
-        fix = f"Name only the other files, or commit all together: {together}"
-    return _refused(f"{detail}. Nothing was committed", fix)
+    if plan.ties:
+        raise commit_refusal.refusal(context, work, asked, plan)
+    return plan.parts
 
 
 def _called(context: Context, writers: Writers) -> str:
@@ -285,7 +218,3 @@ def _touched_up_by(part: Part, chosen: Chosen) -> Writers:
 
 def _listed(names: Sequence[str]) -> str:
     return " and ".join(map(texts.said, names))
-
-
-def _typed(names: Sequence[str]) -> str:
-    return " ".join(["synapse-git commit", *(f"--of {texts.shell(name)}" for name in names)])

@@ -15,7 +15,8 @@ from synapse_git.changes.work import Counts, FileWork, Work, by, names_of
 from synapse_git.cli.common import output, pager, turn_access, work_access
 from synapse_git.cli.common.command import complete_files, text
 from synapse_git.cli.common.context import Context
-from synapse_git.history.lines.writers import NOBODY
+
+_SHOWN_TIES = 3
 
 
 @click.command(cls=work_access.WriterCommand)
@@ -82,19 +83,24 @@ def _show_uncommitted(context: Context, work: Work, writer: str | None, paths: S
         work_access.mention_uncertain(work, [writer], pathspecs)
     if writer and (shown or sys.stdout.isatty()) and any(file.has_touch_ups_by(by(writer)) for file in everybodys):
         output.message("Left out: renames and reformatting in lines that others have added. They go with those lines.")
-    if writer:
-        _mention_prerequisites(context, files, writer)
+    if writer and any(file.others(by(writer)) for file in work.files()):
+        _mention_ties(context, work, writer, pathspecs)
     work_access.mention_submodules(work, [writer] if writer else [], typed)
     if writer or not shown:
         work_access.mention_worktrees(work, [writer] if writer else [], typed)
 
 
-def _mention_prerequisites(context: Context, files: Sequence[FileWork], writer: str) -> None:
-    chosen = by(writer)
-    needed = {file.path: others for file in files if file.others(chosen) and (others := file.prerequisites(chosen))}
-    if needed:
-        whose = " and ".join(work_access.called(context, name) for name in names_of(NOBODY.union(*needed.values())))
-        output.message(f"In {output.listed([*needed])}, these changes build on those of {whose}, which are left out.")
+def _mention_ties(context: Context, work: Work, writer: str, pathspecs: Sequence[str]) -> None:
+    from synapse_git.changes import commit_plan  # slow to load
+
+    ties = commit_plan.missing(work, [writer], pathspecs)
+    for tie in ties[:_SHOWN_TIES]:
+        whose = " and ".join(work_access.called(context, name) for name in names_of(tie.left_out))
+        output.message(
+            f"note: this diff cannot stand alone. In {tie.place} it builds on changes by {whose}: {tie.detail}"
+        )
+    if len(ties) > _SHOWN_TIES:
+        output.message(f"note: the same holds at {texts.count(len(ties) - _SHOWN_TIES, 'more place')}")
 
 
 def _is_path(context: Context, work: Work, word: str) -> bool:

@@ -16,15 +16,16 @@ from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, HubUnreachable
 from synapse_git.changes import index, turn_review, whereabouts
 from synapse_git.changes.work import Work, matches
 from synapse_git.cli import undo_report
-from synapse_git.cli.common import output, pager, turn_access, work_access
+from synapse_git.cli.common import confirmation, output, pager, turn_access, work_access
 from synapse_git.cli.common.command import complete_files, text
 from synapse_git.cli.common.context import Context
 from synapse_git.history.storage import replacing
 
 _PATIENCE_S = 600.0
 _CLEAN_UP_PATIENCE_S = 10.0
+_SHOWN_GUESSES = 20
 # These stay by design, and are no failure beside what was undone.
-_EXPECTED = ("shared", "committed")
+_EXPECTED = ("shared", "committed", "unconfirmed")
 
 
 @click.command(cls=work_access.WriterCommand)
@@ -38,9 +39,9 @@ _EXPECTED = ("shared", "committed")
 def undo(context: Context, writer: str, paths: tuple[str, ...], **options: Any) -> int:
     """Take one writer's uncommitted changes out of the files and the index, and leave the others'.
 
-    WRITER is an agent's name, or `you` for the person. An agent's changes are found in any worktree. Places where
-    somebody has built on them are left and listed, and the exit status is 1 then. The agent is told. `recover` reverses
-    an undo. An agent may undo only its own changes.
+    WRITER is an agent's name, or `you` for the person. An agent's changes are found in any worktree. If somebody has
+    built on any of them, nothing is undone: the places are listed, and the exit status is 1. The agent is told.
+    `recover` reverses an undo. An agent may undo only its own changes.
 
     \b
       synapse-git undo claude-1                      # all of them
@@ -60,21 +61,24 @@ def undo(context: Context, writer: str, paths: tuple[str, ...], **options: Any) 
         else:
             target = _of_all(context, work, writer, paths, typed)
         work = target.work
-        body = {
+        body: dict[str, object] = {
             "root": repo_paths.to_wire(repo_paths.from_bytes(os.fsencode(work.tree.root))),
             "writer": writer,
             "agent": work_access.acting_agent(context),
             "paths": repo_paths.paths_to_wire(target.pathspecs),
         }
+        if _may_ask(context, options) and not _confirm_guesses(context, work, writer, body | given):
+            body["only_sure"] = True
         answer = _ask_hub(context, work, body | given)
         if context.json:
             # A hub of an earlier release sends none of these.
-            extra = {key: answer[key] for key in ("ignored", "unstaged", "turns", "earlier_turn") if answer.get(key)}
+            optional = ("ignored", "unstaged", "turns", "earlier_turn", "refused")
+            extra = {key: answer[key] for key in optional if answer.get(key)}
             extra |= {"dry_run": True, "patch": answer["patch"]} if options["dry_run"] else {}
             document = {"writer": writer, "undone": answer["undone"], "left": answer["left"]}
             output.structure(document | extra | work_access.worktree_document(context, work))
         else:
-            _print(context, work, writer, answer)
+            _print(context, work, writer, answer, _forced(context, work, typed, target.pathspecs))
         for root in target.other_roots:
             output.message(f"It has also changed files in another checkout: {typed} -C {work_access.typed_path(root)}")
         if not any(choice.values()):
@@ -131,6 +135,35 @@ def _typed_option(option: tuple[str, object]) -> str:
     return f"--{name.replace('_', '-')}" + ("" if value is True else f" {value}")
 
 
+def _forced(context: Context, work: Work, typed: str, pathspecs: Sequence[str]) -> str:
+    """The same command with ``--force``."""
+    words = [typed, "--force"]
+    if context.directory_option:
+        words += ["-C", work_access.typed_path(work.tree.root)]
+    if pathspecs:
+        words += ["--", *(texts.shell(f":/{path}") for path in pathspecs)]
+    return " ".join(words)
+
+
+def _may_ask(context: Context, options: Mapping[str, Any]) -> bool:
+    if options["dry_run"] or options["force"] or context.json or work_access.acting_agent(context):
+        return False
+    return confirmation.is_interactive()
+
+
+def _confirm_guesses(context: Context, work: Work, writer: str, body: Mapping[str, object]) -> bool:
+    """May the changes be undone that are only probably the writer's? True if there are none."""
+    preview = _ask_hub(context, work, {**body, "dry_run": True})
+    guessed = [repo_paths.from_wire(file["path"]) for file in preview["undone"] if file.get("guessed")]
+    if not guessed:
+        return True
+    output.message(
+        f"{output.listed(guessed, most=_SHOWN_GUESSES)} changed while a command of {texts.said(writer)} ran. "
+        "That may also have been you."
+    )
+    return confirmation.confirm("Undo these changes too?")
+
+
 def _ask_hub(context: Context, work: Work, body: Mapping[str, object]) -> dict[str, Any]:
     """Raises: Refused, HubUnreachable."""
     try:
@@ -143,9 +176,9 @@ def _ask_hub(context: Context, work: Work, body: Mapping[str, object]) -> dict[s
         raise
 
 
-def _print(context: Context, work: Work, writer: str, answer: Mapping[str, Any]) -> None:
+def _print(context: Context, work: Work, writer: str, answer: Mapping[str, Any], forced: str) -> None:
     """For a dry run, standard output has only the patch."""
-    report = "\n".join(undo_report.lines(context, work, writer, answer))
+    report = "\n".join(undo_report.lines(context, work, writer, answer, forced))
     if "patch" in answer:
         pager.show(repo_paths.to_bytes(repo_paths.from_wire(answer["patch"])), work.tree.root, context.env)
         output.message(report)

@@ -24,25 +24,25 @@ _KEPT_VERSIONS = {
 }
 
 
-def lines(context: Context, work: Work, writer: str, answer: Mapping[str, Any]) -> list[str]:
-    """``answer``: that of the route ``/v2/undo``."""
+def lines(context: Context, work: Work, writer: str, answer: Mapping[str, Any], forced: str) -> list[str]:
+    """``answer``: that of the route ``/v2/undo``. ``forced``: the command that overrides a refusal."""
     done, left, turns = answer["undone"], answer["left"], answer.get("turns")
     is_dry = "patch" in answer
-    what = (
-        turn_access.called(writer, turns[0], turns[-1])
-        if turns
-        else f"the changes by {work_access.called(context, writer)}"
-    )
-    report = []
-    if done:
-        report.append(f"{'Would undo' if is_dry else 'Undid'} {what}:")
-        report += _limited([f"  {_path(file)}: {_result(context, writer, file)}" for file in done])
-    elif not left and not answer.get("ignored"):
+    what = f"the changes by {work_access.called(context, writer)}"
+    if turns:
+        what = turn_access.called(writer, turns[0], turns[-1])
+    report = _undone(context, writer, done, f"{'Would undo' if is_dry else 'Undid'} {what}")
+    if not done and not left and not answer.get("ignored"):
         report += _nothing(context, writer, what, answer)
-    if left:
+    if answer.get("refused"):
+        report.append(f"Cannot undo {what}. Nothing was changed:")
+    elif left:
         report.append("Would leave:" if is_dry else "Not undone:")
-        report += _limited([f"  {_place(place)}: {_why(context, writer, place)}" for place in left])
-        report += _advice(writer, left, turns)
+    report += _limited([f"  {_place(place)}: {_why(context, writer, place)}" for place in left])
+    if answer.get("refused"):
+        report += _ways_out(context, writer, left, turns, forced)
+    if any(place["why"] == "committed" for place in left):
+        report.append("undo changes no commits. To take one back, use git revert.")
     for key, heading in _KEPT_VERSIONS.items():
         if answer.get(key):
             report += [
@@ -53,6 +53,17 @@ def lines(context: Context, work: Work, writer: str, answer: Mapping[str, Any]) 
         report.append("This was a dry run. Nothing was changed.")
     elif kept := [repo_paths.from_wire(file["path"]) for file in done if file["kept"]]:
         report.append(f"Reverse it: {_recover(context, work, kept)}")
+    return report
+
+
+def _undone(context: Context, writer: str, done: Sequence[Row], heading: str) -> list[str]:
+    sure = [file for file in done if not file.get("guessed")]
+    guessed = [file for file in done if file.get("guessed")]
+    report = []
+    for files, title in ((sure, ":"), (guessed, ", by a guess. These files changed while one of its commands ran:")):
+        if files:
+            report.append(heading + title)
+            report += _limited([f"  {_path(file)}: {_result(context, writer, file)}" for file in files])
     return report
 
 
@@ -84,8 +95,11 @@ def _why(context: Context, writer: str, place: Row) -> str:
     later = [f"turn {number}" for number in place.get("turns", ())]
     names = [work_access.called(context, name) for name in place["writers"] if not (later and name == writer)]
     others = " and ".join([*later, *names]) or "somebody"
+    detail = texts.said(place["detail"], most=None)
     return {
-        "built_on": f"{others} built on it",
+        "built_on": f"{others} built on it" + (f": {detail}" if detail else ""),
+        "unconfirmed": "it changed during a call that may not have run yet. Try again later, or add --force",
+        "unverified": f"{detail}. Edit it by hand, or add --force and check the result",
         "shared": f"some of it is also by {others}",
         "inherited": "an ended session wrote some of it. To undo that too, name the file",
         "no_copy": "the history has no copy of it (too large, or excluded). To undo it for good, add --force",
@@ -93,19 +107,24 @@ def _why(context: Context, writer: str, place: Row) -> str:
         "conflict": "it has an unresolved conflict",
         "committed": "some or all of the change is committed",
         "written_again": "its lines were taken out and written again since, as by a stash or a later turn",
-    }.get(place["why"], texts.said(place["detail"]))
+    }.get(place["why"], detail)
 
 
-def _advice(writer: str, left: Sequence[Row], turns: Sequence[int] | None) -> list[str]:
+def _ways_out(
+    context: Context, writer: str, left: Sequence[Row], turns: Sequence[int] | None, forced: str
+) -> list[str]:
     built_on = [place for place in left if place["why"] == "built_on"]
-    advice = []
+    builders = sorted({name for place in built_on for name in place["writers"] if name != writer})
+    ways = []
     if turns and any(place["turns"] for place in built_on):
-        advice.append(f"To undo the later turns too: synapse-git undo {texts.shell(writer)} --since {turns[0]}")
-    if any(place["line"] and place["writers"] != [writer] for place in built_on):
-        advice.append("Undo those writers first. Or add --force, which removes the lines that they built on.")
-    if any(place["why"] == "committed" for place in left):
-        advice.append("undo changes no commits. To take one back, use git revert.")
-    return advice
+        ways.append(f"To undo the later turns too: synapse-git undo {texts.shell(writer)} --since {turns[0]}")
+    if builders and not work_access.acting_agent(context):
+        first = " && ".join(f"synapse-git undo {texts.shell(name)}" for name in builders)
+        ways.append(f"Undo those writers first: {first}")
+    ways.append("To undo only other files, name them: -- PATH")
+    if any(place["line"] for place in built_on):
+        ways.append(f"To undo it anyway, and mend the rest by hand: {forced}")
+    return ways
 
 
 def _way_back(context: Context, work: Work, file: Row) -> str:

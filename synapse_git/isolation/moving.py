@@ -13,8 +13,9 @@ from msgspec.structs import replace
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
-from synapse_git.changes import commit, index, separation, undo, undo_steps, worktree_files
+from synapse_git.changes import commit, commit_plan, index, undo, undo_plan, worktree_files
 from synapse_git.changes.commit import Part
+from synapse_git.changes.undo_request import Outcome, Request
 from synapse_git.changes.work import Blob, FileWork, Work, by, names_of
 from synapse_git.history.lines.writers import PERSON, YOU, Cause, Writer
 from synapse_git.history.recording import relabel
@@ -27,19 +28,16 @@ from synapse_git.isolation import mirror, own_changes
 from synapse_git.repo import refs
 
 
-class Request(NamedTuple):
-    """``actor``: the agent that asks, '' for the person."""
-
-    writer: str
-    actor: str = ""
-
-
 class Obstacle(NamedTuple):
-    """Why a file's changes cannot move. ``others``: the writers whose changes they are tied to, if any."""
+    """Why a file's changes cannot move. ``others``: the writers whose changes they are tied to, if any.
+
+    ``line``: 1-based, 0 for the whole file.
+    """
 
     path: str
     others: Sequence[str] = ()
     detail: str = ""
+    line: int = 0
 
 
 class _File(NamedTuple):
@@ -61,20 +59,20 @@ class _File(NamedTuple):
 
 def obstacles(work: Work, writer: str) -> list[Obstacle]:
     """The files in which the writer's changes cannot be taken out, or cannot stand alone. Raises: CheckoutError."""
-    chosen = by(writer)
-    parts = commit.parts(work.files(), chosen)
-    by_path = {part.file.path: obstacle for part in parts if (obstacle := _obstacle(work, part, writer))}
-    strip = undo_steps.stripper(writer, inherited=True)
-    for left in undo_steps.plan_all(work, work.files(), writer, strip, force=False).left:
+    found: dict[str, Obstacle] = {}
+    for tie in commit_plan.plan(work, commit_plan.Request([writer])).ties:
+        found.setdefault(tie.path, Obstacle(tie.path, names_of(tie.left_out), tie.detail, tie.line))
+    removal = undo_plan.plan(work, Request(writer))
+    for left in (*removal.obstacles, *removal.left):
         detail = "it is a submodule" if left.why == "submodule" else left.detail.partition(". ")[0]
-        by_path.setdefault(left.path, Obstacle(left.path, left.writers, detail or "it cannot be taken out"))
-    return sorted(by_path.values())
+        found.setdefault(left.path, Obstacle(left.path, left.writers, detail or "it cannot be taken out", left.line))
+    return sorted(found.values())
 
 
-def move(origin: Recorder, target: Recorder, request: Request, cause_of: CauseOf) -> undo.Outcome:
+def move(origin: Recorder, target: Recorder, request: Request, cause_of: CauseOf) -> Outcome:
     """Nobody else may use the two recorders meanwhile, which are up to date. ``cause_of``: for the origin.
 
-    Raises: CheckoutError, OSError.
+    Of ``request``, only the writer and the actor count. Raises: CheckoutError, OSError.
     """
     work, there = Work.of(origin), Work.of(target)
     commit.check_possible(work.tree)
@@ -88,17 +86,6 @@ def move(origin: Recorder, target: Recorder, request: Request, cause_of: CauseOf
     if wrong := [file.path for file in files if not file.is_in(_snapshot(there, file.path))]:
         raise CheckoutError(f"{_listed(wrong)} did not arrive whole in {there.tree.root}. Nothing was removed here")
     return undo.undo(origin, _removal(work, request), cause_of)
-
-
-def _obstacle(work: Work, part: Part, writer: str) -> Obstacle | None:
-    file, chosen = part.file, by(writer)
-    others = file.others(chosen)
-    if others and (lines := file.divisible_lines) is not None:
-        others = file.prerequisites(chosen) | separation.rewriters(lines, chosen)
-    if others:
-        return Obstacle(file.path, names_of(others))
-    objection = commit.objection(work.tree, part, chosen)
-    return Obstacle(file.path, detail=objection) if objection else None
 
 
 def _prepare(work: Work, there: Work, part: Part, writer: str) -> _File:
@@ -160,11 +147,11 @@ def _owner(file: FileWork, writer: str) -> Writer:
     return owners.pop() if len(owners) == 1 else PERSON if writer == YOU else Writer((writer,))
 
 
-def _removal(work: Work, request: Request) -> undo.Request:
+def _removal(work: Work, request: Request) -> Request:
     """An agent's undo takes what it has inherited only by name."""
     files = [file for file in work.files() if any(map(by(request.writer), file.owned.writers))]
     has_inherited = any(owner.inherited for file in files for owner in file.owners)
-    return undo.Request(request.writer, request.actor, [file.path for file in files] if has_inherited else ())
+    return Request(request.writer, request.actor, [file.path for file in files] if has_inherited else ())
 
 
 def _listed(paths: Sequence[str]) -> str:

@@ -29,6 +29,7 @@ MEASURES = (
     "diff",
     "alone",
     "prepare",
+    "divide",
     "status",
     "history",
     "turns",

@@ -1,15 +1,15 @@
 """A file that several have written is divided in the right way, or it is left."""
 
+import re
+
 import pytest
 from msgspec.structs import replace
 
-from synapse_git.changes import cross_check
-from synapse_git.history.lines.line_owners import Line
-from synapse_git.history.lines.writers import PERSON, Writer
+from synapse_git.history.lines.writers import Writer
 from synapse_git.history.storage.file_owners import Run
 from tests.changes.recorded import Recorded, numbered
 
-ANA, YOU = frozenset({Writer(("ana",))}), frozenset({PERSON})
+ANA = frozenset({Writer(("ana",))})
 
 
 def left(outcome):
@@ -109,17 +109,6 @@ def test_line_owners_that_do_not_fit_head_are_not_used(box):
     assert repo.read("a") == "ana\n2\nyou\n"
 
 
-@pytest.mark.parametrize(
-    ("result", "objection"),
-    [(b"1\n2\n3\nyou\n", ""), (b"1\n2\n3you\n", "other lines"), (b"1\n2\nyou\n3\n", "do not give the file")],
-)
-def test_a_result_is_compared_with_the_file_and_with_gits_merge(box, result, objection):
-    lines = [Line(b"ana\n", ANA), Line(b"1\n"), Line(b"2\n"), Line(b"3\n"), Line(b"you\n", YOU)]
-    division = cross_check.Division(lines, [line.added_by != ANA for line in lines], result)
-    said = Recorded(box, {}).with_recorder(lambda recorder: cross_check.objection(recorder.tree, division))
-    assert objection in said and bool(said) == bool(objection)
-
-
 @pytest.fixture
 def converted(box):
     """ana and you have changed files whose content Git converts. No driver is set for `plain`."""
@@ -133,7 +122,8 @@ def converted(box):
 
 
 def test_a_converted_file_is_shown_and_committed_as_one_piece(converted):
-    assert "Git converts id, latin, notebook with a filter" in refusal(converted, "--of", "ana")
+    said = refusal(converted, "--of", "ana")
+    assert re.findall(r"(\w+): Git converts it with a filter", said) == ["id", "latin", "notebook"]
     for path, is_divided in (("notebook", False), ("plain", True)):
         assert f"| {1 if is_divided else 2} +" in converted.synapse("diff", "--stat", "ana", "--", path)
     converted.synapse("commit", "-m", "x", "--of", "ana", "--of", "you")
@@ -169,6 +159,7 @@ def test_undo_spares_what_a_clean_filter_hides(box, last):
     repo.begin_turn("ana")
     repo.run("ana", "for f in run fresh new; do echo ana >>$f.nb; done; echo output >>new.nb")
     assert left(repo.undo("ana", last=last)) == [("run.nb", "filtered")]
+    assert repo.undo("ana", "fresh.nb", "new.nb", last=last).left == []
     assert repo.status() == [" M run.nb"] and "output" in repo.read("run.nb")
     repo.undo("ana", last=last, force=True)
     assert repo.status() == []

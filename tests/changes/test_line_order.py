@@ -106,22 +106,23 @@ class Checkout:
 
 def check_undo(checkout, writer):
     repo = checkout.repo
-    outcome = repo.undo(writer)
     for model in checkout.models:
+        outcome = repo.undo(writer, model.path)
         lines = checkout.lines(repo.read(model.path), checkout.end)
         model.check_order(lines)
+        if outcome.done:
+            repo.synapse("recover", model.path)
         if checkout.is_filtered:
             assert lines in model.versions
             continue
-        is_left = any(left.path == model.path for left in outcome.left)
-        assert not (is_left and model.gentle)
+        if outcome.refused:
+            assert lines == model.lines and not model.gentle
+            continue
         expected = model.with_only({*WRITERS} - {writer})
         assert {line for line in model.lines if model.adders[line] != writer} <= {*lines}
         # Others' uncommitted lines that the writer had replaced may come back.
         back = {line for line in lines if model.removers.get(line) == writer and model.adders[line] != "base"}
-        assert is_left or sorted(line for line in lines if line not in back) == sorted(expected)
-    if outcome.done:
-        repo.synapse("recover", *(done.path for done in outcome.done))
+        assert sorted(line for line in lines if line not in back) == sorted(expected)
 
 
 def check_commits(checkout, model):

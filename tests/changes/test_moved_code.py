@@ -42,7 +42,7 @@ def indent(load):
     return {"m.py": f"{first}    try:\n{indented}\n    finally: pass\n\n\n{REST}"}
 
 
-@pytest.mark.parametrize("displace", [move_down, move_out, indent])
+@pytest.mark.parametrize("displace", [move_down, move_out])
 @pytest.mark.parametrize(("old", "new"), [("open(path)", "open(path, 'rb')"), ("return rows", "return sorted(rows)")])
 def test_a_changed_line_of_head_is_not_left_behind_at_its_old_place(box, repo, displace, old, new):
     repo.edit("ana", "m.py", old, new)
@@ -59,25 +59,36 @@ def test_a_changed_line_of_head_is_not_left_behind_at_its_old_place(box, repo, d
     assert repo.git("show", "HEAD:m.py") == written
 
 
+def test_a_changed_line_of_head_is_indented_with_the_code_around_it(box, repo):
+    old, new = "return rows", "return sorted(rows)"
+    repo.edit("ana", "m.py", old, new)
+    repo.write("bob", "m.py", indent(LOAD.replace(old, new))["m.py"])
+    assert box.synapse("commit", "-m", "x", "--of", "ana").code == 1
+    repo.synapse("commit", "-m", "x", "--of", "bob")
+    assert repo.git("show", "HEAD:m.py") == indent(LOAD)["m.py"]
+    repo.synapse("commit", "-m", "x", "--of", "ana")
+    assert repo.status() == []
+
+
 @pytest.mark.parametrize("displace", [move_down, move_out])
-def test_a_move_is_undone_whole_or_not_at_all(box, repo, displace):
+@pytest.mark.parametrize("is_last", [False, True])
+def test_a_move_is_undone_whole_or_not_at_all(box, repo, displace, is_last):
     new = LOAD.replace("    return", "    rows.sort()\n    return")
     repo.write("ana", "m.py", new + REST)
-    repo.begin_turn("bob")
     for path, text in {**displace(new), "notes.txt": "moved\n"}.items():
         box.write(path, text)
     repo.record("bob")
+    if not is_last:
+        repo.edit("cy", "m.py", "out.flush()", "out.flush(True)")
     before = repo.picture()
 
     outcome = repo.undo("bob")
 
-    assert [file.path for file in outcome.done] == ["notes.txt"]
-    assert {place.path for place in outcome.left} == displace(new).keys()
-    assert repo.picture() == {path: state for path, state in before.items() if path != "notes.txt"}
-
-    assert not repo.undo("bob", last=True).left
-    assert repo.picture() == {"m.py": ((new + REST).encode(), False)}
-    assert "+    rows.sort()" in repo.synapse("diff", "ana")
+    if is_last:
+        assert repo.picture() == {"m.py": ((new + REST).encode(), False)}
+        assert "+    rows.sort()" in repo.synapse("diff", "ana")
+    else:
+        assert outcome.refused and repo.picture() == before
 
 
 WRAPPED = "def load(\n    path,\n    mode,\n):\n"
@@ -105,11 +116,10 @@ FLAT = NESTED.replace("if item.ok:", "if not item.ok:\n                continue"
 def test_a_line_in_dedented_code_is_not_put_outside_its_block(box, dedents_first):
     repo = Recorded(box, {"m.py": NESTED})
     repo.write(*(("bob", "m.py", FLAT) if dedents_first else ("ana", "m.py", NESTED + "            charge(item)\n")))
-    repo.write("ana" if dedents_first else "bob", "m.py", both := FLAT + "        charge(item)\n")
+    repo.write("ana" if dedents_first else "bob", "m.py", FLAT + "        charge(item)\n")
 
     assert "build on uncommitted ones of bob" in box.synapse("commit", "-m", "x", "--of", "ana").err
-    assert repo.undo("bob").left
-    assert repo.read("m.py") == both
+    assert repo.undo("bob", dry_run=True).refused == dedents_first
 
     repo.synapse("commit", "-m", "x", "--of", "bob")
     assert repo.git("show", "HEAD:m.py") == FLAT
@@ -117,12 +127,10 @@ def test_a_line_in_dedented_code_is_not_put_outside_its_block(box, dedents_first
     assert repo.status() == []
 
 
-def test_a_line_above_dedented_code_and_one_in_reformatted_code_are_independent(box):
-    repo = Recorded(box, {"m.py": NESTED, "n.py": NESTED})
+def test_a_line_above_dedented_code_is_independent(box):
+    repo = Recorded(box, {"m.py": NESTED})
     repo.write("bob", "m.py", FLAT)
     repo.edit("ana", "m.py", "        if", "        log(item)\n        if")
-    repo.write("ana", "n.py", NESTED + "    log(items)\n")
-    repo.write("bob", "n.py", repo.read("n.py").replace("    ", "\t"))
     repo.synapse("commit", "-m", "x", "--of", "ana")
     assert repo.git("show", "HEAD:m.py") == NESTED.replace("        if", "        log(item)\n        if")
 
@@ -153,8 +161,8 @@ def test_an_entry_builds_on_whoever_has_continued_its_list(box, versions):
     repo.write("ana", "m.js", versions[1])
     repo.write("bob", "m.js", versions[2])
     assert "build on uncommitted ones of ana" in box.synapse("commit", "-m", "x", "--of", "bob").err
-    assert "build on those of ana" in box.synapse("diff", "bob").err
-    assert not box.synapse("diff", "ana").err.startswith("In ")
+    assert "builds on changes by ana" in box.synapse("diff", "bob").err
+    assert "note:" not in box.synapse("diff", "ana").err
     assert repo.undo("ana").left
     for name in ("ana", "bob"):
         repo.synapse("commit", "-m", "x", "--of", name)

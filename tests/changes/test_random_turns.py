@@ -52,14 +52,16 @@ class Session:
         return sorted(line for line in written if line not in self.removed or self.removed[line] in turns)
 
     def check(self, turns, **choice):
-        """Without force, an undo may stop where somebody has built on the turns. With it, it is exact."""
+        """Without force, an undo may be refused where somebody has built on the turns. With it, it is exact."""
         for force in (False, True):
             outcome = self.repo.undo("ana", force=force, **choice)
             assert {place.why for place in outcome.left} <= (set() if force else {"built_on"})
             for path, lines in self.files().items():
                 staying = [line for line in self.texts[path] if self.added[line][1] not in turns]
                 assert [line for line in lines if line in staying] == staying
-                if all(place.path != path for place in outcome.left):
+                if outcome.refused:
+                    assert lines == self.texts[path]
+                else:
                     assert sorted(lines) == self.lines_without(path, turns)
                 earlier = self.before[min(turns)][path]
                 assert [line for line in lines if line in earlier] == [line for line in earlier if line in lines]

@@ -85,3 +85,23 @@ def test_the_summary_for_status_counts_the_edits_and_not_the_moved_lines(repo):
     assert counts() == {"ana": [("new", 1, 1)], "you": [("new", 1, 1)]}
     repo.undo("you")
     assert counts() == {"ana": [("new", 1, 1)]}
+
+
+@pytest.mark.parametrize("lines", [["mv old new"], ["mv old new; echo more >>new"], ["cp old new", "rm old"]])
+def test_a_removal_from_before_the_rename_stays_its_writers_after_the_rename_is_committed(box, lines):
+    repo = Recorded(box, {"old": HEAD})
+    repo.edit("bob", "old", "line 5\n", "")
+    for line in lines:
+        repo.run("ana", line)
+    repo.edit("bob", "new", "line 9\n", "line 9\nby bob\n")
+    repo.synapse("commit", "-m", "rename", "--of", "ana")
+    assert changed_lines(repo.synapse("diff", "bob"))[2:] == ["-line 5", "+by bob"]
+
+
+def test_a_rewritten_line_keeps_its_earlier_text_through_a_rename(box):
+    repo = Recorded(box, {"old": HEAD})
+    repo.edit("ana", "old", "line 5\n", "send(a)\n")
+    repo.edit("bob", "old", "send(a)", "send(a, 2)")
+    repo.run("cy", "mv old new")
+    assert repo.undo("bob").left == []
+    assert repo.picture() == {"new": (HEAD.replace("line 5", "send(a)").encode(), False)}

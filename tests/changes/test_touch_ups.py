@@ -2,44 +2,48 @@
 
 import random
 import re
-from itertools import compress
 
 import pytest
 
 from synapse_git.changes import separation
 from synapse_git.changes.work import by
-from synapse_git.history.lines import line_matching, line_owners, line_touch_ups
+from synapse_git.history.lines import line_matching, line_owners, line_touch_ups, new_head
 from synapse_git.history.lines.writers import Writer
 from synapse_git.history.storage.file_owners import Owned, Ownership
 from tests.changes.recorded import Recorded
+
+RENAMED = {(b"price", b"cost"), (b"total_of", b"sum_of"), (b"and", b"or")}
 
 
 @pytest.mark.parametrize(
     ("old", "new", "expected"),
     [
         ("total = price(cart)", "total  =  price( cart );", True),
+        ("print('a, b')", 'print( "a, b" )', True),
         ("total = price(cart)", "total = cost(cart)", True),
-        ("var total = total_of(total)", "const sum = sum_of(sum)", True),
+        ("var total = total_of(cart)", "const total = sum_of(cart)", True),
         ("    price,", "    cost,", True),
+        ("total = min(cart)", "total = max(cart)", False),
+        ("since = start_time", "since = end_time", False),
         ("total = price(cart)", "total = cost(order)", False),
         ("total = price(cart)", "total = price(cart, 2)", False),
         ("swap(left, right)", "swap(right, left)", False),
+        ("ok = a and b", "ok = a or b", False),
+        ("', '.join(cells)", "';'.join(cells)", False),
         ("retries = 3", "retries = 4", False),
         ("verify = True", "verify = False", False),
-        ("print(total)", "return total", False),
-        ("- login", "- logout", False),
-        ("typing_extensions", "typing_inspect", False),
-        ("    max_size: 3", "    size_limit: 3", True),
     ],
 )
-def test_a_touch_up_changes_only_layout_or_names(old, new, expected):
-    assert line_touch_ups.is_touch_up(old.encode(), new.encode()) == expected
+def test_a_touch_up_changes_only_layout_outside_of_strings_or_renamed_names(old, new, expected):
+    assert line_touch_ups.is_touch_up(old.encode(), new.encode(), RENAMED.__contains__) == expected
+    lines = written(written([], "ana", f"{old}\n"), "ben", f"{new}\n", is_rename=RENAMED.__contains__)
+    assert (line_owners.owners(lines) == {Writer(("ana",))}) == expected
 
 
-def written(lines, agent, text, *, exact=False):
+def written(lines, agent, text, *, exact=False, is_rename=lambda _: True):
     """Through the stored form, as the history does it."""
     writer, texts = Writer((agent,)), line_matching.split(text.encode())
-    result = line_owners.write(lines, writer, texts, exact=exact)
+    result = line_owners.write(lines, writer, texts, exact=exact, judge_swap=lambda swap, _: is_rename(swap))
     owned = Owned(line_owners.settle(result.lines, frozenset({writer})))
     return Ownership.of(owned).with_text(texts).lines
 
@@ -70,10 +74,50 @@ def test_touched_up_lines_keep_their_owner_and_undo_restores_their_text(before, 
     assert text_of(undone(lines, "ana").lines) == "top\nend\n"
 
 
-def test_a_touch_up_under_another_stays_until_that_is_undone():
-    lines = written(written(written([], "ana", "x=old(a)\n"), "ben", "x=new(a)\n"), "cy", "x = new(a)\n")
-    assert undone(lines, "ben").left == [(1, {Writer(("cy",))})]
-    assert text_of(undone(undone(lines, "cy").lines, "ben").lines) == "x=old(a)\n"
+def test_a_touch_up_under_another_stays_until_that_is_undone(box):
+    repo = Recorded(box, {"a": "top\n"})
+    for agent, text in (("ana", "x=old(old)\n"), ("ben", "x=new(new)\n"), ("cy", "x = new(new)\n")):
+        repo.write(agent, "a", f"top\n{text}")
+    assert [(place.why, place.writers) for place in repo.undo("ben").left] == [("built_on", ["cy"])]
+    assert repo.undo("cy").left == repo.undo("ben").left == []
+    assert repo.read("a") == "top\nx=old(old)\n"
+
+
+@pytest.mark.parametrize("renames_first", [False, True])
+def test_a_rename_is_one_change_also_where_it_crosses_an_edit_of_a_committed_line(box, renames_first):
+    head = {"prices.py": "def net(x):\n    return x\n", "main.py": "import prices\n\nprint(prices.net(1))\n"}
+    repo = Recorded(box, head)
+    steps = [
+        lambda: repo.edit("ana", "main.py", "(1))", "(1) + 2)"),
+        lambda: repo.run("ben", "sed -i s/net/amount/ prices.py main.py"),
+    ]
+    for step in steps[::-1] if renames_first else steps:
+        step()
+    assert "amount" in box.synapse("commit", "-m", "x", "--of", "ana").err
+    assert repo.undo("ana").left == []
+    assert repo.read("main.py") == head["main.py"].replace("net", "amount")
+    repo.synapse("recover", "main.py")
+    repo.synapse("commit", "-m", "x", "--of", "ben")
+    assert repo.git("show", "HEAD:main.py") == head["main.py"].replace("net", "amount")
+    repo.synapse("commit", "-m", "x", "--of", "ana")
+    assert repo.status() == []
+
+
+def test_a_name_is_renamed_if_its_writer_has_replaced_it_in_an_earlier_edit_too(box):
+    repo = Recorded(box, {"a.py": "def old(): pass\n", "b.py": "top\n"})
+    repo.write("ana", "b.py", "top\nx = old()\ny = min(x)\n")
+    for path, old, new in (("a.py", "old", "new"), ("b.py", "old", "new"), ("b.py", "min", "max")):
+        repo.edit("ben", path, old, new)
+    assert "+x = new()" in repo.synapse("diff", "ana") and "+y = max(x)" in repo.synapse("diff", "ben")
+
+
+def test_an_outdated_copy_that_reverses_a_fix_is_no_rename(box):
+    repo = Recorded(box, {"a.py": "top\n"})
+    outdated = "top\nx = max(a, b)\ny = max(c, d)\n"
+    repo.write("ana", "a.py", outdated)
+    repo.write("ana", "a.py", outdated.replace("max", "min"))
+    repo.write("ben", "a.py", outdated)
+    assert "+x = max(a, b)" in repo.synapse("diff", "ben")
 
 
 def refactored(text):
@@ -105,18 +149,15 @@ def test_each_writer_commits_alone_after_a_refactoring_across_the_others_lines(s
         if agent == "ben":
             assert text_of(undone(lines, "ben").lines) == earlier
 
-    waiting, done = choose.sample(["ana", "ben", "cy"], 3), []
-    while waiting:
-        assert "ben" not in waiting or not separation.prerequisites(lines, by("ben"))
-        ready = [name for name in waiting if not separation.prerequisites(lines, by(name))]
-        if not ready:  # each has nested a line under one of the other's
-            assert sorted(waiting) == ["ana", "cy"]
-            return
-        assert not separation.rewriters(lines, by(ready[0]))
-        head = [line.text for line in compress(lines, separation.to_commit(lines, by(ready[0])))]
-        done.append(waiting.pop(waiting.index(ready[0])))
-        assert b"".join(head).decode() == "".join(now if (owner or "ben") in done else old for old, now, owner in rows)
-        lines = line_owners.rebase(lines, head)
+    done = []
+    for name in ["ben", *choose.sample(["ana", "cy"], 2)]:
+        head = separation.to_commit(lines, by(name)).texts
+        done.append(name)
+        # The rename is whole in ben's commit. Where a row was edited, the keyword may come with either commit.
+        expected = [now if (owner or "ben") in done else refactored(old) for old, now, owner in rows]
+        assert b"".join(head).decode().replace("var", "const") == "".join(expected).replace("var", "const")
+        lines = new_head.rebase(lines, head)
+    assert b"".join(head).decode() == text_of(lines)
 
 
 def test_commit_says_whose_touch_up_it_has_and_undo_takes_it_out(box):

@@ -139,7 +139,7 @@ def test_a_turn_stays_where_a_later_one_has_built_on_it(repo):
         ("a", "built_on", [3]),
         ("new", "built_on", [3]),
     ]
-    assert "a better way" in repo.read("a") and "index" not in repo.read("a")
+    assert "a better way" in repo.read("a") and "index" in repo.read("a")
     assert repo.undo("ana", since=2).left == []
     assert shown(repo) == ["-line 2", "+cart"]
 
@@ -153,7 +153,7 @@ def test_a_later_turns_rename_is_shown_and_undone_as_that_turns(repo):
     assert repo.read("new") == "total = price * count\n"
 
 
-@pytest.mark.parametrize(("rewritten", "earlier"), [("if a or b:", {"turn": 3}), ("raise Error(99)", {"since": 3})])
+@pytest.mark.parametrize(("rewritten", "earlier"), [("if a  and  b:", {"turn": 3}), ("raise Error(99)", {"since": 3})])
 def test_a_line_that_went_with_an_earlier_turn_does_not_come_back_with_a_later_one(repo, rewritten, earlier):
     repo.edit("ana", "a", "line 3\n", "line 3\nif a and b:\n")
     repo.begin_turn("ana")
@@ -165,15 +165,42 @@ def test_a_line_that_went_with_an_earlier_turn_does_not_come_back_with_a_later_o
     assert (outcome.done, outcome.left) == ([], []) and repo.picture() == files
 
 
-@pytest.mark.parametrize(("line", "expected"), [("mv fresh renamed", [("fresh", "built_on", [5])]), ("rm fresh", [])])
-def test_a_new_file_that_a_later_turn_has_renamed_is_named_as_left(repo, line, expected):
+@pytest.mark.parametrize("line", ["mv fresh renamed", "rm fresh"])
+def test_a_new_file_goes_with_its_turn_whatever_name_it_has_by_now(repo, line):
     repo.begin_turn("ana")
     repo.write("ana", "fresh", "fresh\ntext\n")
     repo.begin_turn("ana")
     repo.run("ana", line)
-    assert [(place.path, place.why, place.turns) for place in repo.undo("ana", turn=4).left] == expected
-    assert repo.undo("ana", since=4).left == []
+    assert repo.undo("ana", turn=4).left == []
     assert not {"fresh", "renamed"} & repo.picture().keys()
+
+
+@pytest.mark.parametrize("order", [(1, 2), (2, 1)])
+def test_a_turn_is_undone_through_a_later_move_of_its_file(box, order):
+    repo = Recorded(box, {"old": numbered()})
+    repo.begin_turn("ana")
+    repo.edit("ana", "old", "line 2\n", "cart\n")
+    repo.begin_turn("ana")
+    repo.run("ana", "mkdir d && git mv old d/new && sed -i 's/line 9/search/' d/new")
+    assert repo.undo("ana", turn=order[0]).left == []
+    path, old, new = ("d/new", "line 9", "search") if order[0] == 1 else ("old", "line 2", "cart")
+    assert repo.picture() == {path: (numbered().replace(old, new).encode(), False)}
+    assert repo.undo("ana", turn=order[1]).left == []
+    assert repo.status() == []
+
+
+@pytest.mark.parametrize("added", ["note\n", "note\ncart\n"])
+@pytest.mark.parametrize("undos", [[("ana", 1), ("ana", 2)], [("ana", 0), ("bob", 0)]], ids=["turns", "writers"])
+def test_an_undone_line_stays_out_although_a_later_change_had_deleted_it(box, added, undos):
+    repo = Recorded(box, {"a": numbered()})
+    repo.begin_turn("ana")
+    repo.edit("ana", "a", "line 2\n", f"line 2\n{added}")
+    repo.write("ana", "b", "new\n")
+    repo.begin_turn(later := undos[1][0])
+    repo.write(later, "a", repo.read("a").replace("note\n", "") + "search\n")
+    for writer, turn in undos:
+        assert repo.undo(writer, turn=turn).left == []
+    assert repo.status() == []
 
 
 def test_lines_that_a_turn_only_uncommitted_or_may_have_written_are_not_its_own(repo):

@@ -32,7 +32,7 @@ def test_a_directory_that_replaced_a_file_makes_way_for_it_again(box):
     assert repo.status() == []
 
 
-def test_places_that_somebody_has_built_on_are_left(box):
+def test_nothing_is_undone_while_somebody_has_built_on_a_part(box):
     repo = Recorded(box, {"a.py": numbered()})
     repo.edit("ana", "a.py", "line 2\n", "x = 1\n")
     repo.edit("ana", "a.py", "line 5\n", "line 5\ndef f():\n    pass\n")
@@ -44,7 +44,7 @@ def test_places_that_somebody_has_built_on_are_left(box):
 
     assert left(repo.undo("ana")) == [("a.py", "built_on", 2, ["bob"]), ("a.py", "built_on", 6, ["bob"])]
 
-    assert repo.read("a.py") == before.replace("entry of ana\n", "")
+    assert repo.read("a.py") == before
     repo.undo("bob")
     assert "x = 1" in repo.read("a.py")
     repo.undo("ana")

@@ -6,9 +6,9 @@ from collections.abc import Awaitable, Callable
 from typing import NamedTuple, Protocol
 
 from synapse_git.changes import adoption
-from synapse_git.changes.undo import Outcome, Request
-from synapse_git.isolation import moving
+from synapse_hub.service.splitting import Splitting
 from synapse_hub.service.teams import OpenForPeers
+from synapse_hub.service.undoing import Undoing
 
 
 class HookAnswers(Protocol):
@@ -20,19 +20,15 @@ class HookAnswers(Protocol):
     def sync_history(self, root: str) -> bool:
         """Bring the edit history of a checkout up to date. False if it is not being recorded."""
 
-    def undo(self, root: str, request: Request) -> Outcome:
-        """Take a writer's changes out of a checkout."""
-
     def adopt(self, root: str, request: adoption.Request) -> adoption.Outcome:
         """Give a writer's lines in a checkout to another."""
-
-    def split(self, root: str, worktree: str, request: moving.Request) -> Outcome:
-        """Move a writer's changes to another worktree."""
 
 
 class Host(NamedTuple):
     """``link_to_page`` opens the listener for browsers, and returns a link that works once."""
 
     hooks: HookAnswers
+    undoing: Undoing
+    splitting: Splitting
     open_for_peers: OpenForPeers
     link_to_page: Callable[[], Awaitable[str]]

@@ -10,8 +10,8 @@ from starlette.responses import Response
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import SynapseError
 from synapse_git.base.repo_paths import WirePath
+from synapse_git.changes import undo_request
 from synapse_git.changes.work import is_called
-from synapse_git.isolation import moving
 from synapse_hub.api import requests, responses
 from synapse_hub.api.host import Host
 from synapse_hub.core.commands import Body
@@ -38,7 +38,9 @@ async def ask(host: Host, services: Services, request: Request) -> Response:
     if body.agent and not is_called(body.writer, body.agent):
         raise Rejected("NOT_OWNER", "an agent may move only its own changes")
     try:
-        outcome = await in_own_thread(host.hooks.split, roots[0], roots[1], moving.Request(body.writer, body.agent))
+        outcome = await in_own_thread(
+            host.splitting.split, roots[0], roots[1], undo_request.Request(body.writer, body.agent)
+        )
     except SynapseError as error:
         raise Rejected("INVALID_REQUEST", str(error)) from error
     document = {

@@ -11,7 +11,7 @@ from starlette.responses import Response
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import SynapseError
 from synapse_git.base.repo_paths import WirePath
-from synapse_git.changes import undo
+from synapse_git.changes import undo_request
 from synapse_git.changes.work import is_called
 from synapse_hub.api import requests, responses
 from synapse_hub.api.host import Host
@@ -33,10 +33,14 @@ class UndoBody(Body, frozen=True, kw_only=True):
     turn: int = 0
     since: int = 0
     dry_run: bool = False
+    only_sure: bool = False
 
 
 async def ask(host: Host, services: Services, request: Request) -> Response:
-    """``POST /v2/undo``: `{undone, left, ignored, unstaged, turns, earlier_turn}`, and `patch` for a dry run."""
+    """``POST /v2/undo``: `{undone, left, ignored, unstaged, turns, earlier_turn, refused}`.
+
+    A dry run adds `patch`.
+    """
     body = await requests.read(request, UndoBody)
     root = os.fsdecode(repo_paths.to_bytes(repo_paths.from_wire(body.root)))
     if not os.path.isabs(root) or "\0" in root or not body.writer:
@@ -46,9 +50,11 @@ async def ask(host: Host, services: Services, request: Request) -> Response:
     if min(body.turn, body.since) < 0 or sum(map(bool, (body.last, body.turn, body.since))) > 1:
         raise Rejected("INVALID_REQUEST", "give at most one of last, turn and since. Turns are numbered from 1")
     paths = [repo_paths.normalise(repo_paths.from_wire(path)) for path in body.paths]
-    asked = undo.Request(body.writer, body.agent, paths, body.last, body.force, body.turn, body.since, body.dry_run)
+    asked = undo_request.Request(
+        body.writer, body.agent, paths, body.last, body.force, body.turn, body.since, body.dry_run, body.only_sure
+    )
     try:
-        outcome = await in_own_thread(host.hooks.undo, root, asked)
+        outcome = await in_own_thread(host.undoing.undo, root, asked)
     except SynapseError as error:
         raise Rejected("INVALID_REQUEST", str(error)) from error
     document: dict[str, object] = {
@@ -58,6 +64,7 @@ async def ask(host: Host, services: Services, request: Request) -> Response:
         "unstaged": [*map(_row, outcome.unstaged)],
         "turns": outcome.turns,
         "earlier_turn": outcome.earlier_turn or None,
+        "refused": outcome.refused,
     }
     if outcome.preview:
         document["patch"] = repo_paths.to_wire(repo_paths.from_bytes(outcome.preview.patch))

@@ -14,10 +14,8 @@ from synapse_git.base.constants import AGENT_CHECK_DEADLINE_SECONDS, CLIENT_DEAD
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.adoption import Outcome as AdoptionOutcome
 from synapse_git.changes.adoption import Request as AdoptionRequest
-from synapse_git.changes.undo import Outcome, Request
 from synapse_git.client import hook_protocol
 from synapse_git.history.recording.recorder import Change, Recorder
-from synapse_git.isolation import moving
 from synapse_git.repo import checkout, git
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.core.refusals import Rejected
@@ -64,7 +62,6 @@ from synapse_hub.guard.work import adoption
 from synapse_hub.guard.work.authorship import Authorship
 from synapse_hub.guard.work.checkouts import Checkouts
 from synapse_hub.guard.work.work_owners import WorkOwners
-from synapse_hub.service import splitting, undoing
 from synapse_hub.service.services import Services
 from synapse_hub.threads import in_thread
 from synapse_hub.watch.histories import Histories
@@ -103,8 +100,8 @@ class Hooks:
         self._claim_ends = claim_ends = ClaimEnds(services, event_loop, work, passing)
         guard_log = GuardLog(services, event_loop)
         after_commit = AfterCommit(services, event_loop, sessions, work, authorship, claim_ends)
-        self._after_undo = AfterUndo(sessions, work, claim_ends)
-        self._after_split = AfterSplit(sessions, self._after_undo)
+        self.after_undo = AfterUndo(sessions, work, claim_ends)
+        self.after_split = AfterSplit(sessions, self.after_undo)
         self._claimed_worktrees = ClaimedWorktrees(services, checkouts, after_commit)
         self._after_adoption = AfterAdoption(sessions, work, claims, claim_ends)
         self._guard = guard = Guard(services, checkouts, sessions, work, authorship, presence, claims)
@@ -163,16 +160,9 @@ class Hooks:
                 return True
         return False
 
-    def undo(self, root: str, request: Request) -> Outcome:
-        """Not for the event loop. Raises: SynapseError."""
-        here, began = self._checkouts.opened(checkout.find(root, os.environ)), time.time()
-        outcome = undoing.undo_in(self.histories, here, request)
-        self._after_undo.follow(here, request, outcome, began)
-        return outcome
-
     def adopt(self, root: str, request: AdoptionRequest) -> AdoptionOutcome:
         """Not for the event loop. Raises: Rejected, SynapseError."""
-        guard, here = self._guard, self._checkouts.opened(checkout.find(root, os.environ))
+        guard, here = self._guard, self.checkout_at(root)
         if not here.outer.installed():
             raise CheckoutError(f"{here.root} has no guard. Install it: synapse-git install")
         if request.actor and not guard.works_in(request.actor, here.outer):
@@ -182,13 +172,9 @@ class Hooks:
             self._after_adoption.follow(here, request, outcome.adopted)
         return outcome
 
-    def split(self, root: str, worktree: str, request: moving.Request) -> Outcome:
-        """Not for the event loop. Raises: SynapseError."""
-        here, there = (self._checkouts.opened(checkout.find(path, os.environ)) for path in (root, worktree))
-        began = time.time()
-        outcome = splitting.split_in(self.histories, here, there, request)
-        self._after_split.follow(here, there, request, outcome, began)
-        return outcome
+    def checkout_at(self, root: str) -> Checkout:
+        """With its settings read. Raises: SynapseError."""
+        return self._checkouts.opened(checkout.find(root, os.environ))
 
     def answer(self, raw: bytes) -> str:
         """The answer to a request on the socket, '' where another hub is to be asked. Not for the event loop.
@@ -208,7 +194,7 @@ class Hooks:
 
     def _follow_changes(self, here: Checkout, recorder: Recorder, changes: Sequence[Change]) -> None:
         discarded_work.end_claims(self._claim_ends, here, recorder, changes)
-        self._after_undo.follow_reversals(here, changes)
+        self.after_undo.follow_reversals(here, changes)
 
     def _answer_by_pipe(self, raw: bytes) -> str:
         if not raw.startswith(f"{hook_protocol.PROTOCOL}\0".encode()):

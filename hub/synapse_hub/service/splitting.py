@@ -3,16 +3,33 @@
 from __future__ import annotations
 
 import os
+import time
+from collections.abc import Callable
+from typing import NamedTuple
 
 from synapse_git.base.errors import CheckoutError
-from synapse_git.changes.undo import Outcome
+from synapse_git.changes.undo_request import Outcome, Request
 from synapse_git.isolation import moving
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.watch.histories import Histories
 
 
-def split_in(histories: Histories, here: Checkout, there: Checkout, request: moving.Request) -> Outcome:
-    """Not for the event loop. Raises: SynapseError."""
+class Splitting(NamedTuple):
+    """``checkout_at``: opens the checkout with that root. ``after``: is told of each split, with the time before it."""
+
+    histories: Histories
+    checkout_at: Callable[[str], Checkout]
+    after: Callable[[Checkout, Checkout, Request, Outcome, float], None]
+
+    def split(self, root: str, worktree: str, request: Request) -> Outcome:
+        """Not for the event loop. Raises: SynapseError."""
+        here, there, began = self.checkout_at(root), self.checkout_at(worktree), time.time()
+        outcome = _split_in(self.histories, here, there, request)
+        self.after(here, there, request, outcome, began)
+        return outcome
+
+
+def _split_in(histories: Histories, here: Checkout, there: Checkout, request: Request) -> Outcome:
     if not here.outer.installed():
         raise CheckoutError(f"{here.root} has no guard. Install it: synapse-git install")
     if not os.path.samefile(here.common_dir, there.common_dir) or os.path.samefile(here.git_dir, there.git_dir):

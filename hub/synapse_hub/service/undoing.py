@@ -2,18 +2,34 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import time
+from collections.abc import Callable, Sequence
+from typing import NamedTuple
 
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes import undo
-from synapse_git.changes.undo import Outcome, Request
+from synapse_git.changes.undo_request import Outcome, Request
 from synapse_git.history.storage import activity
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.watch.histories import Histories
 
 
-def undo_in(histories: Histories, here: Checkout, request: Request) -> Outcome:
-    """Not for the event loop. Raises: SynapseError."""
+class Undoing(NamedTuple):
+    """``checkout_at``: opens the checkout with that root. ``after``: is told of each undo, with the time before it."""
+
+    histories: Histories
+    checkout_at: Callable[[str], Checkout]
+    after: Callable[[Checkout, Request, Outcome, float], None]
+
+    def undo(self, root: str, request: Request) -> Outcome:
+        """Not for the event loop. Raises: SynapseError."""
+        here, began = self.checkout_at(root), time.time()
+        outcome = _undo_in(self.histories, here, request)
+        self.after(here, request, outcome, began)
+        return outcome
+
+
+def _undo_in(histories: Histories, here: Checkout, request: Request) -> Outcome:
     if not here.outer.installed():
         raise CheckoutError(f"{here.root} has no guard. Install it: synapse-git install")
     history = histories.of(here)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from bisect import bisect_right
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import accumulate, pairwise
 from typing import NamedTuple
 
@@ -13,9 +13,14 @@ _QUOTES = bytes.maketrans(b"'", b'"')
 # Formatters also add and drop these when they wrap a line.
 _WRAPPING = b"()\\"
 _WORD = re.compile(rb"[0-9A-Za-z\x00\x80-\xff]")
+# An apostrophe in a word begins no string, but a prefix such as Python's `f` or `rb` does.
+_STRING = re.compile(rb"""(?<!\w)[bBfFrRuU]{0,2}(?:"((?:\\.|[^"\\\n])*)"|'((?:\\.|[^'\\\n])*)'|`([^`\n]*)`)""")
 _FIRST_WORD = re.compile(rb"[0-9A-Za-z_\x80-\xff]+")
 
 DECLARATIONS = frozenset({b"var", b"let", b"const", b"val"})
+
+# As in Git, a new file is a renamed one if it has this share of that file.
+RENAME_SHARE = 0.5
 
 _SIMILAR = 0.6
 # The share of their letter pairs that a line and an edit of it have in common, at least.
@@ -58,6 +63,21 @@ def fingerprint(line: bytes) -> bytes:
     return line.translate(_QUOTES, _LAYOUT)
 
 
+def strings(text: bytes) -> tuple[bytes, ...]:
+    """The contents of the string literals that begin and end on one line. Layout counts inside of them."""
+    contents = map(b"".join, _STRING.findall(text))
+    return tuple(content.translate(_QUOTES, b"\\") for content in contents if content)
+
+
+def meaning(line: bytes) -> tuple[bytes, ...]:
+    """Equal for two lines that differ only in layout outside of strings."""
+    return fingerprint(line), *strings(line)
+
+
+def indentation(line: bytes) -> bytes:
+    return line[: len(line) - len(line.lstrip(b" \t"))]
+
+
 def unwrapped(text: bytes) -> bytes:
     """The same, also without what a formatter adds when it wraps a line."""
     return fingerprint(text).translate(None, _WRAPPING)
@@ -66,6 +86,12 @@ def unwrapped(text: bytes) -> bytes:
 def is_significant(line: bytes) -> bool:
     """Blank lines and lone brackets are nobody's work."""
     return bool(_WORD.search(line))
+
+
+def kept_share(old: Iterable[bytes], new: Iterable[bytes]) -> float:
+    """The share of the significant lines of ``old`` that ``new`` has."""
+    wanted = set(filter(is_significant, old))
+    return len(wanted.intersection(new)) / len(wanted) if wanted else 0.0
 
 
 def hunks(old: Sequence[bytes], new: Sequence[bytes]) -> list[Hunk]:

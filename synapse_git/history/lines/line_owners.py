@@ -1,8 +1,8 @@
 """Whose each uncommitted line of a file is. Pure.
 
 A file is the list of all lines that HEAD or anybody since has had, in order, each with who added it and who removed it.
-`write` and `rebase` mark what they change with `FRESH`. `settle` then gives those lines to the writer, or back to the
-owners from whom they were taken earlier. `line_order` says where a removed line stands among the added ones.
+`write` and `new_head.rebase` mark what they change with `FRESH`. `settle` then gives those lines to the writer, or
+back to the owners from whom they were taken earlier. `line_order` says where a removed line stands among added ones.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ import msgspec
 
 from synapse_git.history.lines import line_matching, line_order, line_touch_ups
 from synapse_git.history.lines.line_matching import Hunk, fingerprint, is_significant, unwrapped, without_end
-from synapse_git.history.lines.line_touch_ups import Swap, TouchUp
+from synapse_git.history.lines.line_touch_ups import IsRename, JudgeSwap, Swap, TouchUp
 from synapse_git.history.lines.writers import NOBODY, Writer, Writers
 
 _DECLARATION = re.compile(rb"\s*(?:%b)\s" % b"|".join(sorted(line_matching.DECLARATIONS)))
@@ -35,6 +35,11 @@ class Line(NamedTuple):
     added_by: Writers = NOBODY
     removed_by: Writers = NOBODY
     touch_up: TouchUp | None = None
+
+    @property
+    def is_crossing(self) -> bool:
+        """Was it never in the file, but is HEAD's line above with a touch-up that its replacement got?"""
+        return self.touch_up is not None and line_order.overlap(self.touch_up.by, self.added_by)
 
 
 class Undone(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -75,6 +80,10 @@ def owners(lines: Iterable[Line]) -> Writers:
     return NOBODY.union(*{marks for line in lines for marks in (line.added_by, line.removed_by)})
 
 
+def is_changed(line: Line) -> bool:
+    return bool(line.added_by or line.removed_by)
+
+
 def touch_ups(lines: Iterable[Line]) -> Iterator[tuple[Line, TouchUp]]:
     """All touch-ups of the lines that are in the file."""
     for line in lines:
@@ -90,6 +99,17 @@ def with_only(lines: Iterable[Line], chosen: Callable[[Writer], bool]) -> list[b
         if (not line.added_by or any(map(chosen, line.added_by))) and not any(map(chosen, line.removed_by))
     ]
     return line_matching.with_ends(texts)
+
+
+def in_new_file(lines: Iterable[Line], movers: Writers, marks: Writers) -> list[Line]:
+    """The lines of a file after ``movers`` have renamed it. Under the new name, those of HEAD get ``marks``."""
+    result = []
+    for line in lines:
+        if line.added_by:
+            result.append(line)
+        elif not line_order.overlap(line.removed_by, movers):
+            result.append(line._replace(added_by=marks))
+    return result
 
 
 def added_hunks(lines: Iterable[Line]) -> list[Undone]:
@@ -109,13 +129,19 @@ def write(
     *,
     exact: bool = False,
     committed: Collection[bytes] = (),
+    judge_swap: JudgeSwap = lambda _, is_repeated: is_repeated,
+    hunks: Sequence[Hunk] | None = None,
 ) -> Written:
     """The file after ``writer`` has made it ``texts``, and the changes that this undoes.
 
     ``exact``: an edit tool replaced text that it had quoted, so nothing was undone by accident.
     ``committed``: lines that HEAD has in another file. Removing one is the writer's change, and undoes nobody's.
+    ``judge_swap``: tells whether a swap of names is a rename, by what the other files and earlier writes show.
+    ``hunks``: the exact places of the change, if they are known. Among equal lines a diff can only guess them.
     """
-    hunks = _hunks([line for line in lines if not line.removed_by], texts, writer)
+    is_diffed = hunks is None
+    if hunks is None:
+        hunks = _hunks([line for line in lines if not line.removed_by], texts, writer)
     lines = line_order.interleaved(lines, hunks, frozenset({writer}))
     bounds = _live_bounds(lines)
     segments = [_Segment(lines, bounds[start] + 1, bounds[end + 1], new) for start, end, new in hunks]
@@ -126,12 +152,16 @@ def write(
     if has_foreign_lines:
         _follow_redeclarations(segments, writer)
     repeated = line_touch_ups.repeated_swaps(_in_step(segments)) if has_foreign_lines else set()
+
+    def is_rename(swap: Swap) -> bool:
+        return judge_swap(swap, swap in repeated)
+
     result: list[Line] = []
     undone: list[Undone] = []
     done = 0
     for segment in segments:
         segment.follow_formatting(writer)
-        segment.follow_renames(writer, repeated)
+        segment.follow_renames(writer, is_rename)
         segment.follow_merges(writer)
         segment.follow_edits(writer, exact=exact)
         segment.follow_committed(committed)
@@ -139,12 +169,15 @@ def write(
         result += [*lines[done : segment.low], *segment.lines(writer)]
         undone += [] if exact else segment.undone()
         done = segment.high
-    result, cancelled = _realigned([*result, *lines[done:]])
+    result += lines[done:]
+    if new_touch_ups := [touch_up for segment in segments for touch_up in segment.new_touch_ups]:
+        result = _with_crossings(result, new_touch_ups)
+    result, cancelled = _realigned(result) if is_diffed else (result, [])
     return Written(result, undone if exact else undone + cancelled)
 
 
-def rebase(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line]:
-    """The same file once HEAD has ``head``. What still differs keeps its owners and its order."""
+def diffed_against(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line]:
+    """The same file as changes to ``head``, by a new diff. What still differs keeps its owners and its order."""
     live = [line for line in lines if not line.removed_by]
     removers = {line.text: line.removed_by for line in lines if line.removed_by}
     bounds = _live_bounds(lines)
@@ -165,13 +198,16 @@ def _live_bounds(lines: Sequence[Line]) -> list[int]:
 
 
 def _rebased(old: Sequence[Line], gone: Sequence[bytes], removers: Mapping[bytes, Writers]) -> list[Line]:
-    """One hunk of `rebase`: the live lines of ``old`` stand where HEAD has ``gone``."""
+    """One hunk of `diffed_against`: the live lines of ``old`` stand where HEAD has ``gone``."""
     dead = [index for index, line in enumerate(old) if line.removed_by]
     pairs = line_matching.equal_pairs([without_end(old[index].text) for index in dead], [*map(without_end, gone)])
     known = [(dead[at_dead], at_gone) for at_dead, at_gone in pairs]
-    # A file that was renamed has no record of its removals. Who wrote a replacement has removed the original.
+    # A file that was renamed has no record of its removals. Who first wrote a replacement has removed the original.
+    matched = {index for index, _ in known}
+    first_adders = {old[index].added_by for index in dead if index not in matched and old[index].added_by}
     adders = {line.added_by for line in old if not line.removed_by}
-    replacer = (adders.pop() if len(adders) == 1 else NOBODY) or FRESH
+    replacers = first_adders or adders
+    replacer = (replacers.pop() if len(replacers) == 1 else NOBODY) or FRESH
     result: list[Line] = []
     at_old = at_gone = 0
     for old_end, gone_end in (*known, (len(old), len(gone))):
@@ -243,6 +279,42 @@ def settle(lines: Iterable[Line], writers: Writers, returned: Iterable[Undone] =
     ]
 
 
+def _with_crossings(lines: Sequence[Line], touch_ups: Sequence[TouchUp]) -> list[Line]:
+    """Repeat these touch-ups on the lines of HEAD that the touched-up lines have replaced.
+
+    A rename is then one whole change of the renamer, also without the other writer's edit.
+    """
+    new = {*map(id, touch_ups)}
+    result: list[Line] = []
+    for _, group in groupby(lines, is_changed):
+        block = list(group)
+        touched_up = [line for line in block if id(line.touch_up) in new]
+        for line in block:
+            crossing = _crossing(line, touched_up) if line.removed_by else None
+            if crossing is None:
+                result.append(line)
+            elif not line.added_by:
+                result.append(line._replace(removed_by=FRESH))
+                result.append(Line(crossing.after[0], FRESH, line.removed_by, crossing))
+            elif line.is_crossing and result[-1].text == crossing.after[0]:  # the earlier one is taken back
+                result[-1] = result[-1]._replace(removed_by=line.removed_by)
+            elif line.is_crossing and line_order.overlap(line.added_by, crossing.by):
+                result.append(line._replace(text=crossing.after[0]))
+            else:
+                result.append(line)
+    return result
+
+
+def _crossing(removed: Line, touched_up: Sequence[Line]) -> TouchUp | None:
+    """What the touch-ups of its remover's lines would have made of a removed line. None if it would be the same."""
+    for line in touched_up:
+        if line.touch_up and line_order.overlap(line.added_by, removed.removed_by):
+            text = line_touch_ups.repeated_on(removed.text, line.touch_up)
+            if text != removed.text:
+                return TouchUp(line.touch_up.by, (removed.text,), (text,), (None,))
+    return None
+
+
 def _owners_around(lines: Sequence[Line], segment: _Segment, writer: Writer) -> Writers:
     """Who added the line before the segment, or else the one after it; nobody if ``writer`` added either."""
     end = segment.high
@@ -256,9 +328,10 @@ def _realigned(lines: list[Line]) -> Written:
     """A diff of two versions can take a line of HEAD for moved although it never was. Then it is nobody's change."""
     removed = {line.text for line in lines if line.removed_by and not line.added_by}
     doubled = removed and removed.intersection(line.text for line in lines if line.added_by and not line.removed_by)
-    if not any(map(is_significant, doubled)):
+    fresh = {line.text for line in lines if FRESH in (line.added_by, line.removed_by)} if doubled else set()
+    if not any(map(is_significant, doubled & fresh)):
         return Written(lines, [])
-    aligned = rebase(lines, [line.text for line in lines if not line.added_by])
+    aligned = diffed_against(lines, [line.text for line in lines if not line.added_by])
     before, after = _changes(lines), _changes(aligned)
     if after.total() >= before.total():
         return Written(lines, [])
@@ -330,6 +403,7 @@ class _Segment:
         self._inherited: dict[int, Writers] = {}
         self._touch_ups: dict[int, TouchUp | None] = {}
         self._edited: set[int] = set()
+        self.new_touch_ups: list[TouchUp] = []
 
     def inherit(self, index: int, marks: Writers) -> None:
         self._inherited[index] = marks
@@ -358,7 +432,9 @@ class _Segment:
         is_one_piece = len({line.added_by for line in old}) == 1 and indexes[-1] - indexes[0] < len(indexes)
         if is_one_piece and _is_foreign(old[0], writer) and _open_parentheses(before) == _open_parentheses(after):
             earlier = tuple(line.touch_up for line in old)
-            self._touch_ups[indexes[0]] = TouchUp(frozenset({writer}), before, after, earlier)
+            touch_up = TouchUp(frozenset({writer}), before, after, earlier)
+            self._touch_ups[indexes[0]] = touch_up
+            self.new_touch_ups.append(touch_up)
 
     def follow_in_place(self, writer: Writer) -> None:
         """Where lines of HEAD and of others only get another layout, their order tells equal ones apart."""
@@ -366,7 +442,7 @@ class _Segment:
         if not self.foreign(writer) or all(self.old[index].added_by for index in leaving):
             return
         old_texts, new_texts = (self.old[at].text for at in leaving), (self.new[at] for at in arriving)
-        if [*map(fingerprint, old_texts)] != [*map(fingerprint, new_texts)]:
+        if [*map(line_matching.meaning, old_texts)] != [*map(line_matching.meaning, new_texts)]:
             return
         for at_old, at_new in zip(leaving, arriving, strict=True):
             if self.old[at_old].added_by:
@@ -380,7 +456,7 @@ class _Segment:
         if not any(self.old[index].added_by for index in leaving):
             return
         old_texts = renamed or [self.old[at].text for at in leaving]
-        sources = line_matching.rewrapped(old_texts, [self.new[at] for at in arriving])
+        sources = _rewrapped(old_texts, [self.new[at] for at in arriving])
         for index, pieces in sources.items():
             self.inherit(arriving[index], NOBODY.union(*(self.old[leaving[at]].added_by or FRESH for at in pieces)))
             for at in pieces:
@@ -403,19 +479,19 @@ class _Segment:
             for index in old:
                 self.leaving.pop(index, None)
 
-    def follow_renames(self, writer: Writer, repeated: Collection[Swap]) -> None:
-        """Somebody else's line in which an agent has put one name for another keeps its owners."""
+    def follow_renames(self, writer: Writer, is_rename: IsRename) -> None:
+        """Somebody else's line in which an agent has renamed something keeps its owners."""
         if not self.foreign(writer):
             return
         leaving, arriving = list(self.leaving), list(self.arriving)
         old_texts, new_texts = [self.old[at].text for at in leaving], [self.new[at] for at in arriving]
-        if renamed := line_touch_ups.with_names_of(new_texts, old_texts, repeated):
+        if renamed := line_touch_ups.with_names_of(new_texts, old_texts, is_rename):
             foreign = (_is_foreign(self.old[at], writer) for at in leaving)
             self.follow_formatting(
                 writer, [text if is_foreign else b"" for text, is_foreign in zip(renamed, foreign, strict=True)]
             )
             return
-        for at_old, at_new in line_touch_ups.pairs(old_texts, new_texts, repeated):
+        for at_old, at_new in line_touch_ups.pairs(old_texts, new_texts, is_rename):
             if _is_foreign(line := self.old[leaving[at_old]], writer):
                 self.inherit(arriving[at_new], line.added_by)
                 self.note_touch_up(writer, [line], [arriving[at_new]])
@@ -512,6 +588,18 @@ def _in_step(segments: Iterable[_Segment]) -> Iterator[tuple[bytes, bytes]]:
         yield from zip(current(segment.old), segment.new, strict=False)
 
 
+def _rewrapped(old: Sequence[bytes], new: Sequence[bytes]) -> dict[int, list[int]]:
+    """As `line_matching.rewrapped`, without the lines in whose strings something has changed."""
+    sources = line_matching.rewrapped(old, new)
+    for old_group, new_group in _wraps(sources):
+        before = b"".join(old[at] for at in old_group)
+        after = b"".join(new[at] for at in new_group)
+        if line_matching.strings(before) != line_matching.strings(after):
+            for at in new_group:
+                del sources[at]
+    return sources
+
+
 def _wraps(sources: Mapping[int, Sequence[int]]) -> list[tuple[list[int], list[int]]]:
     """From `line_matching.rewrapped`, the smallest groups of old and new lines that have the same text."""
     groups: list[tuple[list[int], list[int]]] = []
@@ -547,7 +635,7 @@ def _follow_moves(segments: Sequence[_Segment], writer: Writer) -> None:
     leaving = defaultdict[object, list[tuple[_Segment, int]]](list)
 
     def key(segment: _Segment, text: bytes) -> object:
-        return fingerprint(text) if is_significant(text) else (segment.low, fingerprint(text))
+        return line_matching.meaning(text) if is_significant(text) else (segment.low, fingerprint(text))
 
     for segment in reversed(segments):
         for index in reversed(segment.leaving):
@@ -564,14 +652,14 @@ def _follow_redeclarations(segments: Sequence[_Segment], writer: Writer) -> None
 
     Equal declarations are left to `_Segment.follow_renames`, which pairs them by their places.
     """
-    sides = defaultdict[bytes, tuple[list[tuple[_Segment, int]], list[tuple[_Segment, int]]]](lambda: ([], []))
+    sides = defaultdict[object, tuple[list[tuple[_Segment, int]], list[tuple[_Segment, int]]]](lambda: ([], []))
     for segment in segments:
         leaving = ((at, segment.old[at].text) for at in segment.leaving)
         arriving = ((at, segment.new[at]) for at in segment.arriving)
         for side, texts in enumerate((leaving, arriving)):
             for at, text in texts:
                 if keyword := _DECLARATION.match(text):
-                    sides[fingerprint(text[keyword.end() :])][side].append((segment, at))
+                    sides[line_matching.meaning(text[keyword.end() :])][side].append((segment, at))
     for pair in sides.values():
         match pair:
             case [(source, at)], [(target, index)] if _is_foreign(source.old[at], writer):

@@ -5,11 +5,17 @@ They are that writer's, but they are no work that others could build on or destr
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 from itertools import groupby, pairwise
 
 from synapse_git.history.lines import line_matching, line_order, line_touch_ups
+from synapse_git.history.lines.line_matching import indentation
 from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.line_touch_ups import Swap
+
+# A line of prose has none of these.
+_CODE = re.compile(rb"[(,;=@<]|\w_\w|[a-z][A-Z]")
 
 
 def among(block: Sequence[Line]) -> dict[int, bytes]:
@@ -19,9 +25,9 @@ def among(block: Sequence[Line]) -> dict[int, bytes]:
         originals = [line.text for line in block if not line.added_by and line_order.overlap(line.removed_by, writers)]
         added = [index for index, line in enumerate(block) if line.added_by == writers]
         texts = [block[index].text for index in added]
-        repeated = line_touch_ups.repeated_swaps(zip(originals, texts, strict=False))
-        for old, new in line_touch_ups.pairs(originals, texts, repeated) if originals else ():
-            if indentation(originals[old]) == indentation(texts[new]):
+        renames = line_touch_ups.repeated_swaps(zip(originals, texts, strict=False))
+        for old, new in line_touch_ups.pairs(originals, texts, lambda _: True) if originals else ():
+            if _is_refactoring(originals[old], texts[new], renames):
                 originals_by_index[added[new]] = originals[old]
     return originals_by_index
 
@@ -50,12 +56,16 @@ def replaced(lines: Sequence[Line]) -> Iterator[int]:
     """The indexes of such lines in whose place another writer has put its own. HEAD's line stands before each."""
     for index, (original, line) in enumerate(pairwise(lines), start=1):
         is_chain = not original.added_by and line.removed_by and line_order.overlap(original.removed_by, line.added_by)
-        if is_chain and among([original, line]) and _has_replacement(lines, index):
+        if is_chain and (line.is_crossing or (among([original, line]) and _has_replacement(lines, index))):
             yield index
 
 
-def indentation(text: bytes) -> int:
-    return len(text) - len(text.lstrip(b" \t"))
+def _is_refactoring(original: bytes, text: bytes, renames: set[Swap]) -> bool:
+    """One name in a line of code needs no evidence here: the other places of a rename may be in other files."""
+    swaps = line_touch_ups.swaps(original, text) or ()
+    doubtful = [swap for swap in swaps if swap not in renames and not line_touch_ups.is_keyword_swap(swap)]
+    allowed = 1 if _CODE.search(original) else 0
+    return len(doubtful) <= allowed and indentation(original) == indentation(text)
 
 
 def _has_replacement(lines: Sequence[Line], index: int) -> bool:

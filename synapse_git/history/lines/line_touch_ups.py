@@ -1,23 +1,29 @@
-"""Tell a touch-up of a line from a rewrite: it changes only layout, or puts one name or keyword for another. Pure."""
+"""Tell a touch-up of a line from a rewrite. Pure.
+
+A touch-up changes only layout outside of strings, the keyword of a declaration, or a name that is being renamed.
+A rename replaces one name in several places. In one place alone, as `min` by `max`, that is a rewrite.
+"""
 
 from __future__ import annotations
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 import msgspec
 
-from synapse_git.history.lines.line_matching import DECLARATIONS, fingerprint, unwrapped
+from synapse_git.history.lines.line_matching import DECLARATIONS, indentation, meaning, strings, unwrapped
 from synapse_git.history.lines.writers import Writers
 
 # These are compiled at their first use. Most commands load this module only to decode a `TouchUp`.
 _OF_A_WORD = rb"[\w$\x80-\xff]"
-# Numbers and constants are values: another one is a change of behaviour.
-_NAME = rb"(?<!%b)(?!(?:[Tt]rue|[Ff]alse|null|None|nil)\b)[A-Za-z_$][\w$]*(?!%b)" % (_OF_A_WORD, _OF_A_WORD)
-_COMPOUND = rb"_|[a-z][A-Z]"
-_CODE = rb"[(,;=@<]"
+# Constants, operators and control flow. Like another number, another one of these changes the behaviour.
+_RESERVED = (
+    rb"[Tt]rue|[Ff]alse|null|None|nil|undefined|and|or|not|xor|AND|OR|NOT|in|is|if|unless|elif|else|for|while|until|"
+    rb"break|continue|return|yield|raise|throw|await"
+)
+_NAME = rb"(?<!%b)(?!(?:%b)\b)[A-Za-z_$][\w$]*(?!%b)" % (_OF_A_WORD, _RESERVED, _OF_A_WORD)
 # Among how many lines of the same shape the new text of a line is looked for.
 _MAX_CANDIDATES = 50
 
@@ -25,6 +31,12 @@ _MAX_CANDIDATES = 50
 class Swap(NamedTuple):
     old: bytes
     new: bytes
+
+
+IsRename = Callable[[Swap], bool]
+"""Has the writer made this swap in more than one place?"""
+JudgeSwap = Callable[[Swap, bool], bool]
+"""The same question to somebody who knows the other changes, with whether this change has the swap more than once."""
 
 
 class TouchUp(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -54,9 +66,9 @@ def names_in(text: bytes) -> set[bytes]:
     return {*re.findall(_NAME, text)}
 
 
-def shape(line: bytes) -> bytes:
+def shape(line: bytes) -> tuple[bytes, ...]:
     """What no touch-up of a single line changes."""
-    return fingerprint(re.sub(_NAME, b"\0", line))
+    return meaning(_masked(line))
 
 
 def swaps(old: bytes, new: bytes) -> list[Swap] | None:
@@ -64,9 +76,8 @@ def swaps(old: bytes, new: bytes) -> list[Swap] | None:
     return _swaps(old, new) if shape(old) == shape(new) else None
 
 
-def is_touch_up(old: bytes, new: bytes, repeated: Collection[Swap] = ()) -> bool:
-    """``repeated``: the swaps that the same change makes in several lines."""
-    return shape(old) == shape(new) and _are_renames(old, _swaps(old, new), repeated)
+def is_touch_up(old: bytes, new: bytes, is_rename: IsRename) -> bool:
+    return shape(old) == shape(new) and _are_renames(_swaps(old, new), is_rename)
 
 
 def is_keyword_swap(swap: Swap) -> bool:
@@ -74,14 +85,40 @@ def is_keyword_swap(swap: Swap) -> bool:
 
 
 def repeated_swaps(changes: Iterable[tuple[bytes, bytes]]) -> set[Swap]:
-    """The swaps that more than one of these old and new lines have."""
-    counts = Counter(swap for old, new in changes for swap in swaps(old, new) or ())
+    """The swaps that these old and new lines have in more than one place."""
+    counts = Counter[Swap]()
+    for old, new in changes:
+        if shape(old) == shape(new):
+            counts.update(_every_swap(old, new))
     return {swap for swap, count in counts.items() if count > 1}
 
 
-def pairs(old: Sequence[bytes], new: Sequence[bytes], repeated: Collection[Swap] = ()) -> list[tuple[int, int]]:
+def is_made_in(swap: Swap, before: bytes, after: bytes) -> bool:
+    """Has a change of a whole file put the new name in the place of the old one?"""
+    if swap.old not in before or swap.new not in after:
+        return False
+    old_lines, new_lines = set(before.splitlines()), set(after.splitlines())
+    gained = [line for line in new_lines - old_lines if swap.new in line]
+    lost = [line for line in old_lines - new_lines if swap.old in line]
+    by_shape = defaultdict[tuple[bytes, ...], list[bytes]](list)
+    for line in gained:
+        by_shape[shape(line)].append(line)
+    return any(swap in _swaps(old, new) for old in lost for new in by_shape[shape(old)][:_MAX_CANDIDATES])
+
+
+def repeated_on(text: bytes, touch_up: TouchUp) -> bytes:
+    """``text`` with the new names and the new indentation that ``touch_up`` has given to a line in its place."""
+    names = {swap.old: swap.new for swap in touch_up.swaps() if not is_keyword_swap(swap)}
+    text = re.sub(_NAME, lambda name: names.get(name[0], name[0]), text)
+    before, after = indentation(touch_up.before[0]), indentation(touch_up.after[0])
+    if text.strip() and text.startswith(before):
+        return after + text.removeprefix(before)
+    return text
+
+
+def pairs(old: Sequence[bytes], new: Sequence[bytes], is_rename: IsRename) -> list[tuple[int, int]]:
     """The indexes of old lines and of the new lines that are touch-ups of them, each line at most once."""
-    by_shape = defaultdict[bytes, tuple[list[int], list[int]]](lambda: ([], []))
+    by_shape = defaultdict[tuple[bytes, ...], tuple[list[int], list[int]]](lambda: ([], []))
     for side, lines in enumerate((old, new)):
         for index, line in enumerate(lines):
             by_shape[shape(line)][side].append(index)
@@ -91,32 +128,35 @@ def pairs(old: Sequence[bytes], new: Sequence[bytes], repeated: Collection[Swap]
             candidates += zip(old_indexes, new_indexes, strict=True)
         else:
             candidates += _closest(old, new, old_indexes, new_indexes)
-    return sorted(pair for pair in candidates if is_touch_up(old[pair[0]], new[pair[1]], repeated))
+    return sorted(pair for pair in candidates if is_touch_up(old[pair[0]], new[pair[1]], is_rename))
 
 
-def with_names_of(new: Sequence[bytes], old: Sequence[bytes], repeated: Collection[Swap]) -> list[bytes] | None:
+def with_names_of(new: Sequence[bytes], old: Sequence[bytes], is_rename: IsRename) -> list[bytes] | None:
     """``old`` with the names that ``new`` has, if ``new`` is a rename that was also wrapped differently."""
     before, after = b" ".join(old), b" ".join(new)
-    is_alike = unwrapped(shape(before)) == unwrapped(shape(after))
-    if len(old) == len(new) or not is_alike or not _are_renames(before, _swaps(before, after), repeated):
+    if len(old) == len(new) or unwrapped(_masked(before)) != unwrapped(_masked(after)):
+        return None
+    if strings(_masked(before)) != strings(_masked(after)) or not _are_renames(_swaps(before, after), is_rename):
         return None
     names = iter(re.findall(_NAME, after))
     return [re.sub(_NAME, lambda name: next(names, name[0]), line) for line in old]
 
 
-def _swaps(old: bytes, new: bytes) -> list[Swap]:
+def _masked(text: bytes) -> bytes:
+    return re.sub(_NAME, b"\0", text)
+
+
+def _every_swap(old: bytes, new: bytes) -> list[Swap]:
     names = zip(re.findall(_NAME, old), re.findall(_NAME, new), strict=False)
-    return [*dict.fromkeys(Swap(before, after) for before, after in names if before != after)]
+    return [Swap(before, after) for before, after in names if before != after]
 
 
-def _are_renames(old: bytes, changed: Sequence[Swap], repeated: Collection[Swap]) -> bool:
-    """One swap needs no evidence, unless it replaces the only word of a line of prose. Each further one does."""
-    doubtful = [swap for swap in changed if not (swap in repeated or is_keyword_swap(swap))]
-    if not re.fullmatch(_NAME, old.strip()):  # a name alone, as in requirements.txt, is an entry of a list
-        doubtful = [swap for swap in doubtful if not all(re.search(_COMPOUND, name) for name in swap)]
-    if len(doubtful) == 1:
-        return len(re.findall(_NAME, old)) > 1 or bool(re.search(_CODE, old))
-    return not doubtful
+def _swaps(old: bytes, new: bytes) -> list[Swap]:
+    return [*dict.fromkeys(_every_swap(old, new))]
+
+
+def _are_renames(changed: Iterable[Swap], is_rename: IsRename) -> bool:
+    return all(is_keyword_swap(swap) or is_rename(swap) for swap in changed)
 
 
 def _closest(

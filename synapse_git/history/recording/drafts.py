@@ -5,6 +5,7 @@ from __future__ import annotations
 import stat
 from collections import Counter
 from dataclasses import dataclass, field
+from functools import partial
 
 from msgspec.structs import replace
 
@@ -16,6 +17,7 @@ from synapse_git.history.lines.writers import NOBODY, PERSON, Cause
 from synapse_git.history.recording.git_objects import GITLINK
 from synapse_git.history.recording.reading import Reader, Reading
 from synapse_git.history.recording.renamed_files import Renames
+from synapse_git.history.recording.renamed_names import RenamedNames
 from synapse_git.history.recording.working_tree import git_mode
 from synapse_git.history.storage import file_owners, selection
 from synapse_git.history.storage.blobs import Blobs, blob_id
@@ -49,7 +51,9 @@ class Draft:
         return self.reading.path
 
 
-def draft(one: Reading, cause: Cause, blobs: Blobs, reader: Reader | None, renames: Renames) -> Draft:
+def draft(
+    one: Reading, cause: Cause, blobs: Blobs, reader: Reader | None, renames: Renames, names: RenamedNames
+) -> Draft:
     """``reader``: None if the repository is gone."""
     new = content_of(None if one.excluded else one.stored, one.mode)._replace(size=one.size)
     if one.old is None:
@@ -58,7 +62,7 @@ def draft(one: Reading, cause: Cause, blobs: Blobs, reader: Reader | None, renam
     old = recorded_content(one.old, blobs)
     owned = one.old.ownership.with_text(old.texts)
     changed = not _has_same_content(one) or one.mode != old.mode
-    step = _step(one, owned, old, new, cause, renames) if changed else Step(owned, [])
+    step = _step(one, owned, old, new, cause, renames, names) if changed else Step(owned, [])
     reverted = step.undone if cause.restores else []
     if reverted:
         step = step._replace(undone=_lost_by_recovery(reverted, cause))
@@ -93,7 +97,9 @@ def recorded_content(state: FileState, blobs: Blobs) -> Content:
     return content_of(raw, state.copy.mode)._replace(size=state.copy.size)
 
 
-def _step(one: Reading, owned: Owned, old: Content, new: Content, cause: Cause, renames: Renames) -> Step:
+def _step(
+    one: Reading, owned: Owned, old: Content, new: Content, cause: Cause, renames: Renames, names: RenamedNames
+) -> Step:
     if old.mode and new.mode and not (old.blob and new.blob):  # one of the two was not read
         committed = one.clean and one.old is not None and one.old.base != one.base_key and not one.old.ignored
         looks_edited = not one.clean and (2 * new.size >= old.size or one.pending == "due")
@@ -101,10 +107,12 @@ def _step(one: Reading, owned: Owned, old: Content, new: Content, cause: Cause, 
             return file_owners.shared(owned)
     if _is_updated_database(one, old, new, cause):
         return file_owners.shared(owned)
-    step = file_owners.next_write(owned, old, new, cause.writer, exact=cause.exact)
+    renamed = names.by(cause.writer, one.path)
+    write = partial(file_owners.next_write, owned, old, new, cause.writer, exact=cause.exact, judge_swap=renamed)
+    step = write()
     is_foreign = any(not owner.overlaps(cause.writer) for hunk in step.undone for owner in hunk.owners)
     if is_foreign and one.old and new.texts and (moved := renames.committed_lines(one.path, one.old)):
-        step = file_owners.next_write(owned, old, new, cause.writer, exact=cause.exact, committed=moved)
+        step = write(committed=moved)
     return step._replace(undone=[] if old.mode == GITLINK else _without_markers(step.undone, old))
 
 

@@ -66,6 +66,8 @@ class Entries:
             rebased, generated = old.base != one.base_key, _is_generated(draft)
             before = _without_placeholder(old.copy)
             entry = replace(entry, before=before, owners=old.ownership.owners, generated=generated, rebased=rebased)
+            if old.ownership.runs and not any(owner.overlaps(cause.writer) for owner in entry.owners):
+                entry = replace(entry, ownership=old.ownership)
             if one.nested_in:  # no loss, but the copy may be all that is left if that repository goes
                 entry = replace(entry, removal=bool(before.blob))
             if draft.undone:

@@ -1,7 +1,7 @@
 """Bring the history of one checkout up to date: find what changed, and store it.
 
-A file passes through `reading`, `shares`, `drafts`, `fingerprint_losses`, `returned_lines`, `restored_by_git`,
-`copy_then_cut`, `file_snapshots` and `entries`, in that order.
+A file passes through `reading`, `shares`, `drafts`, `fingerprint_losses`, `file_renames`, `returned_lines`,
+`restored_by_git`, `copy_then_cut`, `file_snapshots` and `entries`, in that order.
 """
 
 from __future__ import annotations
@@ -18,6 +18,7 @@ from synapse_git.history.lines.writers import NOBODY, Cause
 from synapse_git.history.recording import (
     committed_touch_ups,
     entries,
+    file_renames,
     fingerprint_losses,
     returned_lines,
     rewinds,
@@ -32,6 +33,7 @@ from synapse_git.history.recording.merge_result import MergeResult
 from synapse_git.history.recording.other_files import OtherFiles
 from synapse_git.history.recording.reading import Reader, Reading
 from synapse_git.history.recording.renamed_files import Renames
+from synapse_git.history.recording.renamed_names import RenamedNames, Versions
 from synapse_git.history.recording.restored_by_git import GitReturns
 from synapse_git.history.recording.stashes import Stashes
 from synapse_git.history.recording.survival import Survival
@@ -98,6 +100,10 @@ class Recorder:
         committed = self._renames.committed_lines(path, state) if lines else set()
         return lines and [line._replace(added_by=NOBODY) if line.text in committed else line for line in lines]
 
+    def renamed_names(self, in_progress: Callable[[], Versions]) -> RenamedNames:
+        """``in_progress``: gives the changes that are not recorded yet."""
+        return RenamedNames(self.store, self.id, self.tree.objects, in_progress)
+
     def due(self) -> list[str]:
         """The files that are still to be copied."""
         return self.store.paths(self.id, FileSet.DUE)
@@ -126,6 +132,7 @@ class Recorder:
             return []
         merged = MergeResult.of(self.tree) if readings else None
         git_returns = GitReturns(self.store, self.tree, self._stashes, self.head, head)
+        names = self.renamed_names(lambda: self._versions(readings, reader))
         changes: list[Change] = []
         drafts = []
         for reading in readings:
@@ -133,11 +140,26 @@ class Recorder:
             for version, cause in steps[:-1]:
                 version.old = reading.old
                 changes += self._save(
-                    [draft(version, cause, self.store.blobs, reader, self._renames)], survival, git_returns, self.head
+                    [draft(version, cause, self.store.blobs, reader, self._renames, names)],
+                    survival,
+                    git_returns,
+                    self.head,
                 )
                 reading.old = self.store.file(self.id, reading.path)
-            drafts.append(draft(*steps[-1], self.store.blobs, reader, self._renames))
+            drafts.append(draft(*steps[-1], self.store.blobs, reader, self._renames, names))
         return [*changes, *self._save(drafts, survival, git_returns, head)]
+
+    def _versions(self, readings: Collection[Reading], reader: Reader) -> Versions:
+        versions = {}
+        for one in readings:
+            if one.stored is None or one.ignored:
+                continue
+            if one.old:
+                before = b"".join(recorded_content(one.old, self.store.blobs).texts or ())
+            else:
+                before = reader.base_content(one) or b""
+            versions[one.path] = before, one.stored
+        return versions
 
     def _skip_half_written(self, one: Reading, cause_of: CauseOf) -> None:
         """Read a recorded file as unchanged while it is half written."""
@@ -170,11 +192,12 @@ class Recorder:
 
     def _record_gone(self, cause_of: CauseOf) -> list[Change]:
         """Git cannot be asked any more. What is left on the disk stays as it was recorded."""
+        names = self.renamed_names(dict)
         drafts = []
         for path, old in self.store.files(self.id).items():
             if not os.path.lexists(self.tree.full(path)):
                 reading = Reading(path, old, None, time.time(), ignored=old.ignored, clean=True)
-                drafts.append(draft(reading, cause_of(reading), self.store.blobs, None, self._renames))
+                drafts.append(draft(reading, cause_of(reading), self.store.blobs, None, self._renames, names))
         git_returns = GitReturns(self.store, self.tree, self._stashes, self.head, self.head)
         return self._save(drafts, None, git_returns, self.head) if drafts else []
 
@@ -212,6 +235,7 @@ class Recorder:
     def _save(self, drafts: list[Draft], survival: Survival | None, git_returns: GitReturns, head: str) -> list[Change]:
         fingerprint_losses.find_losses(drafts, self.tree, self.store.blobs)
         changed = [one for one in drafts if one.changed]
+        file_renames.follow(drafts)
         returned_lines.follow_moves([one for one in drafts if GITLINK not in (one.old.mode, one.new.mode)])
         returning = returned_lines.Returns(self.store, self.id, self.tree)
         for one in changed:

@@ -10,9 +10,9 @@ from typing import NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from synapse_git.history.lines import line_matching, line_owners
+from synapse_git.history.lines import line_matching, line_owners, new_head
 from synapse_git.history.lines.line_owners import FRESH, Line, Undone
-from synapse_git.history.lines.line_touch_ups import TouchUp
+from synapse_git.history.lines.line_touch_ups import JudgeSwap, TouchUp
 from synapse_git.history.lines.writers import NOBODY, Writer, Writers
 from synapse_git.history.storage.blobs import blob_id
 
@@ -93,13 +93,25 @@ def first_write(head: Content, new: Content, writer: Writer) -> Step:
 
 
 def next_write(
-    owned: Owned, old: Content, new: Content, writer: Writer, *, exact: bool, committed: Collection[bytes] = ()
+    owned: Owned,
+    old: Content,
+    new: Content,
+    writer: Writer,
+    *,
+    exact: bool,
+    judge_swap: JudgeSwap,
+    committed: Collection[bytes] = (),
 ) -> Step:
-    """A file that differed from HEAD, as ``old``, is ``new`` now. HEAD is taken to be where it was."""
+    """A file that differed from HEAD, as ``old``, is ``new`` now. HEAD is taken to be where it was.
+
+    For the options, see `line_owners.write`.
+    """
     if not new.mode:
         return _delete(owned, old)
     if owned.lines is not None and new.texts is not None:
-        lines, undone = line_owners.write(owned.lines, writer, new.texts, exact=exact, committed=committed)
+        lines, undone = line_owners.write(
+            owned.lines, writer, new.texts, exact=exact, committed=committed, judge_swap=judge_swap
+        )
         return Step(Owned(lines, FRESH if _mode_differs(old, new) else owned.whole), undone)
     if not old.mode:
         return _recreate(owned)
@@ -119,7 +131,7 @@ def rebase(owned: Owned, head: Content, new: Content) -> Owned:
     if base is None or new.texts is None:
         return Owned(None, owned.owners or FRESH, owned.removals)
     if owned.lines is not None:
-        lines = line_owners.rebase(owned.lines, base)
+        lines = new_head.rebase(owned.lines, base)
         whole = owned.whole if head.mode and _mode_differs(head, new) else NOBODY
         return Owned(lines, whole if line_owners.owners(lines) else owned.whole or FRESH)
     fresh = first_write(head, new, Writer()).owned

@@ -14,6 +14,9 @@ from synapse_git.history.storage.file_owners import Ownership
 # The reason of an entry for work that was lost from the stash. Whoever dropped it has not changed the file.
 STASH_DROP = "git stash drop"
 
+Place = tuple[int, int, int]
+"""A change of a text: the first row and the end of the lines that go, 0-based, and how many take their place."""
+
 
 class Copy(msgspec.Struct, frozen=True, omit_defaults=True):
     """A file at one time. ``mode``: as `stat` has it, 0 if there was no file. ``at``: since when, in Unix seconds.
@@ -75,8 +78,11 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
     ``undone``: for a change made by `undo`, the state before it. It is deliberate, and so no loss.
     ``at_head``: HEAD's version at the time, as `FileState.base`; None in entries of 0.3.0.
     ``late``: it only adds the copy of an earlier change, so ``before`` says nothing.
-    ``ownership``: for a loss, whose each line of ``before`` was. ``restored``: it brought a lost version back.
+    ``ownership``: whose each line of ``before`` was; for a loss, and for a writer's first change among others'.
+    ``restored``: it brought a lost version back.
     ``deliberate``: the removal is that of the person's lines, by an edit that quoted them. It is kept, but not listed.
+    ``places``: for an undo that divided a text, where it changed it. Among equal lines a diff could only guess that.
+    ``undone_turns``: for the undo of turns, the agent and the number of each.
     """
 
     at: float
@@ -102,6 +108,8 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
     ownership: Ownership | None = None
     restored: bool = False
     deliberate: bool = False
+    places: tuple[Place, ...] = ()
+    undone_turns: tuple[tuple[str, int], ...] = ()
 
     @property
     def is_disposable(self) -> bool:

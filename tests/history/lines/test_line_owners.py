@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from synapse_git.history.lines import line_matching, line_owners
+from synapse_git.history.lines import line_matching, line_owners, new_head
 from synapse_git.history.lines.writers import Writer, names
 from synapse_git.history.storage import file_owners
 from synapse_git.history.storage.file_owners import Ownership, content_of
@@ -117,7 +117,7 @@ def test_a_line_that_gets_its_indentation_back_is_nobodys():
 
 def test_a_commit_of_some_lines_keeps_the_owners_of_the_rest():
     file = File("a\nb\n").write(ANA, "a\nsame\nb\n").write(BEN, "a\nsame\nsame\n")
-    file.lines = line_owners.rebase(file.lines, split(file.of(ANA)))
+    file.lines = new_head.rebase(file.lines, split(file.of(ANA)))
     assert (file.owners(), file.of(BEN)) == (["ben"], "a\nsame\nsame\n")
 
 

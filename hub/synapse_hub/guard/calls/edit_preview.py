@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 from synapse_git.history.lines import conflict_markers, line_matching, line_owners, line_refactorings
 from synapse_git.history.lines.line_matching import fingerprint, is_significant
 from synapse_git.history.lines.line_owners import FRESH, Line
+from synapse_git.history.lines.line_touch_ups import JudgeSwap
 from synapse_git.history.lines.writers import Writer, Writers
 from synapse_hub.guard.dialects.agent_event import PATCH, Malformed, decode
 
@@ -84,9 +85,9 @@ def result(lines: Sequence[Line], edit: Sequence[Step]) -> bytes:
     return content
 
 
-def touched(lines: Sequence[Line], writer: Writer, content: bytes) -> list[Touched]:
+def touched(lines: Sequence[Line], writer: Writer, content: bytes, judge_swap: JudgeSwap) -> list[Touched]:
     """The uncommitted lines that ``content`` undoes or changes, without those that it only moves or touches up."""
-    written = line_owners.write(lines, writer, line_matching.split(content))
+    written = line_owners.write(lines, writer, line_matching.split(content), judge_swap=judge_swap)
     texts = {fingerprint(line.text): line.text for line in lines}
     found = [Touched(line.added_by, line.text) for line in written.lines if line.added_by and line.removed_by == FRESH]
     for hunk in written.undone:

@@ -5,15 +5,17 @@ from __future__ import annotations
 import os
 import threading
 import time
-from collections.abc import Collection, Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.base.errors import CheckoutError
+from synapse_git.base.files import read
 from synapse_git.history import sharing
 from synapse_git.history.attribution.file_writers import EDIT, Call
 from synapse_git.history.lines import line_matching, line_owners
@@ -21,6 +23,7 @@ from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import Writer
 from synapse_git.history.recording import copy_then_cut
 from synapse_git.history.recording.other_files import OtherFiles
+from synapse_git.history.recording.renamed_names import Versions
 from synapse_git.history.sharing import Shared
 from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
@@ -106,7 +109,7 @@ class SharedFiles:
             if any(_is_file("/", path, file) for path in intent.edits):
                 self._check_edit(agent, file, event.arguments, intent.edit_directory, quote=not event.command)
             if intent.commands:
-                self._check_commands(agent, file, intent.commands)
+                self._check_commands(agent, file, intent.commands, files)
 
     def _check_edit(self, agent: str, file: SharedFile, arguments: object, directory: str, *, quote: bool) -> None:
         """``arguments``: the tool's input, in which paths are relative to ``directory``."""
@@ -119,7 +122,7 @@ class SharedFiles:
             way = ["Use an edit that quotes the text which it replaces."] if lines else []
             raise self._objection(agent, file, others, why, way)
         content = edit_preview.result(lines, edit)
-        touched = edit_preview.touched(lines, Writer((agent,)), content)
+        touched = self._touched(agent, file, lines, content, dict)
         quotes = all(isinstance(step, Replace) for step in edit)
         if quotes and touched:
             moved = self._copied(agent, file, lines, content)
@@ -128,6 +131,14 @@ class SharedFiles:
         refused = [line for line in touched if not (line.rewritten and _agents([line], others) <= {*idle})]
         self._deny(agent, file, refused, others, quote=quote)
 
+    def _touched(
+        self, agent: str, file: SharedFile, lines: Sequence[Line], content: bytes, foreseen: Callable[[], Versions]
+    ) -> list[Touched]:
+        """``foreseen``: gives what the call will do to its other files, which may show that it renames something."""
+        writer = Writer((agent,))
+        names = self._work.checkout(file.here).recorder.renamed_names(foreseen)
+        return edit_preview.touched(lines, writer, content, names.by(writer, file.path))
+
     def _copied(self, agent: str, file: SharedFile, lines: Sequence[Line], content: bytes) -> set[bytes]:
         """The lines of others that ``content`` lacks, but that the agent has copied to another file."""
         recorder = self._work.checkout(file.here).recorder
@@ -135,13 +146,15 @@ class SharedFiles:
         copies = copy_then_cut.find(others, file.path, lines, line_matching.split(content), Writer((agent,)))
         return {copy.original.text for copy in copies}
 
-    def _check_commands(self, agent: str, file: SharedFile, commands: Sequence[Command]) -> None:
+    def _check_commands(
+        self, agent: str, file: SharedFile, commands: Sequence[Command], files: Iterable[SharedFile]
+    ) -> None:
         """The same for shell commands whose result can be foreseen. `LineNotices` covers the others."""
         lines, others = self._protected(agent, file)
         if others and lines is not None:
             content = sed_preview.result(commands, file.full, b"".join(line_owners.current(lines)))
             if content is not None:
-                touched = edit_preview.touched(lines, Writer((agent,)), content)
+                touched = self._touched(agent, file, lines, content, lambda: _foreseen(commands, files))
                 self._deny(agent, file, touched, others, quote=False)
 
     def _protected(self, agent: str, file: SharedFile) -> tuple[Sequence[Line] | None, list[str]]:
@@ -208,6 +221,15 @@ class SharedFiles:
 def other_live_agents(sessions: Sessions, agent: str, owners: Iterable[Writer]) -> list[str]:
     foreign = frozenset(owner for owner in owners if not owner.may_be(agent))
     return [name for name in certain_agents(foreign) if sessions.is_live(name)]
+
+
+def _foreseen(commands: Sequence[Command], files: Iterable[SharedFile]) -> Versions:
+    versions = {}
+    for file in files:
+        with suppress(OSError):
+            before = read(file.full, HISTORY_MAX_FILE_BYTES)
+            versions[file.path] = before, sed_preview.result(commands, file.full, before) or before
+    return versions
 
 
 def _agents(lines: Iterable[Touched], among: Collection[str]) -> set[str]:

@@ -5,8 +5,7 @@ from __future__ import annotations
 import os
 
 from synapse_git.base import texts
-from synapse_git.changes import undo
-from synapse_git.isolation import moving
+from synapse_git.changes.undo_request import Outcome, Request
 from synapse_git.repo import checkout
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.claims.after_undo import AfterUndo
@@ -18,12 +17,10 @@ class AfterSplit:
         self._sessions = sessions
         self._after_undo = after_undo
 
-    def follow(
-        self, here: Checkout, there: Checkout, request: moving.Request, outcome: undo.Outcome, began: float
-    ) -> None:
+    def follow(self, here: Checkout, there: Checkout, request: Request, outcome: Outcome, began: float) -> None:
         """``began``: the Unix time before the split. Raises: CheckoutError."""
         # As the writer's own undo, of which it is not told.
-        self._after_undo.follow(here, undo.Request(request.writer, request.writer), outcome, began)
+        self._after_undo.follow(here, Request(request.writer, request.writer), outcome, began)
         if outcome.done and request.actor != request.writer and self._sessions.is_live(request.writer):
             text = (
                 f"synapse-git: {request.actor or 'The user'} has moved your uncommitted changes to a new worktree, on "

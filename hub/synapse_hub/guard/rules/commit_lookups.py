@@ -107,7 +107,7 @@ def _is_own(scene: Scene, writer: Writer) -> bool:
 
 def _joined_files(scene: Scene, here: Checkout) -> dict[str, Writers]:
     work = Work.of(scene.work.checkout(here).recorder)
-    return moves.joined_files(work.files(), lambda writer: _is_own(scene, writer))
+    return moves.joined_files(work.lines(), lambda writer: _is_own(scene, writer))
 
 
 def _idle_partners(scene: Scene, joined: Writers) -> frozenset[Owner]:

@@ -110,7 +110,11 @@ def test_a_released_file_passes_on_and_its_old_holders_lines_are_free(box, pair)
 
 def test_a_rename_is_told_once_and_a_rewrite_waits_until_the_holder_is_idle(box, pair):
     one, two = pair
+    assert "SCOPE_CONFLICT" in two.edit(FILE, "send(", "post(", check=False).refusal
+    two.write("src/mail.py", "def send(body): ...\n")
+    two.edit("src/mail.py", "send(", "post(")
     two.edit(FILE, "send(", "post(")
+    assert two.run("rm src/mail.py").ok
     assert f"claude-2 touched up your lines in {FILE} (send to post)" in one.run("true").told
     two.edit(FILE, "line(9)\n", "by two\n")
     assert "touched up" not in one.run("true").told

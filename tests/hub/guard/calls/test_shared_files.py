@@ -103,7 +103,10 @@ def test_the_arguments_tell_which_lines_an_edit_would_change(arguments, touched,
     found = (
         None
         if steps is None
-        else [one.text.decode().strip() for one in edit_preview.touched(lines, BEN, edit_preview.result(lines, steps))]
+        else [
+            one.text.decode().strip()
+            for one in edit_preview.touched(lines, BEN, edit_preview.result(lines, steps), lambda *_: False)
+        ]
     )
     assert found == touched
 

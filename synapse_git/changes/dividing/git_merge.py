@@ -1,0 +1,57 @@
+"""What Git's three-way merge makes of a division. It compares texts, and knows no owners."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+
+from synapse_git.changes import json_commas
+from synapse_git.changes.dividing.cuts import Cut
+from synapse_git.changes.scratch import scratch_directory
+from synapse_git.history.lines import line_matching
+from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.repo import git
+
+
+def agrees(tree: WorkingTree, cut: Cut) -> bool | None:
+    """Does Git get the result too, if it reverts what is left out? None if it meets a conflict.
+
+    Raises: CheckoutError.
+    """
+    start, left_out, whole = [], [], []
+    for line, is_kept in zip(cut.lines, cut.selection.kept, strict=True):
+        is_present = not line.removed_by
+        if line.added_by and not (is_kept or is_present or cut.stays(line.added_by)):
+            is_in_start, is_in_left_out = False, cut.stays(line.removed_by)
+        elif is_kept == is_present:
+            is_in_start = is_in_left_out = not line.added_by
+        else:  # a line that one writer added and the other has removed is a common start, like a line of HEAD
+            is_in_start, is_in_left_out = is_kept, is_present
+        if is_in_start:
+            start.append(line.text)
+        if is_in_left_out:
+            left_out.append(line.text)
+        if is_present:
+            whole.append(line.text)
+
+    def comparable(texts: Sequence[bytes]) -> list[bytes]:
+        return json_commas.stripped([*map(line_matching.without_end, texts)], cut.whole.content)
+
+    merged = _merged(tree, comparable(left_out), comparable(whole), comparable(start))
+    if merged is None:
+        return None
+    return merged == comparable(line_matching.split(cut.content))
+
+
+def _merged(tree: WorkingTree, base: list[bytes], ours: list[bytes], theirs: list[bytes]) -> list[bytes] | None:
+    """By `git merge-file`; None if that meets a conflict. The lines have no ends."""
+    with scratch_directory(tree) as folder:
+        versions = {f"{folder}/ours": ours, f"{folder}/base": base, f"{folder}/theirs": theirs}
+        for name, texts in versions.items():
+            with open(name, "wb") as file:
+                file.writelines(text + b"\n" for text in texts)
+        arguments = ["-C", tree.root, "merge-file", "--stdout", *versions]
+        status, merged, errors = git.ask(arguments, git.scrubbed(os.environ))
+    if not 0 <= status < 128:  # up to 127, it is the number of conflicts
+        raise git.GitFailed(f"git merge-file failed: {errors}")
+    return None if status else merged.split(b"\n")[:-1]

@@ -1,0 +1,82 @@
+"""Which parser reads which file. Each is loaded at its first use."""
+
+from __future__ import annotations
+
+import json
+import posixpath
+from collections.abc import Callable
+from functools import cached_property
+
+from synapse_git.changes.dividing.plain_text import PlainText
+from synapse_git.changes.dividing.source import Source
+
+MAX_PARSED_BYTES = 1_000_000
+
+_LANGUAGES = {
+    **dict.fromkeys((".py", ".pyi", ".pyw"), "Python"),
+    **dict.fromkeys((".js", ".jsx", ".mjs", ".cjs"), "JavaScript"),
+    **dict.fromkeys((".ts", ".mts", ".cts"), "TypeScript"),
+    ".tsx": "TSX",
+    ".go": "Go",
+    ".rs": "Rust",
+    ".java": "Java",
+    **dict.fromkeys((".json", ".ipynb"), "JSON"),
+    ".toml": "TOML",
+}
+# Files of one family can use each other's names.
+_FAMILIES = {"TypeScript": "JavaScript", "TSX": "JavaScript", "JSON": "", "TOML": ""}
+# A file with such a name stands for its directory.
+_PACKAGE_FILES = ("__init__", "index", "mod")
+
+
+def language(path: str) -> str:
+    """'' if there is no parser for it."""
+    return _LANGUAGES.get(posixpath.splitext(path)[1].lower(), "")
+
+
+def family(path: str) -> str:
+    """'' for a file without names."""
+    return _FAMILIES.get(language(path), language(path))
+
+
+def module_name(path: str) -> str:
+    """The last part of the name by which other files import this one."""
+    directory, name = posixpath.split(path)
+    stem = posixpath.splitext(name)[0] if language(name) else name
+    return posixpath.basename(directory) if stem in _PACKAGE_FILES else stem
+
+
+def source(path: str, content: bytes) -> Source:
+    name = language(path) if len(content) <= MAX_PARSED_BYTES else ""
+    content = content.removeprefix(b"\xef\xbb\xbf")
+    match name:
+        case "":
+            return PlainText(path, content)
+        case "JSON":
+            return _Data(path, content, json.loads)
+        case "TOML":
+            import tomllib
+
+            return _Data(path, content, tomllib.loads)
+        case "Python":
+            from synapse_git.changes.dividing.python_source import PythonSource
+
+            return PythonSource(path, content)
+        case _:
+            from synapse_git.changes.dividing.tree_source import TreeSource
+
+            return TreeSource(name, content, module_name)
+
+
+class _Data(PlainText):
+    def __init__(self, path: str, content: bytes, load: Callable[[str], object]) -> None:
+        super().__init__(path, content)
+        self._load = load
+
+    @cached_property
+    def is_valid(self) -> bool:
+        try:
+            self._load(self.content.decode())
+        except (ValueError, RecursionError):
+            return False
+        return True

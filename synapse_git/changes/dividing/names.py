@@ -1,0 +1,194 @@
+"""The result may not use a name whose definition it leaves out. Only the changed files are read. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from typing import NamedTuple
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.changes.dividing import languages
+from synapse_git.changes.dividing.cuts import Cut, Tie, Version
+from synapse_git.changes.dividing.source import Mention, Role
+
+_WORD = re.compile(rb"[\w$\x80-\xff]+")
+# Here the files of a package see each other's names without an import.
+_PACKAGE_SCOPED = ("Go", "Java")
+# Lists, strings and maps have these members, so a new method of such a name proves nothing.
+_COMMON_MEMBERS = re.compile(
+    "add|append|clear|close|concat|copy|count|decode|delete|encode|extend|filter|find|format|get|has|includes|index|"
+    "insert|items|join|keys|len|length|map|name|next|pop|push|put|read|remove|replace|set|size|slice|sort|split|strip|"
+    "toString|update|value|values|write"
+)
+_DEFINING = (Role.BINDS, Role.OFFERS)
+
+
+class _Lost(NamedTuple):
+    """A definition that the result lacks. ``at``: the index of its line in ``cut``, None for the file itself."""
+
+    cut: Cut
+    at: int | None
+    is_in_whole: bool
+
+
+def ties(cuts: Sequence[Cut]) -> Iterator[Tie]:
+    """``cuts``: all changed files."""
+    by_family = defaultdict[str, list[Cut]](list)
+    for cut in cuts:
+        by_family[languages.family(cut.path)].append(cut)
+    for family, members in by_family.items():
+        if family:
+            yield from _Family(members, is_package_scoped=family in _PACKAGE_SCOPED).ties()
+
+
+class _Family:
+    """The files of one language. Only those are parsed whose changed lines have a word in common."""
+
+    def __init__(self, cuts: Sequence[Cut], *, is_package_scoped: bool) -> None:
+        self._cuts = cuts
+        self._is_package_scoped = is_package_scoped
+        self._dropped = {cut.path: _dropped_words(cut) for cut in cuts}
+        self._brought = {cut.path: _words(cut, _brought_lines(cut)) for cut in cuts}
+        self._suspects = set[str]().union(*self._dropped.values()) & set[str]().union(*self._brought.values())
+        self._mentions: dict[int, dict[str, list[Mention]]] = {}
+
+    def ties(self) -> Iterator[Tie]:
+        for cut in self._cuts:
+            if not self._brought[cut.path] & self._suspects:
+                continue
+            brought = set(_brought_lines(cut))
+            for mentions in self._in(cut.result).values():
+                uses = [use for use in mentions if cut.result.indexes[use.row] in brought]
+                if tie := self._first_tie(cut, uses):
+                    yield tie
+
+    def _first_tie(self, cut: Cut, uses: Iterable[Mention]) -> Tie | None:
+        found: dict[tuple[Role, str], _Lost | None] = {}
+        for use in sorted(uses, key=lambda use: use.row):
+            if (use.role, use.module) not in found:
+                found[use.role, use.module] = self._lost_definition(cut, use)
+            lost, index = found[use.role, use.module], cut.result.indexes[use.row]
+            # If the checkout has the use without the definition too, the division is not what breaks it.
+            if lost and (lost.is_in_whole or cut.lines[index].removed_by):
+                return _tie(cut, index, use.name, lost)
+        return None
+
+    def _lost_definition(self, cut: Cut, use: Mention) -> _Lost | None:
+        match use.role:
+            case Role.USES:
+                return self._lost_binding(cut, use.name)
+            case Role.REACHES if not _COMMON_MEMBERS.fullmatch(use.name):
+                return self._lost_member(use.name)
+            case Role.IMPORTS:
+                modules = [other for other in self._cuts if use.module in _module_names(other) and other is not cut]
+                return self._lost_in(modules, use.name, _DEFINING)
+            case Role.LOADS:
+                return self._lost_module(use.name)
+        return None
+
+    def _lost_binding(self, cut: Cut, name: str) -> _Lost | None:
+        if self._defines(cut.result, name, (Role.BINDS,)):
+            return None
+        lost = self._lost_in([cut], name, (Role.BINDS,))
+        if not self._is_package_scoped:
+            return lost
+        if lost and not self._is_offered(name):
+            return lost
+        return self._lost_member(name)
+
+    def _lost_member(self, name: str) -> _Lost | None:
+        lost = self._lost_in(self._cuts, name, (Role.OFFERS,))
+        if lost is None or not lost.is_in_whole:
+            return lost
+        # If committed code uses the name without a definition in these files, it has one elsewhere.
+        bases = [cut.base for cut in self._cuts if _has_word(cut.base, name)]
+        is_used = any(self._defines(base, name, (Role.REACHES,)) for base in bases)
+        is_defined = any(self._defines(base, name, (Role.OFFERS,)) for base in bases)
+        return None if is_used and not is_defined else lost
+
+    def _lost_in(self, cuts: Sequence[Cut], name: str, roles: Sequence[Role]) -> _Lost | None:
+        """A definition in one of ``cuts`` that is left out, unless one of their results still has the name."""
+        for cut in cuts:
+            if _word_of(name) not in self._dropped[cut.path]:
+                continue
+            for version in (cut.whole, cut.base):
+                if definition := self._defines(version, name, roles):
+                    if any(self._may_define(other.result, name, roles) for other in cuts):
+                        return None
+                    return _Lost(cut, version.indexes[definition.row], version is cut.whole)
+        return None
+
+    def _lost_module(self, name: str) -> _Lost | None:
+        if any(cut.paths.result and languages.module_name(cut.paths.result) == name for cut in self._cuts):
+            return None
+        for cut in self._cuts:
+            if name in _module_names(cut):
+                return _Lost(cut, None, bool(cut.paths.whole) and languages.module_name(cut.paths.whole) == name)
+        return None
+
+    def _is_offered(self, name: str) -> bool:
+        return any(self._may_define(cut.result, name, (Role.OFFERS,)) for cut in self._cuts)
+
+    def _may_define(self, version: Version, name: str, roles: Sequence[Role]) -> bool:
+        if not _has_word(version, name):
+            return False
+        return bool(self._defines(version, name, roles)) or not version.source.is_valid
+
+    def _defines(self, version: Version, name: str, roles: Sequence[Role]) -> Mention | None:
+        return next((mention for mention in self._in(version).get(name, ()) if mention.role in roles), None)
+
+    def _in(self, version: Version) -> dict[str, list[Mention]]:
+        if id(version) not in self._mentions:
+            by_name = defaultdict[str, list[Mention]](list)
+            for mention in version.source.mentions(self._suspects) if version.path else ():
+                by_name[mention.name].append(mention)
+            self._mentions[id(version)] = by_name
+        return self._mentions[id(version)]
+
+
+def _tie(cut: Cut, index: int, name: str, lost: _Lost) -> Tie:
+    kept, left_out = cut.sides([index])
+    definers = lost.cut.sides(range(len(lost.cut.lines)) if lost.at is None else [lost.at])
+    where = "" if lost.cut is cut else f" in {repo_paths.show(lost.cut.path)}"
+    what = "module" if lost.at is None else "definition"
+    detail = f"it uses {texts.said(name)}, whose {what}{where} would be missing"
+    return Tie(cut.path, cut.line_number(index), "name", kept or definers[0], left_out | definers[1], detail)
+
+
+def _brought_lines(cut: Cut) -> Iterator[int]:
+    """The lines of the result that were added by a change which stays, or whose removal is left out."""
+    for index in cut.result.indexes:
+        line = cut.lines[index]
+        if line.removed_by or (cut.may_depend and line.added_by and cut.stays(line.added_by)):
+            yield index
+
+
+def _dropped_words(cut: Cut) -> set[str]:
+    """The words of the lines that the result lacks, and the file's name if that is not the same everywhere."""
+    words = _words(cut, (index for index, is_kept in enumerate(cut.selection.kept) if not is_kept))
+    if len({*cut.paths}) > 1:
+        for name in _module_names(cut):
+            words |= _words_in(name.encode(errors="replace"))
+    return words
+
+
+def _module_names(cut: Cut) -> set[str]:
+    return {languages.module_name(path) for path in cut.paths if path}
+
+
+def _words(cut: Cut, indexes: Iterable[int]) -> set[str]:
+    return _words_in(b" ".join(cut.lines[index].text for index in indexes))
+
+
+def _words_in(text: bytes) -> set[str]:
+    return {word.decode(errors="replace") for word in set(_WORD.findall(text))}
+
+
+def _word_of(name: str) -> str:
+    """The name of a keyword parameter goes on with that of its function."""
+    return name.partition("=")[0]
+
+
+def _has_word(version: Version, name: str) -> bool:
+    return _word_of(name).encode() in version.content

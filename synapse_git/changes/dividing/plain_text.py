@@ -1,0 +1,162 @@
+"""Units without a parser: a line with the deeper lines below it and balanced brackets, under a heading."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from collections.abc import Collection, Iterable, Sequence
+from functools import cached_property
+
+from synapse_git.changes.dividing.source import Anchor, Mention
+from synapse_git.history.lines.line_matching import indentation
+
+_PROSE = ("", ".md", ".markdown", ".mdx", ".rst", ".txt", ".adoc")
+_MARKED_HEADING = re.compile(rb"(#+|=+)[ \t]+\S")
+_UNDERLINE = re.compile(rb"([=~^*+#-])\1{2,}\s*")
+_SECTION = re.compile(rb"\[[^\n]*\w[^\n]*\]\s*([#;].*)?\s*")
+_STRING_OR_COMMENT = re.compile(rb"""(?<!\w)(?:"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*')|(?:^|\s)(?:#\s|//).*""")
+_BRACKET = re.compile(rb"[()\[\]{}]")
+_CONTINUES = re.compile(rb"[)\]}]|</|(else|elif|elsif|elseif|except|catch|finally|rescue|ensure|end|fi|done|esac)\b")
+_DECORATOR = re.compile(rb"@\w|#\[|\[[A-Z].*\]$")
+
+
+class PlainText:
+    def __init__(self, path: str, content: bytes) -> None:
+        self.content = content
+        self._is_prose = posixpath.splitext(path)[1].lower() in _PROSE
+
+    @cached_property
+    def is_valid(self) -> bool:
+        return False
+
+    def anchor(self, row: int) -> Anchor | None:
+        return self._anchors.get(row)
+
+    def mentions(self, names: Collection[str]) -> Iterable[Mention]:  # noqa: ARG002 - it has no names
+        return ()
+
+    def code_lines(self) -> list[bytes]:
+        """The lines, with each string and comment as one word."""
+        return [_STRING_OR_COMMENT.sub(_placeholder, line) for line in self.content.split(b"\n")]
+
+    @cached_property
+    def _anchors(self) -> dict[int, Anchor]:
+        lines = self.content.split(b"\n") if self._is_prose else self.code_lines()
+        outline = _Outline(lines, is_prose=self._is_prose)
+        for row in range(len(lines)):
+            outline.read(row)
+        return outline.anchors
+
+
+def _placeholder(match: re.Match[bytes]) -> bytes:
+    """A comment at the end of a line must not hide the comma before it."""
+    is_comment = match[0].lstrip()[:1] in b"#/"
+    has_code_before = bool(match.string[: match.start()].strip())
+    if is_comment and has_code_before:
+        return b""
+    return indentation(match[0]) + (b"#" if is_comment else b"s")
+
+
+class _Outline:
+    """Reads a text from the top, and keeps the lines that are still open."""
+
+    def __init__(self, lines: Sequence[bytes], *, is_prose: bool) -> None:
+        self.anchors: dict[int, Anchor] = {}
+        self._lines = lines
+        self._is_prose = is_prose
+        self._headings: list[tuple[int, int]] = []  # the level and the row of each
+        self._underlines: list[bytes] = []  # their characters, the highest level first
+        self._parents: list[int] = []
+        self._brackets: list[tuple[int, bytes]] = []  # the row and the character of each
+        self._decorators: list[int] = []
+        self._previous = b""
+
+    def read(self, row: int) -> None:
+        text = self._lines[row].strip()
+        if not text:
+            self._decorators.clear()
+            return
+        if row and not self._lines[row - 1].strip():  # a bracket may never be closed, as in a case of a shell script
+            self._brackets = [bracket for bracket in self._brackets if self._depth(bracket[0]) < self._depth(row)]
+        if level := self._heading_level(row):
+            self._read_heading(row, level)
+        else:
+            self._read_line(row, text)
+
+    def _read_heading(self, row: int, level: int) -> None:
+        while self._headings and self._headings[-1][0] >= level:
+            self._headings.pop()
+        self._parents.clear()
+        self.anchors[row] = Anchor(self._enclosing())
+        self._headings.append((level, row))
+
+    def _read_line(self, row: int, text: bytes) -> None:
+        if text == b"#" and not self._is_prose:  # a comment may stand at any depth
+            self.anchors[row] = Anchor(self._enclosing_at(self._depth(row)))
+            return
+        sibling = None
+        while self._parents and self._depth(self._parents[-1]) >= self._depth(row):
+            sibling = self._parents.pop()
+        if self._is_prose:
+            self.anchors[row] = Anchor(self._enclosing())
+            self._parents.append(row)
+            return
+        opener = row
+        if sibling is not None and _CONTINUES.match(text):
+            self.anchors[row] = Anchor(sibling, "end")
+            if text.startswith(b")"):  # the body of a wrapped signature belongs to its first line
+                opener = sibling
+        else:
+            self.anchors[row] = self._entry()
+        if _DECORATOR.match(text):
+            self._decorators.append(row)
+        elif self._decorators and self._depth(row) <= self._depth(self._decorators[0]):
+            self._attach_decorators(row, text)
+        self._parents.append(opener)
+        self._previous = text
+        self._follow_brackets(text, opener)
+
+    def _entry(self) -> Anchor:
+        if not self._brackets:
+            return Anchor(self._enclosing())
+        follows_comma = None if self._previous[-1:] in b"([{" else self._previous.endswith(b",")
+        return Anchor(self._enclosing(), self._brackets[-1][1].decode(), follows_comma)
+
+    def _follow_brackets(self, text: bytes, opener: int) -> None:
+        for bracket in _BRACKET.findall(text):
+            if bracket in b"([{":
+                self._brackets.append((opener, bracket))
+            elif self._brackets:
+                self._brackets.pop()
+
+    def _attach_decorators(self, row: int, text: bytes) -> None:
+        if not _CONTINUES.match(text):  # that would be the end of a decorator's arguments
+            self.anchors |= dict.fromkeys(self._decorators, Anchor(row))
+            self._decorators.clear()
+
+    def _enclosing(self) -> int:
+        heading = self._headings[-1][1] if self._headings else -1
+        return max([heading, *self._parents[-1:], *(row for row, _ in self._brackets[-1:])])
+
+    def _enclosing_at(self, depth: int) -> int:
+        heading = self._headings[-1][1] if self._headings else -1
+        return max([heading, *(row for row in self._parents if self._depth(row) < depth)])
+
+    def _depth(self, row: int) -> int:
+        return len(indentation(self._lines[row]))
+
+    def _heading_level(self, row: int) -> int:
+        """0 if the line is no heading."""
+        line = self._lines[row]
+        if not self._brackets and _SECTION.fullmatch(line):
+            return 1
+        if not self._is_prose or _UNDERLINE.fullmatch(line):
+            return 0
+        if marked := _MARKED_HEADING.match(line):
+            return len(marked[1])
+        underline = _UNDERLINE.fullmatch(self._lines[row + 1]) if row + 1 < len(self._lines) else None
+        if underline is None:
+            return 0
+        if underline[1] not in self._underlines:
+            self._underlines.append(underline[1])
+        return 1 + self._underlines.index(underline[1])

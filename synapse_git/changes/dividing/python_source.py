@@ -1,0 +1,138 @@
+"""Python, by `ast`. Its indentation is its syntax, so the tree adds only what happens inside of an expression."""
+
+from __future__ import annotations
+
+import ast
+import re
+import warnings
+from collections.abc import Collection, Iterator
+from functools import cached_property
+
+from synapse_git.changes.dividing.plain_text import PlainText
+from synapse_git.changes.dividing.source import Anchor, Mention, Role
+
+_FILE_NAME = "<divided>"
+_STRING_OR_COMMENT = re.compile(
+    rb'''"""(?:\\.|[^\\])*?"""|\'\'\'(?:\\.|[^\\])*?\'\'\'|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|#[^\n]*''', re.DOTALL
+)
+_Comprehension = ast.ListComp | ast.SetComp | ast.DictComp | ast.GeneratorExp
+_Operation = ast.BoolOp | ast.BinOp | ast.Compare | ast.IfExp | ast.Attribute | ast.Lambda
+_Function = ast.FunctionDef | ast.AsyncFunctionDef
+
+
+class PythonSource(PlainText):
+    @cached_property
+    def is_valid(self) -> bool:
+        if self._tree is None:
+            return False
+        try:
+            compile(self._tree, _FILE_NAME, "exec", dont_inherit=True)  # finds a `return` outside of a function
+        except (SyntaxError, ValueError, RecursionError):
+            return False
+        return True
+
+    def anchor(self, row: int) -> Anchor | None:
+        plain = super().anchor(row)
+        if plain is None or self._tree is None:
+            return plain
+        node = _innermost(self._tree, row + 1)
+        if isinstance(node, ast.Constant | ast.JoinedStr):
+            return Anchor(node.lineno - 1, "string")
+        if isinstance(node, _Operation | _Comprehension):  # its parts are no units
+            return Anchor(row - 1, "expression")
+        return plain
+
+    def mentions(self, names: Collection[str]) -> Iterator[Mention]:
+        return (mention for mention in self._mentions if mention.name.partition("=")[0] in names)
+
+    def code_lines(self) -> list[bytes]:
+        return _STRING_OR_COMMENT.sub(_placeholder, self.content).split(b"\n")
+
+    @cached_property
+    def _tree(self) -> ast.Module | None:
+        warnings.filterwarnings("ignore", module=_FILE_NAME)  # such as those about the user's escape sequences
+        try:
+            return ast.parse(self.content, _FILE_NAME)
+        except (SyntaxError, ValueError, RecursionError, MemoryError):
+            return None
+
+    @cached_property
+    def _mentions(self) -> list[Mention]:
+        mentions: list[Mention] = []
+        waiting: list[tuple[ast.AST, bool]] = [(self._tree, False)] if self._tree else []
+        while waiting:
+            node, is_local = waiting.pop()
+            mentions += _mentions_at(node, is_local=is_local)
+            is_local = is_local or isinstance(node, _Function | ast.Lambda | _Comprehension)
+            waiting += [(child, is_local) for child in ast.iter_child_nodes(node)]
+        return mentions
+
+
+def _placeholder(match: re.Match[bytes]) -> bytes:
+    """The further lines of a long string stay as deep as its first, or deeper, so that they end no block."""
+    line_start = match.string.rfind(b"\n", 0, match.start()) + 1
+    before = match.string[line_start : match.start()]
+    if match[0].startswith(b"#"):
+        return b"" if before.strip() else b"#"
+    further = [b" " * (len(before) + 1) + b"s" if line.strip() else b"" for line in match[0].split(b"\n")[1:]]
+    return b"\n".join([b"s", *further])
+
+
+def _innermost(node: ast.AST, line: int) -> ast.AST:
+    """The smallest node that begins above the 1-based ``line`` and reaches it."""
+    for child in ast.iter_child_nodes(node):
+        if not hasattr(child, "lineno"):  # such as the parameters of a function, which have no position
+            inner = _innermost(child, line)
+            if inner is not child:
+                return inner
+        elif child.lineno < line <= getattr(child, "end_lineno", 0):
+            return child if isinstance(child, ast.JoinedStr) else _innermost(child, line)
+    return node
+
+
+def _mentions_at(node: ast.AST, *, is_local: bool) -> Iterator[Mention]:
+    row = getattr(node, "lineno", 1) - 1
+    match node:
+        case ast.Name(id=name, ctx=ast.Load()):
+            yield Mention(name, Role.USES, row)
+        case ast.Name(id=name) | ast.ClassDef(name=name):
+            yield from _definition(name, row, is_local=is_local)
+        case ast.FunctionDef() | ast.AsyncFunctionDef():
+            yield from _definition(node.name, row, is_local=is_local)
+            yield from _keyword_parameters(node)
+        case ast.arg(arg=name) | ast.ExceptHandler(name=str(name)) | ast.MatchAs(name=str(name)):
+            yield Mention(name, Role.BINDS, row)
+        case ast.Attribute(attr=name, ctx=context):
+            role = Role.REACHES if isinstance(context, ast.Load) else Role.OFFERS
+            yield Mention(name, role, (node.end_lineno or 1) - 1)
+        case ast.Call(func=ast.Name(id=function) | ast.Attribute(attr=function)):
+            for keyword in node.keywords:
+                yield Mention(f"{keyword.arg}= of {function}", Role.REACHES, keyword.lineno - 1)
+        case ast.Import() | ast.ImportFrom():
+            yield from _imports(node, row)
+
+
+def _definition(name: str, row: int, *, is_local: bool) -> Iterator[Mention]:
+    yield Mention(name, Role.BINDS, row)
+    if not is_local:
+        yield Mention(name, Role.OFFERS, row)
+
+
+def _keyword_parameters(function: _Function) -> Iterator[Mention]:
+    """A parameter is a name of its function alone: many functions have a ``timeout``."""
+    for parameter in (*function.args.args, *function.args.kwonlyargs):
+        if function.args.kwarg is None:
+            yield Mention(f"{parameter.arg}= of {function.name}", Role.OFFERS, parameter.lineno - 1)
+
+
+def _imports(statement: ast.Import | ast.ImportFrom, row: int) -> Iterator[Mention]:
+    origin = (statement.module or "").split(".") if isinstance(statement, ast.ImportFrom) else []
+    for part in origin:
+        yield Mention(part, Role.LOADS, row)
+    for alias in statement.names:
+        parts, row = alias.name.split("."), alias.lineno - 1
+        yield Mention(alias.asname or parts[0], Role.BINDS, row)
+        for part in parts:
+            yield Mention(part, Role.LOADS, row)
+        if origin:
+            yield Mention(alias.name, Role.IMPORTS, row, origin[-1])

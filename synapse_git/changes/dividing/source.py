@@ -1,0 +1,62 @@
+"""What `divide` needs to know of a text, in the same form for every language."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+from enum import Enum, auto
+from typing import NamedTuple, Protocol
+
+
+class Anchor(NamedTuple):
+    """The line that gives another line its meaning. ``row``: 0-based, and -1 for the file itself.
+
+    For the first line of a unit, that is the line which opens what encloses it: its block, list or section.
+    For any other line it is the part of its unit that it continues. For a decorator it is the line that it decorates.
+    ``slot``: tells apart the places that one line opens, such as a function's parameters and its body.
+    ``follows_comma``: in brackets, whether one parts it from the entry above. None for a first entry, and if a parser
+    would notice.
+    """
+
+    row: int
+    slot: str = ""
+    follows_comma: bool | None = None
+
+    def fits(self, other: Anchor | None) -> bool:
+        if other is None or (self.row, self.slot) != (other.row, other.slot):
+            return False
+        return {self.follows_comma, other.follows_comma} != {True, False}
+
+
+class Role(Enum):
+    """What a name does at one place.
+
+    ``BINDS``: it gets a meaning in this file. ``OFFERS``: other files can import it, or reach it as a member.
+    ``USES``: a plain use. ``REACHES``: a use as a member, as in ``cart.total``.
+    ``IMPORTS``: it is taken from the file `Mention.module`. ``LOADS``: it is the name of a module that is imported.
+    """
+
+    BINDS = auto()
+    OFFERS = auto()
+    USES = auto()
+    REACHES = auto()
+    IMPORTS = auto()
+    LOADS = auto()
+
+
+class Mention(NamedTuple):
+    name: str
+    role: Role
+    row: int
+    module: str = ""
+
+
+class Source(Protocol):
+    @property
+    def is_valid(self) -> bool:
+        """Does it parse? False without a parser."""
+
+    def anchor(self, row: int) -> Anchor | None:
+        """None for a blank line."""
+
+    def mentions(self, names: Collection[str]) -> Iterable[Mention]:
+        """The places of these names. There are none if it does not parse."""

@@ -1,0 +1,152 @@
+"""What a name does at its place in a tree-sitter tree. The five grammars call most things alike."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator
+
+from tree_sitter import Node
+
+from synapse_git.changes.dividing.source import Mention, Role
+
+# The field `name` of these nodes defines something.
+_DECLARATION = re.compile(
+    r".*(declaration|declarator|definition|_item|_spec|parameter|signature|_elem|_alias|_statement)|"
+    r"enum_(variant|constant|assignment)|function(_expression)?|class|resource"
+)
+# Every name directly below these nodes is a new variable.
+_PATTERN = re.compile(r".*_pattern|(formal|inferred|closure)_parameters|catch_clause")
+# And so is the name in this field of these nodes, also as one of several.
+_BINDING_FIELDS = {
+    "short_var_declaration": "left",
+    "range_clause": "left",
+    "receive_statement": "left",
+    "for_in_statement": "left",
+    "type_switch_statement": "alias",
+    "arrow_function": "parameter",
+    "lambda_expression": "parameters",
+    **dict.fromkeys(("let_declaration", "let_condition", "for_expression", "parameter"), "pattern"),
+    **dict.fromkeys(("required_parameter", "optional_parameter"), "pattern"),
+}
+_MEMBERS = frozenset({"property_identifier", "private_property_identifier", "field_identifier"})
+# The field with the member in these nodes, where that is a plain identifier.
+_MEMBER_FIELDS = {
+    "field_access": "field",
+    **dict.fromkeys(("scoped_identifier", "scoped_type_identifier", "qualified_type", "method_invocation"), "name"),
+}
+_IMPORTS = frozenset({"import_statement", "import_declaration", "use_declaration"})
+_LOCAL_SCOPE = re.compile(r"block|statement_block|constructor_body|.*parameters|parameter_list")
+
+
+def mentions_at(node: Node, module_name: Callable[[str], str]) -> Iterator[Mention]:
+    """``node``: the smallest one around a word. ``module_name``: gives the name of the module at a path."""
+    text, row = _text(node), node.start_point[0]
+    if "string" in node.type:
+        yield from _in_string(node, module_name(text.strip('"')), row)
+    elif node.type.endswith(("identifier", "identifier_pattern")) and node.parent:
+        imported_from = _source_of(node)
+        if imported_from:
+            yield from _imported(node, node.parent, module_name(imported_from))
+        else:
+            yield from (Mention(text, role, row) for role in _roles(node, node.parent))
+
+
+def _roles(node: Node, parent: Node) -> list[Role]:
+    if any(ancestor.type in _IMPORTS for ancestor in _ancestors(node)):  # a path, as in Rust and Java
+        is_last = node.next_sibling is None or node.next_sibling.type not in (".", "::", "as")
+        return [Role.LOADS, Role.REACHES, Role.BINDS] if is_last else [Role.LOADS, Role.REACHES]
+    if _is_field(node, parent, "name") and _DECLARATION.fullmatch(parent.type):
+        return _defining_roles(node, parent)
+    if _is_new_variable(node, parent):
+        return [Role.BINDS]
+    if parent.type == "export_specifier" and _is_field(node, parent, "alias"):
+        return [Role.OFFERS]
+    if node.type == "shorthand_property_identifier":
+        return [Role.USES] if _is_local(node) else [Role.USES, Role.OFFERS]
+    if node.type in _MEMBERS or _is_field(node, parent, _MEMBER_FIELDS.get(parent.type, "")):
+        return _member_roles(node, parent)
+    return [Role.USES]
+
+
+def _defining_roles(node: Node, declaration: Node) -> list[Role]:
+    if declaration.type == "mod_item" and declaration.child_by_field_name("body") is None:
+        return [Role.BINDS, Role.LOADS]
+    if node.type in _MEMBERS:
+        return [Role.OFFERS]
+    if _is_local(node) or declaration.type == "import_spec":
+        return [Role.BINDS]
+    return [Role.BINDS, Role.OFFERS]
+
+
+def _member_roles(node: Node, parent: Node) -> list[Role]:
+    if parent.type == "pair":
+        return [] if _is_local(node) else [Role.OFFERS]
+    if parent.type in ("field_definition", "enum_body"):
+        return [Role.OFFERS]
+    # JavaScript defines a member by assigning to it.
+    assignment = parent.parent if parent.type == "member_expression" else None
+    if assignment and assignment.type == "assignment_expression" and _is_field(parent, assignment, "left"):
+        return [Role.OFFERS]
+    return [Role.REACHES]
+
+
+def _is_new_variable(node: Node, parent: Node) -> bool:
+    if _PATTERN.fullmatch(parent.type):
+        return not any(_is_field(node, parent, field) for field in ("right", "key", "type"))
+    if parent.type == "expression_list" and parent.parent:
+        node, parent = parent, parent.parent
+    return _is_field(node, parent, _BINDING_FIELDS.get(parent.type, ""))
+
+
+def _imported(node: Node, parent: Node, module: str) -> Iterator[Mention]:
+    """A name in an import of JavaScript."""
+    name, row = _text(node), node.start_point[0]
+    is_named = parent.type in ("import_specifier", "export_specifier") and _is_field(node, parent, "name")
+    is_key = node.type == "shorthand_property_identifier_pattern" or _is_field(node, parent, "key")
+    if is_named or is_key:
+        yield Mention(name, Role.IMPORTS, row, module)
+    if node.next_named_sibling is None or parent.type in ("object_pattern", "import_clause"):  # it has no alias
+        yield Mention(name, Role.BINDS, row)
+
+
+def _source_of(node: Node) -> str:
+    """The path from which a name of JavaScript is imported, or taken out of a ``require``. '' if it is not."""
+    for ancestor in _ancestors(node):
+        source = ancestor.child_by_field_name("source")
+        if ancestor.type == "object_pattern" and ancestor.parent:
+            source = _required(ancestor.parent.child_by_field_name("value"))
+        if source:
+            return _text(source).strip("\"'")
+    return ""
+
+
+def _required(call: Node | None) -> Node | None:
+    arguments = call.child_by_field_name("arguments") if call and _text(call).startswith("require(") else None
+    return arguments.named_child(0) if arguments and arguments.named_child_count else None
+
+
+def _in_string(node: Node, name: str, row: int) -> Iterator[Mention]:
+    for ancestor in [*_ancestors(node)][:3]:
+        if ancestor.type == "import_spec" and ancestor.child_by_field_name("name") is None:  # a package of Go
+            yield Mention(name, Role.BINDS, row)
+        is_import = ancestor.child_by_field_name("source") or _text(ancestor).startswith(("require(", "import("))
+        if is_import and _text(node).startswith("."):
+            yield Mention(name, Role.LOADS, row)
+
+
+def _is_local(node: Node) -> bool:
+    return any(_LOCAL_SCOPE.fullmatch(ancestor.type) for ancestor in _ancestors(node))
+
+
+def _is_field(node: Node, parent: Node, field: str) -> bool:
+    return bool(field) and node in parent.children_by_field_name(field)
+
+
+def _ancestors(node: Node) -> Iterator[Node]:
+    while node.parent:
+        node = node.parent
+        yield node
+
+
+def _text(node: Node) -> str:
+    return (node.text or b"").decode(errors="replace")

@@ -1,0 +1,128 @@
+"""JavaScript, TypeScript, Go, Rust and Java, by their tree-sitter grammars."""
+
+from __future__ import annotations
+
+import importlib
+import re
+from collections.abc import Callable, Collection, Iterator
+from functools import cache, cached_property
+
+from tree_sitter import Language, Node, Parser
+
+from synapse_git.changes.dividing import tree_names
+from synapse_git.changes.dividing.source import Anchor, Mention
+from synapse_git.history.lines.line_matching import indentation
+
+_GRAMMARS = {
+    "JavaScript": ("tree_sitter_javascript", "language"),
+    "TypeScript": ("tree_sitter_typescript", "language_typescript"),
+    "TSX": ("tree_sitter_typescript", "language_tsx"),
+    "Go": ("tree_sitter_go", "language"),
+    "Rust": ("tree_sitter_rust", "language"),
+    "Java": ("tree_sitter_java", "language"),
+}
+_WORD = re.compile(rb"[\w$\x80-\xff]+")
+# A node with one of these tokens is a list of units, and so are the kinds below.
+_LIST_TOKENS = frozenset("([{,:")
+_OTHER_LISTS = frozenset(
+    {"jsx_element", "jsx_opening_element", "jsx_self_closing_element", "switch_block_statement_group"}
+)
+# These only group the units of the node around them.
+_GROUPS = frozenset({"statement_list", "enum_body_declarations"})
+_DECORATORS = frozenset({"decorator", "attribute_item", "annotation", "marker_annotation"})
+
+
+@cache
+def _language(name: str) -> Language:
+    module, function = _GRAMMARS[name]
+    return Language(getattr(importlib.import_module(module), function)())
+
+
+class TreeSource:
+    """``module_name``: gives the name of the module at a path."""
+
+    def __init__(self, language: str, content: bytes, module_name: Callable[[str], str]) -> None:
+        self._content = content
+        self._module_name = module_name
+        # Go's grammar wants a line end after the last declaration.
+        self._root = Parser(_language(language)).parse(content + b"\n").root_node
+
+    @property
+    def is_valid(self) -> bool:
+        return not self._root.has_error
+
+    def anchor(self, row: int) -> Anchor | None:
+        node = self._first_token(row)
+        if node is None:
+            return None
+        if self._is_decorator(row):
+            return Anchor(self._decorated(row))
+        while node.parent and (node.start_point[0] == row or node.type in _GROUPS):
+            node = node.parent
+        if node.parent is None:
+            return Anchor(-1)
+        if _is_list(node) or node.child_count == 0 or "comment" in node.type or "string" in node.type:
+            return self._inside(node)
+        if self._is_decorator(node.start_point[0]):  # the first line below its decorators
+            return self._anchor_around(node)
+        clauses = [child for child in node.children if child.start_point[0] < row]
+        return Anchor(clauses[-1].start_point[0] if _is_statement(node) else row - 1, "continues")
+
+    def mentions(self, names: Collection[str]) -> Iterator[Mention]:
+        if not self.is_valid:
+            return
+        for word in _WORD.finditer(self._content):
+            if word[0].decode(errors="replace") in names:
+                node = self._root.descendant_for_byte_range(word.start(), word.end())
+                yield from tree_names.mentions_at(node, self._module_name) if node else ()
+
+    @cached_property
+    def _lines(self) -> list[bytes]:
+        return self._content.split(b"\n")
+
+    def _first_token(self, row: int) -> Node | None:
+        if row >= len(self._lines) or not self._lines[row].strip():
+            return None
+        column = len(indentation(self._lines[row]))
+        return self._root.descendant_for_point_range((row, column), (row, column + 1))
+
+    def _is_decorator(self, row: int) -> bool:
+        """Has the line nothing but a decorator, or its beginning?"""
+        node = self._first_token(row)
+        while node and node.start_point[0] == row:
+            if node.type in _DECORATORS:
+                return node.end_point >= (row, len(self._lines[row].rstrip()))
+            node = node.parent
+        return False
+
+    def _decorated(self, row: int) -> int:
+        """The first row below this one that is as deep, and is no decorator or the end of one."""
+        depth = len(indentation(self._lines[row]))
+        for below in range(row + 1, len(self._lines)):
+            line = self._lines[below]
+            is_level = bool(line.strip()) and len(indentation(line)) <= depth
+            if is_level and line.lstrip()[:1] not in b")]}" and not self._is_decorator(below):
+                return below
+        return -1
+
+    def _anchor_around(self, node: Node) -> Anchor:
+        while node.parent and not _is_list(node.parent) and node.parent.parent:
+            node = node.parent
+        return self._inside(node.parent) if node.parent and node.parent.parent else Anchor(-1)
+
+    def _inside(self, container: Node) -> Anchor:
+        row = container.start_point[0]
+        if self._lines[row].lstrip().startswith(b")") and container.parent:
+            # The body of a wrapped signature belongs to the line on which its parameters begin.
+            earlier = [child for child in container.parent.children if child.start_point[0] < row]
+            row = earlier[-1].start_point[0] if earlier else row
+        return Anchor(row, container.type)
+
+
+def _is_list(node: Node) -> bool:
+    return node.type in _OTHER_LISTS or any(child.type in _LIST_TOKENS for child in node.children)
+
+
+def _is_statement(node: Node) -> bool:
+    """In one, a line such as ``else`` continues a clause. In an expression it continues the line above."""
+    return node.type.endswith(("_statement", "_clause", "if_expression"))

@@ -1,0 +1,124 @@
+"""What is asked of an undo, and what it answers."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Literal, NamedTuple
+
+import msgspec
+
+from synapse_git.history.lines.writers import PERSON, Writer
+
+Result = Literal["deleted", "clean", "modified", "restored"]
+Why = Literal[
+    "built_on",
+    "shared",
+    "inherited",
+    "unconfirmed",
+    "no_copy",
+    "submodule",
+    "conflict",
+    "failed",
+    "filtered",
+    "unverified",
+    "committed",
+    "written_again",
+]
+
+
+class Request(NamedTuple):
+    """``writer``: whose changes; ``actor``: the agent that asks, '' for the person; ``pathspecs``: empty for all.
+
+    ``last``, ``turn``, ``since``: only those of its last turn, of that turn, or of it and all later ones.
+    ``force``: also where others have built on them, or no copy is kept. ``dry_run``: change nothing.
+    ``only_sure``: leave the changes that are only probably the writer's.
+    """
+
+    writer: str
+    actor: str = ""
+    pathspecs: Sequence[str] = ()
+    last: bool = False
+    force: bool = False
+    turn: int = 0
+    since: int = 0
+    dry_run: bool = False
+    only_sure: bool = False
+
+    @property
+    def acting(self) -> Writer:
+        return Writer((self.actor,)) if self.actor else PERSON
+
+    def doubts(self, writer: Writer) -> bool:
+        """Does a change by ``writer`` rest on a call that may not have run? An agent that asks is running."""
+        return bool(writer.seen) and not self.force and not self.actor
+
+    def spares(self, writer: Writer) -> bool:
+        """Does a change stay although ``writer`` is the one that is undone?"""
+        return self.doubts(writer) or (self.only_sure and writer.is_guess)
+
+
+class Done(msgspec.Struct, frozen=True):
+    """``result``: the file is gone, is as HEAD has it, still has changes, or is an ignored one that is back.
+
+    ``kept``: `recover` can reverse it. ``writers``: whose changes it still has; None in a dry run.
+    ``guessed``: some of what is undone is only probably the writer's.
+    """
+
+    path: str
+    result: Result
+    kept: bool = True
+    writers: Sequence[str] | None = None
+    guessed: bool = False
+
+
+class Left(msgspec.Struct, frozen=True):
+    """Changes that stay, from ``line`` on or, with 0, in the whole file. ``writers``: the others who are involved.
+
+    ``turns``: the agent's own later turns that have built on the changes.
+    """
+
+    path: str
+    why: Why
+    writers: Sequence[str] = ()
+    line: int = 0
+    detail: str = ""
+    turns: Sequence[int] = ()
+
+
+class Updated(msgspec.Struct, frozen=True):
+    """An ignored file that stays as the turn left it. ``at``: the time of its earlier copy, 0 if there is none."""
+
+    path: str
+    at: float
+
+
+class Unstaged(msgspec.Struct, frozen=True):
+    """The index had lines that the file did not. ``at``: the time of that version's copy."""
+
+    path: str
+    at: float
+
+
+class Preview(NamedTuple):
+    """``patch``: from the files as they are. It leaves out ignored files, and those without a copy."""
+
+    done: list[Done]
+    patch: bytes
+
+
+class Outcome(NamedTuple):
+    """``ignored``: the ignored files that the turns changed, and that stay as they are.
+
+    ``turns``: the numbers of the chosen ones. ``earlier_turn``: if those had nothing to undo, the last one before
+    them that has; else 0. ``preview``: for a dry run, what it would do. ``done`` is empty then.
+    ``refused``: nothing is undone, for the reasons in ``left``.
+    """
+
+    done: list[Done]
+    left: list[Left]
+    ignored: Sequence[Updated] = ()
+    unstaged: Sequence[Unstaged] = ()
+    turns: Sequence[int] = ()
+    earlier_turn: int = 0
+    preview: Preview | None = None
+    refused: bool = False

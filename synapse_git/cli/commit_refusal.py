@@ -1,0 +1,81 @@
+"""Why `commit` cannot leave the other writers' changes out, and the command that works instead."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from synapse_git.agents import agent_states
+from synapse_git.base import texts
+from synapse_git.base.errors import Refused
+from synapse_git.changes import commit_plan, moves
+from synapse_git.changes.commit_plan import Plan, Request
+from synapse_git.changes.work import Work, by, matches, names_of
+from synapse_git.cli.common import output, work_access
+from synapse_git.cli.common.context import Context
+from synapse_git.history.lines.writers import NOBODY, YOU
+
+_SHOWN = 5
+_OTHER_FILES = "synapse-git commit -m TEXT -- PATH…"
+
+
+def refusal(context: Context, work: Work, request: Request, plan: Plan) -> Refused:
+    """For a ``plan`` with ties. Raises: CheckoutError."""
+    own = " and ".join(map(texts.said, request.writers))
+    others = " and ".join(work_access.called(context, name) for name in names_of(plan.others))
+    places = [f"{tie.place}: {tie.detail}" for tie in plan.ties[:_SHOWN]]
+    if len(plan.ties) > _SHOWN:
+        places.append(texts.count(len(plan.ties) - _SHOWN, "more place"))
+    is_later = any(tie.reason != "outdated" for tie in plan.ties)
+    relation = "build on uncommitted ones of" if is_later else "were rewritten by"
+    detail = f"the changes of {own} {relation} {others}. {'; '.join(places)}. Nothing was committed"
+    if agent := work_access.acting_agent(context):
+        fix = _for_agent(context, work, request, plan, agent)
+    else:
+        fix = _for_person(work, request, plan)
+    if all(tie.reason == "name" for tie in plan.ties):
+        fix = f"If the name is also defined elsewhere, add --force. {fix}"
+    return Refused(output.problem("", detail) | {"fix": fix})
+
+
+def typed_command(writers: Sequence[str]) -> str:
+    return " ".join(["synapse-git commit", *(f"--of {texts.shell(name)}" for name in writers)])
+
+
+def _for_person(work: Work, request: Request, plan: Plan) -> str:
+    together = typed_command(commit_plan.with_all_needed(work, request, plan))
+    if _can_go_first(work, plan):
+        return f"Commit those first, or all together: {together}"
+    return f"Name only the other files, or commit all together: {together}"
+
+
+def _for_agent(context: Context, work: Work, request: Request, plan: Plan, agent: str) -> str:
+    states = agent_states.read(context.hub)
+    if fix := _for_joined_files(context, work, request, plan, agent):
+        return fix
+    idle = [name for name in names_of(plan.others) if states.of(name).state in ("idle", "ended")]
+    if not idle and _can_go_first(work, plan):
+        return f"Wait until those are committed, or commit your other files: {_OTHER_FILES}"
+    together = typed_command(commit_plan.with_all_needed(work, request, plan))
+    why = f"{idle[0]} is idle. " if idle else ""
+    return f"{why}Commit your other files: {_OTHER_FILES}. The user can commit all together: {together}"
+
+
+def _for_joined_files(context: Context, work: Work, request: Request, plan: Plan, agent: str) -> str:
+    """Where the agent and another have rewritten each other's lines, either may commit both. '' elsewhere."""
+    joined = moves.joined_files(work.lines(), by(*request.writers))
+    if not any(tie.path in joined and matches(tie.path, request.pathspecs) for tie in plan.ties):
+        return ""
+    partners = names_of(NOBODY.union(*joined.values()))
+    if YOU in partners:
+        return ""
+    paths = " ".join(work_access.typed_path(work.tree.full(path)) for path in sorted(joined))
+    together = f"{typed_command([agent, *partners])} -m TEXT -- {paths}"
+    states = agent_states.read(context.hub)
+    if working := [name for name in partners if states.of(name).state == "working"]:
+        whom = " and ".join(map(texts.said, working))
+        return f"Commit your other files: {_OTHER_FILES}. Once {whom} is idle, commit both: {together}"
+    return f"Commit both together, and then the rest of yours: {together}"
+
+
+def _can_go_first(work: Work, plan: Plan) -> bool:
+    return not commit_plan.plan(work, Request(names_of(plan.others))).ties

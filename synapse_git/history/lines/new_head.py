@@ -1,0 +1,76 @@
+"""The line owners of a file after HEAD's version of it has changed. Pure.
+
+A new diff may align equal or moved lines in another way than their writers did. So it is the last resort.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from itertools import combinations
+
+from synapse_git.history.lines import line_matching, line_owners
+from synapse_git.history.lines.line_owners import FRESH, Line
+from synapse_git.history.lines.writers import NOBODY, Writers
+
+# With more writers in a file than this, only the commit of a single one is recognized.
+_MAX_COMBINED_WRITERS = 4
+
+
+def rebase(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line]:
+    """The same file once HEAD has ``head``. What still differs keeps its owners and its order."""
+    for committed in _groups(line_owners.owners(lines)):
+        if line_owners.with_only(lines, committed.__contains__) == head:
+            result = _after_commit(lines, committed)
+            if _head_of(result) == head:  # not if the last line has got a line end
+                return result
+    by_diff = line_owners.diffed_against(lines, head)
+    if not _unowned(by_diff):
+        return by_diff
+    return min(by_diff, _by_regions(lines, head), key=_unowned)
+
+
+def _groups(owners: Writers) -> Iterator[Writers]:
+    """The sets of writers whose changes a commit may have had."""
+    sessions = {frozenset(other for other in owners if other.overlaps(owner)) for owner in owners}
+    most = len(sessions) if len(sessions) <= _MAX_COMBINED_WRITERS else 1
+    for size in range(1, most + 1):
+        for group in combinations(sorted(sessions, key=sorted), size):
+            yield NOBODY.union(*group)
+
+
+def _after_commit(lines: Sequence[Line], committed: Writers) -> list[Line]:
+    result = []
+    for line in lines:
+        if line.removed_by & committed:
+            continue
+        if line.added_by & committed:
+            result.append(Line(line.text, NOBODY, line.removed_by))
+        else:
+            result.append(line)
+    return result
+
+
+def _by_regions(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line]:
+    """Make a new diff only between those unchanged lines between which HEAD has changed."""
+    in_old_head = [index for index, line in enumerate(lines) if not line.added_by]
+    bounds = []
+    for at_old, at_new in line_matching.equal_pairs(_head_of(lines), head):
+        if not lines[in_old_head[at_old]].removed_by:
+            bounds.append((in_old_head[at_old], at_new))
+    result: list[Line] = []
+    start = head_start = 0
+    for end, head_end in (*bounds, (len(lines), len(head))):
+        region, texts = lines[start:end], head[head_start:head_end]
+        if _head_of(region) != texts:
+            region = line_owners.diffed_against(region, texts)
+        result += [*region, *lines[end : end + 1]]
+        start, head_start = end + 1, head_end + 1
+    return result
+
+
+def _head_of(lines: Sequence[Line]) -> list[bytes]:
+    return [line.text for line in lines if not line.added_by]
+
+
+def _unowned(lines: Sequence[Line]) -> int:
+    return sum(FRESH in (line.added_by, line.removed_by) for line in lines)

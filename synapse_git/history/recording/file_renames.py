@@ -1,0 +1,56 @@
+"""A file with other writers' changes takes all of its lines to its new name, also replaced ones and touch-ups."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from synapse_git.history.lines import line_matching, line_owners
+from synapse_git.history.lines.line_owners import FRESH
+from synapse_git.history.recording.drafts import Draft
+from synapse_git.history.storage.file_owners import EXISTS
+
+# A file that was renamed and edited at once is compared with this many new ones.
+_MAX_CANDIDATES = 20
+
+
+def follow(drafts: Sequence[Draft]) -> None:
+    """``drafts``: those of one pass."""
+    _follow_committed(drafts)
+    created = {draft.path: draft for draft in drafts if draft.new.texts and not (draft.reading.base or draft.old.mode)}
+    by_blob = {draft.new.blob: draft for draft in created.values()}
+    for source in drafts:
+        state, writer = source.reading.old, source.cause.writer
+        if not created or state is None or source.new.mode or source.cause.restores:
+            continue
+        lines = state.ownership.with_text(source.old.texts).lines
+        if not lines or all(owner.overlaps(writer) for owner in state.ownership.owners):
+            continue
+        target = by_blob.pop(source.old.blob, None) or _most_similar(source, [*created.values()])
+        if target is None or not target.cause.writer.overlaps(writer) or not created.pop(target.path, None):
+            continue
+        movers = frozenset({writer})
+        marks = FRESH if target.new.blob == source.old.blob else movers  # `write` takes a fresh line for another's
+        written = line_owners.write(line_owners.in_new_file(lines, movers, marks), writer, target.new.texts or ())
+        target.owned = target.owned._replace(lines=written.lines)
+        source.undone = [hunk for hunk in written.undone if hunk.owners != movers]
+
+
+def _most_similar(source: Draft, created: Sequence[Draft]) -> Draft | None:
+    """None also if the file was split: `returned_lines` then follows each part."""
+    old = source.old.texts or ()
+    shares = {one.path: line_matching.kept_share(old, one.new.texts or ()) for one in created[:_MAX_CANDIDATES]}
+    with_lines = [one for one in created if shares.get(one.path)]
+    if len(with_lines) == 1 and shares[with_lines[0].path] >= line_matching.RENAME_SHARE:
+        return with_lines[0]
+    return None
+
+
+def _follow_committed(drafts: Sequence[Draft]) -> None:
+    """A commit of a rename may have lines that others had removed under the old name. Those removals stay theirs."""
+    removals = []
+    for draft in drafts:
+        if (state := draft.reading.old) and state.base and not draft.reading.base:
+            removals += [hunk for hunk in state.ownership.removals if EXISTS not in hunk.removed]
+    for draft in drafts if removals else ():
+        if (state := draft.reading.old) and not state.base and draft.reading.base:
+            draft.returned += removals

@@ -1,0 +1,83 @@
+"""Evidence that a name which changes in one line is being renamed: its writer replaces it in other places too."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterable, Mapping
+from functools import cache
+
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.history.lines import line_touch_ups
+from synapse_git.history.lines.line_touch_ups import JudgeSwap, Swap
+from synapse_git.history.lines.writers import Writer
+from synapse_git.history.recording.git_objects import GitObjects
+from synapse_git.history.storage.records import Copy, Entry
+from synapse_git.history.storage.store import Store, Stored
+
+# The earlier steps of a rename are looked for among this many entries of the history, up to this age.
+_MAX_ENTRIES = 100
+_MAX_AGE_S = 3600.0
+
+Versions = Mapping[str, tuple[bytes, bytes]]
+"""The old and the new content of each file, by path."""
+
+
+class RenamedNames:
+    """For one pass over a worktree, or one check of a call. Nothing is read until a question is asked.
+
+    ``in_progress``: gives the changes that are not recorded yet.
+    """
+
+    def __init__(self, store: Store, worktree: int, objects: GitObjects, in_progress: Callable[[], Versions]) -> None:
+        self._store = store
+        self._worktree = worktree
+        self._objects = objects
+        self._in_progress = cache(in_progress)
+
+    def by(self, writer: Writer, path: str) -> JudgeSwap:
+        """For the change of ``path`` that ``writer`` is making.
+
+        A swap that reverses another writer's in that file is no rename. It may well come from an outdated copy.
+        """
+
+        @cache
+        def own_changes() -> list[tuple[bytes, bytes]]:
+            changes = [versions for other, versions in self._in_progress().items() if other != path]
+            return changes + self._recorded(lambda stored: stored.entry.writer.overlaps(writer))
+
+        @cache
+        def others_changes() -> list[tuple[bytes, bytes]]:
+            return self._recorded(lambda stored: stored.path == path and not stored.entry.writer.overlaps(writer))
+
+        @cache
+        def is_rename(swap: Swap, is_repeated: bool) -> bool:
+            if _is_in(Swap(swap.new, swap.old), others_changes()):
+                return False
+            return is_repeated or _is_in(swap, own_changes())
+
+        return is_rename
+
+    def _recorded(self, wanted: Callable[[Stored], bool]) -> list[tuple[bytes, bytes]]:
+        changes = []
+        since = time.time() - _MAX_AGE_S
+        for stored in self._store.recent_entries(self._worktree, after=since, among_last=_MAX_ENTRIES):
+            if wanted(stored) and not (stored.entry.ignored or stored.entry.undone):
+                changes.append((self._before(stored.entry), self._content(stored.entry.after)))
+        return changes
+
+    def _before(self, entry: Entry) -> bytes:
+        if entry.before:
+            return self._content(entry.before)
+        blob = (entry.at_head or "").partition(" ")[2]
+        if not blob:
+            return b""
+        return self._objects.read(blob, HISTORY_MAX_FILE_BYTES) or b""
+
+    def _content(self, copy: Copy) -> bytes:
+        if not copy.blob or copy.size > HISTORY_MAX_FILE_BYTES:
+            return b""
+        return self._store.blobs.get(copy.blob) or b""
+
+
+def _is_in(swap: Swap, changes: Iterable[tuple[bytes, bytes]]) -> bool:
+    return any(line_touch_ups.is_made_in(swap, before, after) for before, after in changes)
