@@ -69,7 +69,9 @@ def plan(work: Work, request: Request) -> Plan:
         proposal = undo_writer.propose(work, request, strip)
         undo_rewinds.apply(work, request, strip, proposal)
     _check_filters(work, proposal, force=request.force)
-    if not request.force and not _is_rewind(work, proposal):
+    if request.force:
+        proposal.obstacles = [obstacle for obstacle in proposal.obstacles if obstacle.why != "unverified"]
+    elif not _is_rewind(work, proposal):
         began = turns.start if turns else _began(proposal)
         cuts = [*_cuts(proposal, began), *_bystanders(work, proposal, strip, began)]
         proposal.obstacles += [_obstacle(tie, turns) for tie in divide(work, cuts)]

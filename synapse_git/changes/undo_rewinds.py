@@ -192,11 +192,14 @@ def _rewind_text(
     work: Work, path: str, file: FileWork | None, tail: _Tail, strip: Strip, proposal: Proposal
 ) -> _Rewind | None:
     """None if the earlier version is not kept, or cannot be trusted."""
+    proposed = proposal.steps.get(path)
+    if tail.first.before is None and proposed and proposed.target is None and not proposed.moves_to:
+        return _Rewind(path, None, tail.first, Counter(), Counter(), Counter())  # nobody else has written it
     first, lines = tail.first, (file.owned.lines if file else None) or []
     if any(touch_up.committed and not strip(touch_up.by) for _, touch_up in line_owners.touch_ups(lines)):
         return None
     step, content = _way_back(work, path, file, first)
-    by_owners = _by_owners(work, file, proposal.steps.get(path))
+    by_owners = _by_owners(work, file, proposed)
     if content is None or by_owners is None:
         return None
     planned, earlier = _code(line_matching.split(by_owners)), _code(line_matching.split(content))
@@ -209,7 +212,7 @@ def _rewind_text(
     moved_out = earlier - planned - overwritten - in_head
     if file and _was_adopted(file, first, strip, earlier - planned, has_moved_lines=bool(moved_in)):
         return None
-    if moved_in and moved_out and path in proposal.steps:  # the writer has changed the others' lines where they are
+    if moved_in and moved_out and proposed:  # the writer has changed the others' lines where they are
         moved_in = moved_out = Counter()
     return _Rewind(path, step, first, earlier, moved_in, moved_out)
 

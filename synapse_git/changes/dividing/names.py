@@ -15,6 +15,7 @@ from synapse_git.changes.dividing.source import Mention, Role
 _WORD = re.compile(rb"[\w$\x80-\xff]+")
 # Here the files of a package see each other's names without an import.
 _PACKAGE_SCOPED = ("Go", "Java")
+_STAR_IMPORT = re.compile(rb"\bimport \*\s*(#|$)|::\*;", re.MULTILINE)
 # Lists, strings and maps have these members, so a new method of such a name proves nothing.
 _COMMON_MEMBERS = re.compile(
     "add|append|clear|close|concat|copy|count|decode|delete|encode|extend|filter|find|format|get|has|includes|index|"
@@ -91,7 +92,7 @@ class _Family:
         if self._defines(cut.result, name, (Role.BINDS,)):
             return None
         lost = self._lost_in([cut], name, (Role.BINDS,))
-        if not self._is_package_scoped:
+        if not (self._is_package_scoped or _STAR_IMPORT.search(cut.result.content)):
             return lost
         if lost and not self._is_offered(name):
             return lost

@@ -13,6 +13,7 @@ from synapse_git.history.lines.line_matching import indentation
 _PROSE = ("", ".md", ".markdown", ".mdx", ".rst", ".txt", ".adoc")
 _MARKED_HEADING = re.compile(rb"(#+|=+)[ \t]+\S")
 _UNDERLINE = re.compile(rb"([=~^*+#-])\1{2,}\s*")
+_FENCE = b"```"
 _SECTION = re.compile(rb"\[[^\n]*\w[^\n]*\]\s*([#;].*)?\s*")
 _STRING_OR_COMMENT = re.compile(rb"""(?<!\w)(?:"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*')|(?:^|\s)(?:#\s|//).*""")
 _BRACKET = re.compile(rb"[()\[\]{}]")
@@ -70,18 +71,32 @@ class _Outline:
         self._brackets: list[tuple[int, bytes]] = []  # the row and the character of each
         self._decorators: list[int] = []
         self._previous = b""
+        self._fence: int | None = None  # the row that has opened a code block of Markdown
 
     def read(self, row: int) -> None:
         text = self._lines[row].strip()
         if not text:
             self._decorators.clear()
             return
+        if self._fence is not None:
+            self._read_fenced(row, text, self._fence)
+            return
+        if self._is_prose and text.startswith(_FENCE) and text.count(_FENCE) == 1:
+            self._fence = row
         if row and not self._lines[row - 1].strip():  # a bracket may never be closed, as in a case of a shell script
             self._brackets = [bracket for bracket in self._brackets if self._depth(bracket[0]) < self._depth(row)]
-        if level := self._heading_level(row):
+        if self._fence is None and (level := self._heading_level(row)):
             self._read_heading(row, level)
         else:
             self._read_line(row, text)
+
+    def _read_fenced(self, row: int, text: bytes, fence: int) -> None:
+        while self._parents[-1] > fence and self._depth(self._parents[-1]) >= self._depth(row):
+            self._parents.pop()
+        self.anchors[row] = Anchor(self._parents[-1], "code")
+        self._parents.append(row)
+        if text.startswith(_FENCE):
+            self._fence = None
 
     def _read_heading(self, row: int, level: int) -> None:
         while self._headings and self._headings[-1][0] >= level:

@@ -103,8 +103,7 @@ def _mentions_at(node: ast.AST, *, is_local: bool) -> Iterator[Mention]:
         case ast.arg(arg=name) | ast.ExceptHandler(name=str(name)) | ast.MatchAs(name=str(name)):
             yield Mention(name, Role.BINDS, row)
         case ast.Attribute(attr=name, ctx=context):
-            role = Role.REACHES if isinstance(context, ast.Load) else Role.OFFERS
-            yield Mention(name, role, (node.end_lineno or 1) - 1)
+            yield from _member(node, name, is_read=isinstance(context, ast.Load))
         case ast.Call(func=ast.Name(id=function) | ast.Attribute(attr=function)):
             for keyword in node.keywords:
                 yield Mention(f"{keyword.arg}= of {function}", Role.REACHES, keyword.lineno - 1)
@@ -116,6 +115,13 @@ def _definition(name: str, row: int, *, is_local: bool) -> Iterator[Mention]:
     yield Mention(name, Role.BINDS, row)
     if not is_local:
         yield Mention(name, Role.OFFERS, row)
+
+
+def _member(node: ast.Attribute, name: str, *, is_read: bool) -> Iterator[Mention]:
+    row = (node.end_lineno or 1) - 1
+    yield Mention(name, Role.REACHES if is_read else Role.OFFERS, row)
+    if is_read and isinstance(node.value, ast.Name):  # that may be a module
+        yield Mention(name, Role.IMPORTS, row, node.value.id)
 
 
 def _keyword_parameters(function: _Function) -> Iterator[Mention]:

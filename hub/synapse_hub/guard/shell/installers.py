@@ -17,6 +17,8 @@ _VERBS = {
     "cargo": "add remove fetch update",
     "go": "get mod+download mod+tidy",
     "bundle": "install add remove update lock",
+    "composer": "install require remove update",
+    **dict.fromkeys(("apt", "apt-get", "brew", "gem"), "install"),
     "dotnet": "restore",
     "mix": "deps.get deps.update",
     **dict.fromkeys(("flutter", "dart"), "pub+get pub+add pub+remove pub+upgrade"),
