@@ -98,14 +98,6 @@ def parts(files: Sequence[FileWork], chosen: Chosen) -> list[Part]:
     return found
 
 
-def objection(tree: WorkingTree, part: Part, chosen: Chosen) -> str:  # noqa: ARG001
-    """Why the line owners of a divided file cannot be trusted; '' if they can."""
-    original = b"".join(line.text for line in part.file.owned.lines or () if not line.added_by)
-    if part.partial and part.file.original and not has_content(part.file.original, original):
-        return "its line owners do not fit the committed version"
-    return ""
-
-
 def check_writable(git_dir: str, common_dir: str) -> None:
     """Raises: CheckoutError, where a sandbox keeps the repository read-only, as that of Codex does by default."""
     folders = [*dict.fromkeys(map(os.path.realpath, (common_dir, git_dir)))]

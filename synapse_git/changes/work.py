@@ -232,15 +232,6 @@ class FileWork:
         """The mode of a text file before anybody changed it."""
         return self.original.mode if self.original else REGULAR
 
-    def prerequisites(self, chosen: Chosen) -> Writers:
-        """The other writers whose changes touch those of the chosen ones. `commit_plan.missing` knows better."""
-        lines, touching = self.owned.lines or (), NOBODY
-        for block in separation.blocks(lines):
-            owners = line_owners.owners(lines[block.start : block.stop])
-            if any(map(chosen, owners)):
-                touching |= owners
-        return touching & self.others(chosen)
-
     def others_in(self, mode: int, content: bytes | None, chosen: Chosen) -> Writers:
         """The other writers whose changes are in this version, such as a staged one. In doubt, all of them."""
         others = self.others(chosen)

@@ -10,8 +10,7 @@ from functools import partial
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.interruptions import interruptible
-from synapse_git.changes import commit as committing
-from synapse_git.changes import whereabouts
+from synapse_git.changes import commit_plan, whereabouts
 from synapse_git.changes.work import Work, by, names_of
 from synapse_git.cli.common import output, progress_line, work_access
 from synapse_git.cli.common.context import Context
@@ -79,21 +78,20 @@ def _notes(context: Context, work: Work, layers: Sequence[Layer], names: Sequenc
     for name, paths in work.uncertain(names).items():
         yield f"the copy lacks changes in {output.listed(paths)} that {texts.said(name)} made"
     for layer in layers:
-        for part in (part for part in layer.parts if part.file.others(chosen)):
-            path = repo_paths.show(layer.prefix + part.file.path)
-            is_whole = part.file.divisible_lines is None
-            others = part.file.others(chosen) if is_whole else part.file.prerequisites(chosen)
-            whose = " and ".join(work_access.called(context, name) for name in names_of(others))
-            if is_whole:
+        for part in layer.parts:
+            if (others := part.file.others(chosen)) and part.file.divisible_lines is None:
+                path = repo_paths.show(layer.prefix + part.file.path)
+                whose = " and ".join(work_access.called(context, name) for name in names_of(others))
                 yield f"{path} cannot be divided, so the copy also has the changes by {whose}"
-            elif others:
-                both = " ".join(f"--of {texts.shell(name)}" for name in (*names, *names_of(others)))
-                yield (
-                    f"in {path}, these changes build on those of {whose}, which the copy does not have. "
-                    f"Wait until those are committed, or test both: synapse-git alone {both} -- COMMAND"
-                )
-            elif objection := committing.objection(layer.work.tree, part, chosen):
-                yield f"{path} may be divided wrongly: {objection}"
+        for tie in commit_plan.missing(layer.work, names):
+            whose = " and ".join(work_access.called(context, name) for name in names_of(tie.left_out))
+            both = " ".join(f"--of {texts.shell(name)}" for name in (*names, *names_of(tie.left_out)))
+            place = tie._replace(path=layer.prefix + tie.path).place
+            yield (
+                f"in {place}, these changes build on those of {whose}, which the "
+                f"copy does not have: {tie.detail}. "
+                f"Wait until those are committed, or test both: synapse-git alone {both} -- COMMAND"
+            )
 
 
 def _changed_files(copy: PrivateCopy) -> list[str]:

@@ -108,8 +108,9 @@ def _make(context: Context, work: Work, writer: str, worktree: NewWorktree, comm
 def _refusal(context: Context, obstacles: Sequence[Obstacle], fix: str) -> Refused:
     def why(obstacle: Obstacle) -> str:
         others = " and ".join(work_access.called(context, name) for name in obstacle.others)
-        reason = f"the changes cannot be separated from those of {others}" if others else obstacle.detail
-        return f"{repo_paths.show(obstacle.path)}: {reason}"
+        tied = f"the changes cannot be separated from those of {others}: " if others else ""
+        line = f":{obstacle.line}" if obstacle.line else ""
+        return f"{repo_paths.show(obstacle.path)}{line}: {tied}{obstacle.detail}"
 
     more = [f"{len(obstacles) - _SHOWN} more files"] if len(obstacles) > _SHOWN else []
     detail = f"{'; '.join([*map(why, obstacles[:_SHOWN]), *more])}. Nothing was moved"

@@ -67,11 +67,13 @@ def _belongs_to_entry(line: bytes) -> bool:
 
 
 def _add_siblings(ours: Hunk, theirs: Hunk) -> bool:
-    """Do both only add items of the same depth?"""
+    """Do both only add items of the same depth? After a shallower item, the other side's would get a new parent."""
     depth = _depth(ours.text)
-    return (
-        ours.first == ours.after == theirs.first == theirs.after and depth is not None and depth == _depth(theirs.text)
-    )
+    if depth is None or depth != _depth(theirs.text):
+        return False
+    if not all(line.startswith(depth) for line in (*ours.text, *theirs.text) if line.strip()):
+        return False
+    return ours.first == ours.after == theirs.first == theirs.after
 
 
 def _depth(lines: Sequence[bytes]) -> bytes | None:

@@ -24,6 +24,8 @@ def merged(base, ours, theirs):
         ("- A\n", "- B\n\nVersion 1.1\n-----------\n\n", None),
         ("- A\n", "- v1.1.0\n  - B\n", None),
         ("- A\n", "  - a detail of the entry above\n", None),
+        ("  - A\n- C\n  - D\n", "  - B\n", None),
+        ("  - A\n", "  - B\n- C\n", None),
         ("- A\n", "A paragraph.\n", None),
         ("- A\n", "- B\0\n", None),
     ],
