@@ -24,7 +24,7 @@ from synapse_git.history.recording.working_tree import git_mode
 from synapse_git.history.storage import replacing
 from synapse_git.history.storage.blobs import blob_id
 from synapse_git.history.storage.replacing import Replacer, Snapshot
-from synapse_git.isolation import mirror, own_changes
+from synapse_git.isolation import mirror, own_changes, rebased_changes
 from synapse_git.repo import refs
 
 
@@ -93,7 +93,14 @@ def _prepare(work: Work, there: Work, part: Part, writer: str) -> _File:
     content = mirror.read(work.tree.full(path)) if change.content is None else change.content
     if not work.is_as_recorded(path, part.file.state):
         raise CheckoutError(f"{repo_paths.show(path)} is being written to. Nothing was moved. Try again")
-    return _File(part, Blob(git_mode(change.mode) if change.mode else 0, content), _snapshot(there, path))
+    file = _File(part, Blob(git_mode(change.mode) if change.mode else 0, content), _snapshot(there, path))
+    head = refs.head(there.tree.git_dir)
+    if file.is_in(file.standing) or index.file_at(there.tree, head, path) == part.file.base:
+        return file
+    rebased = rebased_changes.content_on(head, work, part.file, change.content)
+    if rebased is None:
+        raise _taken(there, [path])
+    return file._replace(blob=Blob(file.blob.mode, rebased))
 
 
 def _snapshot(work: Work, path: str) -> Snapshot:
@@ -106,13 +113,17 @@ def _check_free(there: Work, files: Sequence[_File]) -> None:
 
     def is_free(file: _File) -> bool:
         base = index.file_at(there.tree, head, file.path)
-        return base == file.part.file.base and bool(base) == bool(file.standing.mode) and not there.file(file.path)
+        return bool(base) == bool(file.standing.mode) and not there.file(file.path)
 
     if taken := [file.path for file in files if not file.is_in(file.standing) and not is_free(file)]:
-        raise CheckoutError(
-            f"{there.tree.root} has another version of {_listed(taken)}. Nothing was moved. "
-            "Combine the two by hand, or split onto another branch"
-        )
+        raise _taken(there, taken)
+
+
+def _taken(there: Work, paths: Sequence[str]) -> CheckoutError:
+    return CheckoutError(
+        f"{there.tree.root} has another version of {_listed(paths)}. Nothing was moved. "
+        "Combine the two by hand, or split onto another branch"
+    )
 
 
 def _write(there: Work, files: Sequence[_File]) -> None:

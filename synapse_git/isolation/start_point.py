@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from synapse_git.base import texts
 from synapse_git.changes import commit, index
 from synapse_git.changes.work import Work, by
+from synapse_git.isolation import own_changes, rebased_changes
 from synapse_git.isolation.moving import Obstacle
 from synapse_git.repo import git
 
@@ -21,8 +22,11 @@ def obstacles(work: Work, writer: str, start: str, shown: str) -> Iterator[Obsta
     Raises: CheckoutError.
     """
     for part in commit.parts(work.files(), by(writer)):
-        if index.file_at(work.tree, start, part.file.path) != part.file.base:
-            yield Obstacle(part.file.path, detail=f"{texts.said(shown)} has another version of it than HEAD")
+        if index.file_at(work.tree, start, part.file.path) == part.file.base:
+            continue
+        content = own_changes.change_of(part, by(writer)).content
+        if rebased_changes.content_on(start, work, part.file, content) is None:
+            yield Obstacle(part.file.path, detail=f"the changes conflict with the version in {texts.said(shown)}")
 
 
 def commits_along(root: str, start: str) -> str:

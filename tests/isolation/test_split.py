@@ -160,3 +160,16 @@ def test_a_change_to_a_line_that_the_start_lacks_is_refused(ahead, box):
     ended = box.synapse("split", "cart", "--of", "ana", "--from", "origin/main")
     assert ended.code == 1 and "long.txt" in ended.err and "without --from" in ended.err
     assert (ahead.picture(), ahead.git("for-each-ref")) == before
+
+
+@pytest.mark.parametrize("end", ["\n", "\r\n"])
+def test_a_change_is_merged_into_the_version_at_the_start(ahead, box, end):
+    if end == "\r\n":
+        ahead.git("config", "core.autocrlf", "true")
+        ahead.run("you", "rm long.txt; git checkout long.txt")
+    committed = ahead.read("long.txt")
+    ahead.edit("ana", "long.txt", "line 9", "by ana")
+    ahead.synapse("split", "cart", "--of", "ana", "--from", "origin/main")
+    there = ahead.root.with_name("repo-cart")
+    assert (there / "long.txt").read_bytes().decode() == numbered().replace("line 9", "by ana").replace("\n", end)
+    assert ahead.read("long.txt") == committed and "+by ana" in box.done("synapse-git", "diff", "ana", cwd=there)
