@@ -23,7 +23,8 @@ def stripper(request: Request, *, inherited: bool) -> Strip:
     def strip(owners: Writers) -> Writers:
         kept = set()
         for owner in owners:
-            if not chosen(owner) or (owner.inherited and not inherited) or request.spares(owner):
+            is_off_limits = (owner.inherited and not inherited) or (owner.adopted_from and request.actor)
+            if not chosen(owner) or is_off_limits or request.spares(owner):
                 kept.add(owner)
             elif owner.how != "git" and (others := tuple(one for one in owner.agents if not is_called(one, name))):
                 kept.add(replace(owner, agents=others))

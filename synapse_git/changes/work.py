@@ -357,12 +357,12 @@ class Work:
         deleted = cache(self._deleted)
         filtered = cache(lambda: filters.with_clean_filter(self.tree.root, states))
         return [
-            FileWork(path, self._with_takers(path, state), self._mode(state), self.store.blobs.get, deleted, filtered)
+            FileWork(path, self._relabelled(path, state), self._mode(state), self.store.blobs.get, deleted, filtered)
             for path, state in states.items()
             if path not in hidden and not self._is_nobodys(path, state)
         ]
 
-    def _with_takers(self, path: str, state: FileState) -> FileState:
+    def _relabelled(self, path: str, state: FileState) -> FileState:
         if names := self._takers.get(path):
             return replace(state, ownership=state.ownership.relabelled(lambda writer: _taken(writer, names)))
         return state

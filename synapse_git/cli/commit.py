@@ -13,10 +13,11 @@ from synapse_git.base.interruptions import interruptible
 from synapse_git.changes import commit as committing
 from synapse_git.changes import commit_plan, index, moves
 from synapse_git.changes.commit import Invocation, Outcome, Overtaken, Part
+from synapse_git.changes.turn_work import TurnWork
 from synapse_git.changes.work import Work, by, names_of
-from synapse_git.cli import commit_refusal
+from synapse_git.cli import commit_left_overs, commit_refusal
 from synapse_git.cli.commit_refusal import typed_command
-from synapse_git.cli.common import output, work_access
+from synapse_git.cli.common import output, turn_access, work_access
 from synapse_git.cli.common.command import command, complete_files
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.own_writer import own_writer, writers_option
@@ -34,6 +35,14 @@ _SHOWN = 10
 @click.option("-m", "--message", "messages", multiple=True, metavar="TEXT", help="Without it, Git opens your editor.")
 @click.option("-F", "--file", metavar="FILE", help="Take the message from FILE, or from standard input for -.")
 @writers_option
+@click.option(
+    "--turn",
+    "turns",
+    multiple=True,
+    metavar="N",
+    type=turn_access.NUMBER,
+    help="Only what the agent changed in turn N; see `turns`. Repeat it for several.",
+)
 @click.option("--force", is_flag=True, help="Also if it uses a name that only the others' uncommitted lines define.")
 @click.option("-a", is_flag=True, expose_value=False, help="No effect: all of the writer's changes go in anyway.")
 @click.option("-q", "--quiet", is_flag=True, help="Leave out Git's summary of the commit.")
@@ -46,6 +55,7 @@ def commit(
     messages: tuple[str, ...],
     file: str | None,
     writers: tuple[str, ...],
+    turns: tuple[int, ...],
     force: bool,
     **flags: bool,
 ) -> None:
@@ -56,8 +66,9 @@ def commit(
     where one of the two has rewritten lines of the other.
 
     \b
-      synapse-git commit -m "Add login"                # your own
-      synapse-git commit -m "Add login" --of claude-1  # an agent's
+      synapse-git commit -m "Add login"                         # your own
+      synapse-git commit -m "Add login" --of claude-1           # an agent's
+      synapse-git commit -m "Add login" --of claude-1 --turn 2  # one of its turns
     """
     if messages and file:
         raise UsageError("give the message with -m or with -F, not with both")
@@ -72,11 +83,16 @@ def commit(
         if work is not here:
             committing.check_writable(work.tree.git_dir, work.tree.common_dir)
         pathspecs = work_access.pathspecs(context, work, paths)
+        writers = commit_left_overs.adopt_named(context, work, writers, pathspecs)
         for writer in writers:
             if not _is_joined(context, work, writer, writers, pathspecs):
                 work_access.check_own(context, writer, "commit")
         names = [*writers] or [own_writer(context, work)]
-        work.take_uncertain(names, pathspecs)
+        if turns:
+            work = TurnWork(work, _only_agent(names), turns)
+        else:
+            work.take_uncertain(names, pathspecs)
+            commit_left_overs.adopt_needed(context, work, commit_plan.Request(names, pathspecs, force=force))
         invocation = Invocation(options, env, edits, context.json)
         planned, outcome = _commit(context, work, names, pathspecs, invocation, force=force)
         if not outcome.commit:
@@ -84,6 +100,13 @@ def commit(
         _report(context, work, names, planned, outcome)
         work_access.mention_uncertain(work, names, pathspecs, f"{typed_command(writers)} -m TEXT")
         work_access.mention_submodules(work, names, typed_command(writers))
+
+
+def _only_agent(names: Sequence[str]) -> str:
+    """Raises: UsageError."""
+    if len(names) > 1 or names[0] == YOU:
+        raise UsageError("--turn needs one agent: --of AGENT. To see the turns: synapse-git turns")
+    return names[0]
 
 
 def _is_joined(context: Context, work: Work, other: str, writers: Sequence[str], pathspecs: Sequence[str]) -> bool:
@@ -133,7 +156,9 @@ def _plan(context: Context, work: Work, names: Sequence[str], pathspecs: Sequenc
         work_access.mention_uncertain(work, names, pathspecs, f"{typed_command(names)} -m TEXT")
         work_access.mention_submodules(work, names, typed_command(names))
         work_access.mention_worktrees(work, names, typed_command(names))
+        commit_left_overs.mention(context, work, pathspecs)
         where = " in those paths" if pathspecs else ""
+        where += " from the chosen turns" if isinstance(work, TurnWork) else ""
         detail = f"nothing to commit: there are no uncommitted changes{where} by {_listed(names)}"
         raise _refused(detail, "See whose there are: synapse-git diff --stat")
     if plan.ties:
@@ -203,6 +228,8 @@ def _report(context: Context, work: Work, names: Sequence[str], planned: Sequenc
 def _whether_tested(context: Context, work: Work, names: Sequence[str], planned: Sequence[Part]) -> str:
     from synapse_git.isolation.private_copy import LastRun, last_run  # slow to load
 
+    if isinstance(work, TurnWork):
+        return "That version may be untested. To test it:  synapse-git alone --clean -- COMMAND"
     run = last_run(work.tree, names, planned, context.env)
     if run is LastRun.ON_THESE_VERSIONS:
         return "The committed files are the ones that `alone` ran on."

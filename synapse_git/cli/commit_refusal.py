@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from synapse_git.agents import agent_states
 from synapse_git.base import texts
 from synapse_git.base.errors import Refused
-from synapse_git.changes import commit_plan, moves
+from synapse_git.changes import commit_plan, moves, turn_work
 from synapse_git.changes.commit_plan import Plan, Request
 from synapse_git.changes.work import Work, by, matches, names_of
 from synapse_git.cli.common import output, work_access
@@ -28,7 +28,10 @@ def refusal(context: Context, work: Work, request: Request, plan: Plan) -> Refus
     is_later = any(tie.reason != "outdated" for tie in plan.ties)
     relation = "build on uncommitted ones of" if is_later else "were rewritten by"
     detail = f"the changes of {own} {relation} {others}. {'; '.join(places)}. Nothing was committed"
-    if agent := work_access.acting_agent(context):
+    if numbers := sorted(filter(None, map(turn_work.turn_number, names_of(plan.others)))):
+        options = " ".join(f"--turn {number}" for number in numbers)
+        fix = f"Add {options} to commit them together, or name only the other files"
+    elif agent := work_access.acting_agent(context):
         fix = _for_agent(context, work, request, plan, agent)
     else:
         fix = _for_person(work, request, plan)

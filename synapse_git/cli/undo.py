@@ -12,14 +12,15 @@ from typing import Any, NamedTuple
 import click
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, HubUnreachable
+from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, HubUnreachable, UsageError
 from synapse_git.changes import index, turn_review, whereabouts
 from synapse_git.changes.work import Work, matches
 from synapse_git.cli import undo_report
 from synapse_git.cli.common import confirmation, output, pager, turn_access, work_access
 from synapse_git.cli.common.command import complete_files, text
 from synapse_git.cli.common.context import Context
-from synapse_git.history.storage import replacing
+from synapse_git.history.lines.writers import sessions_of
+from synapse_git.history.storage import replacing, turns
 
 _PATIENCE_S = 600.0
 _CLEAN_UP_PATIENCE_S = 10.0
@@ -29,27 +30,30 @@ _EXPECTED = ("shared", "committed", "unconfirmed")
 
 
 @click.command(cls=work_access.WriterCommand)
-@click.argument("writer", type=text, shell_complete=work_access.complete_writers)
+@click.argument("writer", required=False, type=text, shell_complete=work_access.complete_writers)
 @click.argument("paths", nargs=-1, metavar="[-- PATH...]", shell_complete=complete_files)
 @click.option("--last", is_flag=True, help="Only what the agent changed in its last turn.")
 @click.option("--turn", metavar="N", type=turn_access.NUMBER, help="Only what it changed in turn N; see `turns`.")
 @click.option("--since", metavar="N", type=turn_access.NUMBER, help="What it changed in turn N and all later ones.")
 @click.option("--dry-run", is_flag=True, help="Show the patch, and change nothing.")
 @click.option("--force", is_flag=True, help="Also where others have built on the lines, or no copy can be kept.")
-def undo(context: Context, writer: str, paths: tuple[str, ...], **options: Any) -> int:
+def undo(context: Context, writer: str | None, paths: tuple[str, ...], **options: Any) -> int:
     """Take one writer's uncommitted changes out of the files and the index, and leave the others'.
 
     WRITER is an agent's name, or `you` for the person. An agent's changes are found in any worktree. If somebody has
     built on any of them, nothing is undone: the places are listed, and the exit status is 1. The agent is told.
-    `recover` reverses an undo. An agent may undo only its own changes.
+    `recover` reverses an undo. An agent may undo only its own changes. For a turn, WRITER may be left out where only
+    one agent has turns.
 
     \b
       synapse-git undo claude-1                      # all of them
-      synapse-git undo claude-1 --last               # those since your last prompt
+      synapse-git undo --last                        # those since your last prompt
       synapse-git undo claude-1 --since 3 --dry-run  # see the way back to before turn 3
     """
     choice = {f"--{name}": options[name] for name in ("last", "turn", "since")}
     turn_access.check_choice(writer, choice)
+    if writer is None:
+        writer = _only_agent(context, has_turn=any(choice.values()))
     work_access.check_own(context, writer, "undo")
     given = {name: value for name, value in options.items() if value}
     typed = " ".join([f"synapse-git undo {texts.shell(writer)}", *map(_typed_option, given.items())])
@@ -88,6 +92,21 @@ def undo(context: Context, writer: str, paths: tuple[str, ...], **options: Any) 
     # `--last` has always succeeded where the whole turn is committed.
     tolerated = _EXPECTED if answer["undone"] or options["last"] else ("shared",)
     return EXIT_REFUSED if any(place["why"] not in tolerated for place in answer["left"]) else 0
+
+
+def _only_agent(context: Context, *, has_turn: bool) -> str:
+    """Whose turn is meant: the acting agent's, or that of the only agent with turns. Raises: UsageError."""
+    if not has_turn:
+        raise UsageError("name a writer, or give --last. To see who has changes: synapse-git diff --stat")
+    if agent := work_access.acting_agent(context):
+        return agent
+    with work_access.open_work(context) as work:
+        agents = sessions_of(turns.by_agent(work.store))
+    if not agents:
+        raise UsageError("no agent's turn is on record in this repository")
+    if len(agents) > 1:
+        raise UsageError(f"several agents have turns here. Name one: {texts.few([*map(texts.said, agents)])}")
+    return agents[0]
 
 
 class _Target(NamedTuple):

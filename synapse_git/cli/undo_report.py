@@ -101,7 +101,7 @@ def _why(context: Context, writer: str, place: Row) -> str:
         "unconfirmed": "it changed during a call that may not have run yet. Try again later, or add --force",
         "unverified": f"{detail}. Edit it by hand, or add --force and check the result",
         "shared": f"some of it is also by {others}",
-        "inherited": "an ended session wrote some of it. To undo that too, name the file",
+        "inherited": "some of it is adopted. If an ended session wrote that, name the file; otherwise ask the user",
         "no_copy": "the history has no copy of it (too large, or excluded). To undo it for good, add --force",
         "submodule": "it is a submodule. To reset it: git submodule update",
         "conflict": "it has an unresolved conflict",

@@ -377,3 +377,47 @@ def test_a_directory_is_recovered_without_what_an_earlier_undo_took_out(repo):
     repo.undo("ana", turn=3)
     repo.synapse("recover", ".")
     assert "docs" in repo.read("a") and "new" not in repo.picture()
+
+
+def test_one_turn_is_committed_and_then_another(repo):
+    before = repo.picture()
+    repo.synapse("commit", "-m", "search", "--of", "ana", "--turn", "2")
+    assert changed_lines(repo.git("show", "--format=", "-U0")) == SECOND_TURN
+    repo.synapse("commit", "-m", "docs", "--of", "ana", "--turn", "3")
+    assert changed_lines(repo.git("show", "--format=", "-U0")) == ["-line 11", "+docs"]
+    assert (shown(repo), repo.picture()) == (["-line 2", "+cart"], before)
+    assert changed_lines(repo.synapse("diff", "you")) == ["-line 7", "+by hand"]
+    again = repo.box.synapse("commit", "-m", "again", "--of", "ana", "--turn", "2")
+    assert (again.code, "nothing to commit" in again.err) == (1, True)
+
+
+@pytest.mark.parametrize("turn, needed", [("4", "5"), ("5", "4")])
+def test_a_turn_is_not_committed_without_one_that_it_is_tied_to(repo, turn, needed):
+    repo.begin_turn("ana")
+    repo.edit("ana", "a", "line 4\n", "first try\n")
+    repo.begin_turn("ana")
+    repo.edit("ana", "a", "first try\n", "something else altogether\n")
+    words = ["commit", "-m", "x", "--of", "ana", "--turn", turn]
+    refused = repo.box.synapse(*words)
+    assert (refused.code, f"Add --turn {needed}" in refused.err) == (1, True), refused
+    repo.synapse(*words, "--turn", needed)
+    assert changed_lines(repo.git("show", "--format=", "-U0")) == ["-line 4", "+something else altogether"]
+
+
+def test_a_turn_is_not_committed_without_a_name_that_an_earlier_one_defines(repo):
+    repo.begin_turn("ana")
+    repo.write("ana", "util.py", "def clamp(x):\n    return max(x, 0)\n")
+    repo.begin_turn("ana")
+    repo.write("ana", "main.py", "from util import clamp\n\nprint(clamp(1))\n")
+    refused = repo.box.synapse("commit", "-m", "x", "--of", "ana", "--turn", "5")
+    assert (refused.code, "--turn 4" in refused.err) == (1, True), refused
+
+
+def test_the_last_turn_is_undone_without_a_name_only_where_one_agent_has_turns(repo):
+    repo.box.done("synapse-git", "install")
+    repo.synapse("undo", "--last")
+    assert "docs" not in repo.read("a") and "search" in repo.read("a")
+    repo.box.stop_hub()
+    repo.begin_turn("ben")
+    refused = repo.box.synapse("undo", "--last")
+    assert (refused.code, "ana" in refused.err and "ben" in refused.err) == (2, True)

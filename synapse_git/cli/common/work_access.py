@@ -29,7 +29,7 @@ from synapse_git.repo import checkout, checkout_ids, refs
 from synapse_git.repo.checkout import Checkout
 
 # The hub may have to scan a large checkout.
-_SYNC_PATIENCE_S = 60.0
+SYNC_PATIENCE_S = 60.0
 _MAX_TYPED_PATHS = 10
 _MAX_WORKTREES = 5
 _MAGIC = {"/": "top", "!": "exclude", "^": "exclude"}
@@ -167,6 +167,7 @@ def mention_uncertain(work: Work, writers: Sequence[str], specs: Sequence[str], 
         files = " ".join(typed_path(work.tree.full(path)) for path in paths[:_MAX_TYPED_PATHS])
         way = f"To see them: synapse-git diff {texts.shell(name)}"
         way += f"    To take them, name the files: {typed} -- {files}" if typed else ""
+        way += f"    To correct their writer: synapse-git adopt {texts.shell(name)}"
         output.message(f"Left out: changes in {output.listed(paths)} that {texts.said(name)} made. {way}")
 
 
@@ -298,7 +299,7 @@ def refresh(context: Context, store: Store, root: str) -> None:
     target = "/v2/history?root=" + "".join(f"%{byte:02X}" for byte in os.fsencode(root))
     answer = None
     with suppress(HubUnreachable, Refused):  # such as a hub of an earlier release, which has no such route
-        answer = hub_client.ask_running(context.hub, target, _SYNC_PATIENCE_S)
+        answer = hub_client.ask_running(context.hub, target, SYNC_PATIENCE_S)
     if answer and answer.document["recording"]:
         return
     if not store.writable:
