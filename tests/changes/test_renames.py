@@ -52,7 +52,10 @@ def test_undoing_the_edit_brings_back_the_line_that_it_replaced(repo):
     assert repo.status() == []
 
 
-@pytest.mark.parametrize("line", ["sed -i /^line.5/d new", "sed -i 's/line 5/other_name 5/' new", "sed -i 4,6d new"])
+@pytest.mark.parametrize(
+    "line",
+    ["sed -i /^line.5/d new", "sed -i 's/line 5/other_name 5/' new", "sed -i 4,6d new", "sed -i 's/line 5/  &/' new"],
+)
 def test_a_command_that_changes_committed_lines_there_owns_that_and_loses_nothing(repo, line):
     before = repo.read("new")
     repo.run("bob", line)

@@ -135,7 +135,7 @@ def write(
     """The file after ``writer`` has made it ``texts``, and the changes that this undoes.
 
     ``exact``: an edit tool replaced text that it had quoted, so nothing was undone by accident.
-    ``committed``: lines that HEAD has in another file. Removing one is the writer's change, and undoes nobody's.
+    ``committed``: lines that HEAD has in another file. Changing one is the writer's change, and undoes nobody's.
     ``judge_swap``: tells whether a swap of names is a rename, by what the other files and earlier writes show.
     ``hunks``: the exact places of the change, if they are known. Among equal lines a diff can only guess them.
     """
@@ -146,6 +146,7 @@ def write(
     bounds = _live_bounds(lines)
     segments = [_Segment(lines, bounds[start] + 1, bounds[end + 1], new) for start, end, new in hunks]
     for segment in segments:
+        segment.follow_committed(committed, writer)
         segment.follow_in_place(writer)
     _follow_moves(segments, writer)
     has_foreign_lines = any(segment.foreign(writer) for segment in segments)
@@ -164,7 +165,6 @@ def write(
         segment.follow_renames(writer, is_rename)
         segment.follow_merges(writer)
         segment.follow_edits(writer, exact=exact)
-        segment.follow_committed(committed)
         segment.follow_layout(NOBODY if exact else _owners_around(lines, segment, writer))
         result += [*lines[done : segment.low], *segment.lines(writer)]
         undone += [] if exact else segment.undone()
@@ -526,8 +526,13 @@ class _Segment:
         if 2 * len(pairs) > sum(is_significant(self.old[index].text) for index in leaving):
             self._edited.update(index for index in leaving if index in self.leaving)
 
-    def follow_committed(self, committed: Collection[bytes]) -> None:
-        self._edited.update(index for index in self.leaving if self.old[index].text in committed)
+    def follow_committed(self, committed: Collection[bytes], writer: Writer) -> None:
+        """Any change of such a line is the writer's own, as it would be under the file's old name."""
+        for index in list(self.leaving):
+            line = self.old[index]
+            if line.text in committed and not line_order.overlap(line.added_by, frozenset({writer})):
+                self._edited.add(index)
+                del self.leaving[index]
 
     def follow_layout(self, around: Writers) -> None:
         """Blank lines and brackets that come without any other new line belong to the line that they follow."""

@@ -5,7 +5,6 @@ from __future__ import annotations
 import stat
 from collections import Counter
 from dataclasses import dataclass, field
-from functools import partial
 
 from msgspec.structs import replace
 
@@ -107,12 +106,12 @@ def _step(
             return file_owners.shared(owned)
     if _is_updated_database(one, old, new, cause):
         return file_owners.shared(owned)
-    renamed = names.by(cause.writer, one.path)
-    write = partial(file_owners.next_write, owned, old, new, cause.writer, exact=cause.exact, judge_swap=renamed)
-    step = write()
-    is_foreign = any(not owner.overlaps(cause.writer) for hunk in step.undone for owner in hunk.owners)
-    if is_foreign and one.old and new.texts and (moved := renames.committed_lines(one.path, one.old)):
-        step = write(committed=moved)
+    is_shared = any(not owner.overlaps(cause.writer) for owner in owned.owners)
+    moved = renames.committed_lines(one.path, one.old) if is_shared and one.old and new.texts else ()
+    judge_swap = names.by(cause.writer, one.path)
+    step = file_owners.next_write(
+        owned, old, new, cause.writer, exact=cause.exact, judge_swap=judge_swap, committed=moved
+    )
     return step._replace(undone=[] if old.mode == GITLINK else _without_markers(step.undone, old))
 
 
