@@ -130,10 +130,8 @@ CODING_AGENTS: dict[str, CodingAgent] = {
         variables={"CLAUDE_CONFIG_DIR": ""},
         events=_tools("PreToolUse", "PostToolUse", *_CLAUDE)
         | {"PostToolUseFailure": "|".join(_CLAUDE)}
-        | dict.fromkeys(
-            ("PostToolBatch", "SessionStart", "UserPromptSubmit", "Stop", "SessionEnd", "SubagentStop", "StopFailure"),
-            "",
-        ),
+        | dict.fromkeys(("PostToolBatch", "SessionStart", "UserPromptSubmit", "Stop", "SessionEnd", "SubagentStop"), "")
+        | dict.fromkeys(("StopFailure", "Notification"), ""),
         entry=_claude,
         tolerates=(BYTE_ORDER_MARK,),
         settings=("settings.json",),
