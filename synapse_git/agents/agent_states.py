@@ -10,10 +10,15 @@ from synapse_git.agents import agent_names, agent_tasks
 
 
 class AgentState(NamedTuple):
-    """``state`` is '' for a person, and for an agent whose hooks have told of no turn."""
+    """``state`` is '' for a person, and for an agent whose hooks have told of no turn.
+
+    ``task``: as it is shown. ``first_prompt``: the start of it. ``question``: what its program waits with.
+    """
 
     task: str = ""
     state: Literal["working", "idle", "ended", ""] = ""
+    first_prompt: str = ""
+    question: agent_tasks.Question | None = None
 
 
 @dataclass(frozen=True)
@@ -33,7 +38,9 @@ def read(env: Mapping[str, str]) -> AgentStates:
     for session in agent_names.sessions(env):
         found = agent_tasks.of(env, session.name)
         if agent_names.is_over(session):
-            known[session.name] = AgentState(found.task if found else "", "ended")
+            known[session.name] = AgentState(found.shown, "ended", found.task) if found else AgentState(state="ended")
         elif found:
-            known[session.name] = AgentState(found.task, "working" if found.working else "idle")
+            known[session.name] = AgentState(
+                found.shown, "working" if found.working else "idle", found.task, found.question
+            )
     return AgentStates(known)

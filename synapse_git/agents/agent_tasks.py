@@ -17,19 +17,43 @@ from synapse_git.base.versioned_files import Format, NewerFormat
 
 FORMAT = Format(version=1, max_bytes=16_384)
 MAX_TASK_CHARACTERS = 80
+MAX_ANSWER_CHARACTERS = 160
+# A prompt of at most so many words, such as "yes, go on", does not say what the task is.
+_REPLY_WORDS = 5
 _KEPT_S = 14 * 86_400.0
 _MAX_FILE_NAME = 200
+
+
+class Question(NamedTuple):
+    """The agent's program has been waiting for the person since ``at``, in the checkout at ``root``."""
+
+    at: float
+    root: str
 
 
 class AgentTask(NamedTuple):
     """``task``: the start of the agent's first prompt on one printable line; '' if unknown or turned off.
 
     ``working``: it is in a turn; ``since``: when that turn began or ended, in Unix seconds.
+    ``later``: the start of the last prompt that has replaced the first, if any has.
     """
 
     task: str = ""
     working: bool = False
     since: float = 0.0
+    later: str = ""
+    question: Question | None = None
+
+    @property
+    def shown(self) -> str:
+        """The task as people and other agents read it."""
+        return self.later or self.task
+
+    def with_prompt(self, prompt: str) -> AgentTask:
+        if not self.task:
+            return self._replace(task=summary(prompt))
+        is_reply = len(prompt.split(maxsplit=_REPLY_WORDS)) <= _REPLY_WORDS
+        return self if is_reply else self._replace(later=summary(prompt))
 
 
 def of(env: Mapping[str, str], agent: str) -> AgentTask | None:
@@ -37,7 +61,9 @@ def of(env: Mapping[str, str], agent: str) -> AgentTask | None:
     session, _, subagent = agent.partition("/")
     shared = _read(env, session)
     own = _read(env, agent) if subagent else None
-    return own._replace(task=shared.task if shared else "") if own else shared
+    if own and shared:
+        return own._replace(task=shared.task, later=shared.later)
+    return own or shared
 
 
 def refusals(env: Mapping[str, str]) -> list[str]:
@@ -45,11 +71,11 @@ def refusals(env: Mapping[str, str]) -> list[str]:
     return FORMAT.refusals(*versioned_files.in_folder(_folder(env)))
 
 
-def summary(prompt: str) -> str:
-    """The start of ``prompt``, without anything that a terminal would obey."""
-    start = prompt.lstrip()[: 10 * MAX_TASK_CHARACTERS]
+def summary(text: str, most: int = MAX_TASK_CHARACTERS) -> str:
+    """The start of a prompt or an answer, without anything that a terminal would obey."""
+    start = text.lstrip()[: 10 * most]
     line = " ".join("".join(one if one.isprintable() else " " for one in start).split())
-    return line if len(line) <= MAX_TASK_CHARACTERS else line[: MAX_TASK_CHARACTERS - 1].rstrip() + "…"
+    return line if len(line) <= most else line[: most - 1].rstrip() + "…"
 
 
 def put(env: Mapping[str, str], agent: str, task: AgentTask) -> None:
@@ -70,13 +96,21 @@ def forget(env: Mapping[str, str], agent: str) -> None:
 def _read(env: Mapping[str, str], agent: str) -> AgentTask | None:
     try:
         document = FORMAT.read(_path(env, agent))
-        return AgentTask(str(document["task"]), bool(document["working"]), float(document["since"]))
+        task = AgentTask(str(document["task"]), bool(document["working"]), float(document["since"]))
+        if asked := document.get("question"):
+            task = task._replace(question=Question(float(asked[0]), str(asked[1])))
+        return task._replace(later=str(document.get("later", "")))
     except (NewerFormat, ValueError, LookupError, TypeError):
         return None
 
 
 def _path(env: Mapping[str, str], agent: str) -> str:
     return f"{_folder(env)}/{quote(agent, safe='')[:_MAX_FILE_NAME]}.json"
+
+
+def stamp(env: Mapping[str, str]) -> float:
+    """Changes whenever one is stored or removed."""
+    return files.written_at(_folder(env))
 
 
 def _folder(env: Mapping[str, str]) -> str:

@@ -135,11 +135,11 @@ def allow(env: Mapping[str, str], call: PendingCall) -> None:
         raise CheckoutError(f"your yes cannot be stored in {_folder(env)}: {error.strerror}") from error
 
 
-def require_person(env: Mapping[str, str]) -> None:
-    """Raises: Refused, if a coding agent runs this process."""
+def require_person(env: Mapping[str, str], what: str = "allow a call", typed: str = "synapse-git allow") -> None:
+    """``what``: the action, in words. ``typed``: its command. Raises: Refused, if a coding agent runs this process."""
     if agent_names.within_agent(env):
-        detail = "only a person can allow a call, and a coding agent runs this command"
-        fix = "Ask the user to type it in a terminal of their own: synapse-git allow"
+        detail = f"only a person can {what}, and a coding agent runs this command"
+        fix = f"Ask the user to type it in a terminal of their own: {typed}"
         raise Refused({"reason": "NOT_AUTHORISED", "detail": detail, "fix": fix})
 
 
@@ -202,6 +202,11 @@ def _digest(call: PendingCall) -> str:
 
 def _path(env: Mapping[str, str], call: PendingCall) -> str:
     return f"{_folder(env)}/{_digest(call)}"
+
+
+def stamp(env: Mapping[str, str]) -> float:
+    """Changes whenever one is stored or removed."""
+    return files.written_at(_folder(env))
 
 
 def _folder(env: Mapping[str, str]) -> str:

@@ -36,11 +36,12 @@ _POLL_S = 1.0
 @click.option("--limit", metavar="N", type=click.IntRange(0), help="The newest N only. [50 on a terminal, else all]")
 @click.option("-f", "--follow", "following", is_flag=True, help="Go on as things happen, until interrupted.")
 @click.option("--all", "everywhere", is_flag=True, help="Show all repositories on this machine. --json always does.")
-def log(context: Context, limit: int | None, following: bool, everywhere: bool) -> None:
+@click.option("-v", "--verbose", is_flag=True, help="Also the files that agents claim by editing, and new worktrees.")
+def log(context: Context, limit: int | None, following: bool, everywhere: bool, verbose: bool) -> None:
     """Show what happened lately in this repository.
 
-    Turns, commits, undos, losses, recoveries, landings, claims, refusals and messages, one a line; the newest stands
-    last.
+    Turns, commits, undos, losses, recoveries, landings, refusals, declined questions, messages and claims by hand, one
+    a line; the newest stands last.
 
     \b
       synapse-git log                  # what happened lately
@@ -53,7 +54,7 @@ def log(context: Context, limit: int | None, following: bool, everywhere: bool) 
         return
     if limit is None and output.on_terminal(sys.stdout, context.env):
         limit = _SCREEN
-    story = Story(context, everywhere=everywhere)
+    story = Story(context, everywhere=everywhere, verbose=verbose)
     of_journal, after = _newest(context, limit, story.of_events)
     # A merge keeps the journal's own order, also where its clock was set back.
     for line in _last(list(heapq.merge(of_journal, story.new_happenings(), key=lambda line: line.at)), limit):

@@ -11,6 +11,7 @@ from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import AUTOMATIC, COMMAND, HUB_AGENT, LANDING
 from synapse_git.cli.common import output, path_display
+from synapse_git.views import refusals
 from synapse_git.views.reader import Reader
 
 Event = Mapping[str, Any]
@@ -83,6 +84,8 @@ def _revoked(event: Event) -> str:
 def _guard_denied(event: Event) -> str:
     if event.get("moved"):
         return f"{event['agent']} moved {_changed(event)} to other commits{_owners(event)}"
+    if event["action"] == refusals.DECLINED:
+        return f'{event["agent"]} asked {event["person"]}, and was declined: "{event["reason_text"]}"'
     if why := event.get("reason_text"):
         return f'{_was(event)} refused: "{why}"'
     return f"{_was(event)} refused a change ({event['action']}) of {_changed(event)}{_owners(event)}"

@@ -40,9 +40,13 @@ class _Claim:
 
 
 class Narrator:
-    """Takes events in their order. ``amends``: the lines are not printed yet, so later events may change them."""
+    """Takes events in their order. ``amends``: the lines are not printed yet, so later events may change them.
 
-    def __init__(self, reader: Reader, *, amends: bool) -> None:
+    ``verbose``: also tell of the claims that edits take, and of what checks each worktree.
+    """
+
+    def __init__(self, reader: Reader, *, amends: bool, verbose: bool = False) -> None:
+        self._verbose = verbose
         self._reader = reader
         self.amends = amends
         # By namespace and task: the claims without a name.
@@ -61,6 +65,8 @@ class Narrator:
             return self._ended(event)
         if is_unnamed and event["kind"] in ("lease_extended", "task_updated", "checkpoint_saved"):
             return None
+        if event["kind"] == "worktree_registered" and event["layers"] and not self._verbose:
+            return None
         text = log_lines.in_words(event, self._reader)
         if text and event["kind"] in ("claim_denial", "guard_denial"):
             return self._refused(event, Line(event["at"], text))
@@ -75,6 +81,8 @@ class Narrator:
         known = self._claims[key] = earlier or _Claim(claim)
         known.claim = claim
         if _is_internal(claim) or (earlier and not new_paths):
+            return None
+        if claim["task_id"].startswith(AUTOMATIC) and not self._verbose:
             return None
         line = None
         if not (self.amends and known.line and at < known.line.at + _FOLD_S):

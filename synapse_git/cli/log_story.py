@@ -23,18 +23,19 @@ if TYPE_CHECKING:
 class Story:
     """About this repository; or ``everywhere``, and outside of any, about all, each line with its repository."""
 
-    def __init__(self, context: Context, *, everywhere: bool) -> None:
+    def __init__(self, context: Context, *, everywhere: bool, verbose: bool = False) -> None:
+        self._verbose = verbose
         self._context = context
         self._here = None if everywhere else context.checkout_if_any
         self._reader = Reader.of(context)
-        self._narrator = Narrator(self._reader, amends=False)
+        self._narrator = Narrator(self._reader, amends=False, verbose=verbose)
         self._repositories_of = cache(self._ask_repositories)
         self._stamps: dict[str, object] = {}
         self._told = set[tuple[str, float, str]]()
 
     def of_events(self, events: Iterable[Event]) -> list[Line]:
         """For events that are past. Several may share a line."""
-        self._narrator = Narrator(self._reader, amends=True)
+        self._narrator = Narrator(self._reader, amends=True, verbose=self._verbose)
         lines = [line for event in events if (line := self.of_new_event(event))]
         self._narrator.amends = False
         return [line for line in lines if line.times]

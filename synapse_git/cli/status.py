@@ -1,16 +1,17 @@
-"""``status`` and ``web``: who works on what in each worktree, who holds what, and whether commits are checked."""
+"""``status`` and ``web``: what needs the person, who works on what in each worktree, and who holds what."""
 
 from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Collection, Mapping, Sequence
+import time
+from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
 import click
 
 from synapse_git.base import hub_process, repo_paths, texts
-from synapse_git.base.constants import AUTOMATIC, NAMES_TREE
+from synapse_git.base.constants import NAMES_TREE
 from synapse_git.base.errors import CheckoutError
 from synapse_git.cli import (
     legacy,
@@ -18,6 +19,7 @@ from synapse_git.cli import (
     log_lines,
     status_agents,
     status_conflicts,
+    status_needs,
     status_warnings,
     status_worktrees,
     team,
@@ -29,16 +31,15 @@ from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.output import refused
 from synapse_git.cli.common.own_claims import claim_on
 from synapse_git.cli.status_agents import Writers
+from synapse_git.cli.status_claims import Claims
+from synapse_git.cli.status_warnings import Warnings
 from synapse_git.cli.status_worktrees import Listed, Worktree
 from synapse_git.client import hub_client
-from synapse_git.history import sharing
 from synapse_git.repo import checkout, checkout_ids
 from synapse_git.repo.checkout import Checkout
-from synapse_git.views import worktree_rows
+from synapse_git.views import needs_you, worktree_rows
+from synapse_git.views.items import Item, Kind
 from synapse_git.views.reader import Reader
-
-_MAX_CONFLICTS = 5
-_MAIN = "the main branch"
 
 
 @command()
@@ -46,11 +47,12 @@ _MAIN = "the main branch"
 @click.option("--all", "everywhere", is_flag=True, help="All repositories on this machine.")
 @click.option("--all-hosts", is_flag=True, help="Also what is claimed on the other machines of the team.")
 @click.option("--watch", is_flag=True, help="Go on as things happen. On a terminal, with diffs and keys.")
-def status(context: Context, task: str | None, everywhere: bool, all_hosts: bool, watch: bool) -> None:
-    """Show each worktree with its branch, its agents and their work.
+@click.option("-v", "--verbose", is_flag=True, help="Also the files that agents hold by editing, and what checks them.")
+def status(context: Context, task: str | None, everywhere: bool, all_hosts: bool, watch: bool, verbose: bool) -> None:
+    """Show what needs you, and each worktree with its agents and their work.
 
-    Those that need you come first, and the claims follow. It shows this repository; outside of any, this machine. With
-    TASK, all about that claim: who works on it, every path, notes.
+    Claims that were made by hand follow. It shows this repository; outside of any, this machine. With TASK, all about
+    that claim: who works on it, every path, notes.
 
     \b
       synapse-git status          # in this repository
@@ -67,15 +69,16 @@ def status(context: Context, task: str | None, everywhere: bool, all_hosts: bool
 
         live_status.watch(context, None if everywhere else context.checkout_if_any)
         return
-    seq = _show(context, everywhere, all_hosts)
+    seq = _show(context, everywhere, all_hosts, verbose)
     for event in log.follow(context, str(seq)) if watch else ():
         if int(event["id"].rpartition(":")[2]) > seq:
-            seq = _show(context, everywhere, all_hosts)
+            seq = _show(context, everywhere, all_hosts, verbose)
 
 
 class Overview(NamedTuple):
     """What is shown. ``listed``: the hub's worktrees. ``tree``, ``namespace``: where it was asked."""
 
+    items: list[Item]
     claims: list[dict[str, Any]]
     listed: list[dict[str, Any]]
     rows: list[dict[str, Any]]
@@ -90,7 +93,7 @@ class Overview(NamedTuple):
         return {row["worktree"]: row["name"] for row in self.rows}
 
 
-def _show(context: Context, everywhere: bool, all_hosts: bool) -> int:
+def _show(context: Context, everywhere: bool, all_hosts: bool, verbose: bool) -> int:
     """Print it; the number of the newest event that is in it."""
     around = context.checkout_if_any
     here = None if everywhere else around
@@ -122,22 +125,29 @@ def _show(context: Context, everywhere: bool, all_hosts: bool) -> int:
     worktrees = status_worktrees.with_branches(shown, here)
     writers = status_agents.find(context, worktrees)
     warnings = status_warnings.find(context, here)
-    warnings.texts.extend({f"lost work cannot be recovered: {why}" for item in listed if (why := _why_no_copies(item))})
+    warnings.other.extend({f"lost work cannot be recovered: {why}" for item in listed if (why := _why_no_copies(item))})
     used = {item["repository"] for item in shown if item["worktree"] in claimed or status_worktrees.matters(item)}
     wanted = [worktree for worktree in worktrees if here or worktree.repository in used]
-    rows = _rows(wanted, writers, warnings.roots_with_losses)
+    conflicts = status_conflicts.find(wanted, writers)
+    items = status_needs.find(context, wanted, conflicts)
+    rows = _rows(wanted, writers, conflicts, items)
     machines = team.other_machines(context) if all_hosts else None
     if context.json:
+        ids_by_root = {status_worktrees.root_of(item): item["worktree"] for item in shown}
         document = {
-            "agents": status_agents.documents(worktrees, writers),
-            "branches": rows,
+            "agents": status_agents.documents(rows),
+            "branches": worktree_rows.by_urgency(rows),
             "claims": claims,
-            "warnings": warnings.texts,
+            "needs_you": [item.document() | {"worktree": ids_by_root.get(item.root, "")} for item in items],
+            "warnings": [*warnings.also_items, *warnings.other],
             "worktrees": [item | legacy.worktree_keys(item, context.env) for item in listed],
         }
         output.structure(document | ({} if machines is None else {"hosts": machines}))
     else:
-        _print(context, Overview(claims, shown, rows, machines, tree, namespace, reply["now"]), here, warnings.texts)
+        overview = Overview(
+            items, claims, shown, worktree_rows.by_urgency(rows), machines, tree, namespace, reply["now"]
+        )
+        _print(context, overview, here, warnings, verbose=verbose)
     output.flush()
     return int(reply["seq"])
 
@@ -156,24 +166,30 @@ def _is_deleted(item: Listed) -> bool:
 
 
 def _rows(
-    worktrees: Sequence[Worktree], writers: Mapping[str, Writers], roots_with_losses: Collection[str]
+    worktrees: Sequence[Worktree],
+    writers: Mapping[str, Writers],
+    found: status_conflicts.Conflicts,
+    items: Sequence[Item],
 ) -> list[dict[str, Any]]:
-    """One for each worktree, the most urgent first. One that was deleted gets a row only for its claims or commits."""
+    """One for each worktree. One that was deleted gets a row only for its claims or commits."""
     worktrees = [
         worktree for worktree in worktrees if worktree.root in writers or worktree.is_gone or worktree.branch.ahead
     ]
     names = worktree_rows.short_names({worktree.root for worktree in worktrees})
-    found = status_conflicts.find(worktrees, writers)
-    labels = {status_conflicts.key_of(one): texts.said(one.branch.branch) or names[one.root] for one in worktrees}
+    labels = status_conflicts.labels(worktrees)
     rows = []
     for worktree in worktrees:
         is_gone = worktree.is_gone or worktree.root not in writers
         agents, is_slow = Writers([]) if is_gone else writers[worktree.root]
+        agents = worktree_rows.agents_by_urgency(
+            agent | needs_you.about(items, agent["name"], worktree.root) for agent in agents
+        )
         conflicts = [
-            conflict | {"name": labels.get(conflict["with"], _MAIN)} for conflict in found.get(worktree.root, ())
+            conflict | {"name": labels.get(conflict["with"], status_conflicts.MAIN)}
+            for conflict in found.get(worktree.root, ())
         ]
         rivals = [labels.get(conflict["with"], "main") for conflict in conflicts]
-        has_losses = worktree.root in roots_with_losses
+        has_losses = any(item.kind is Kind.LOSS and item.root == worktree.root for item in items)
         rows.append(
             {
                 "worktree": worktree.listed["worktree"] if worktree.listed else "",
@@ -187,36 +203,31 @@ def _rows(
                 **worktree_rows.summary(worktree.branch, agents, conflicts=rivals, losses=has_losses),
             }
         )
-    return worktree_rows.by_urgency(rows)
+    return rows
 
 
 # ---- for people ----
 
 
-def _print(context: Context, overview: Overview, here: Checkout | None, warnings: Sequence[str]) -> None:
+def _print(context: Context, overview: Overview, here: Checkout | None, warnings: Warnings, *, verbose: bool) -> None:
     reader, width = Reader.of(context), columns.output_width()
     listed = [item for item in overview.listed if item["worktree"] in overview.names]
-    # A warning names a failed branch that has no worktree.
-    told = tuple(f"{repo_paths.show(worktree_table.operand(row))} did not land " for row in overview.rows)
-    attention = [
-        *_questions(overview.rows, reader),
-        *(f"{what} {way}" for what, way in worktree_table.failed_landings(overview.rows)),
-        *_conflicts(overview.rows),
+    directory = here.root if here and context.directory == here.root else ""
+    needs = status_needs.lines(overview.items, reader, width, directory=directory)
+    notes = [
         *worktree_table.merged(overview.rows),
         *(
             f"{texts.span(overview.now - edit['at'])} ago {log_lines.foreign_edit(edit, reader)}"
             for item in listed
             for edit in item["foreign_edits"]
+            if time.time() - (overview.now - edit["at"]) > warnings.seen_at
         ),
-        *(f"warning: {warning}" for warning in warnings if not warning.startswith(told)),
+        *(columns.in_two_lines(f"warning: {warning}", width) for warning in warnings.other),
     ]
-    if here and context.directory == here.root:  # the commands in them need no absolute paths then
-        attention = [text.replace(f" {here.root}/", " ./") for text in attention]
-    attention = [columns.in_two_lines(text, width) for text in attention]
-    for section in filter(None, (_table(overview, reader, width, here), attention)):
+    for section in filter(None, (needs, _table(overview, reader, width, here), notes)):
         output.result("\n".join(section) + "\n")
-    _print_claims(context, overview, here, reader, width)
-    for line in status_worktrees.checks(listed, overview.names, overview.tree if here else ""):
+    _print_claims(context, overview, here, width, verbose=verbose)
+    for line in status_worktrees.checks(listed, overview.names, overview.tree if here else "", verbose=verbose):
         output.result(line)
     own = next((item for item in listed if item["worktree"] == overview.tree), None)
     if here and own and not overview.claims and status_worktrees.lacks_agent_hooks(own):
@@ -239,61 +250,21 @@ def _table(overview: Overview, reader: Reader, width: int, here: Checkout | None
     return [columns.GAP.join(cells.values()).rstrip() for cells in lines]
 
 
-def _questions(rows: Sequence[Mapping[str, Any]], reader: Reader) -> list[str]:
-    names = dict.fromkeys(agent["name"] for row in rows for agent in row["agents"] if agent["asks"])
-    return [f"{reader.name(name)} waits for {reader.whose('you')} yes: synapse-git allow" for name in names]
-
-
-def _conflicts(rows: Sequence[Mapping[str, Any]]) -> list[str]:
-    lines = set()
-    for row in rows:
-        for conflict in row["conflicts"]:
-            pair = sorted((texts.said(row["branch"]) or row["name"], conflict["name"]))
-            files = output.listed([*map(repo_paths.from_wire, conflict["paths"])], most=3)
-            lines.add(f"{' and '.join(pair)} conflict in {files}. See: synapse-git conflicts")
-    more = len(lines) - _MAX_CONFLICTS
-    return [*sorted(lines)[:_MAX_CONFLICTS], *([f"and {texts.count(more, 'more conflict')}"] if more > 0 else [])]
-
-
-def _print_claims(context: Context, overview: Overview, here: Checkout | None, reader: Reader, width: int) -> None:
-    """A table of those that somebody made by hand, and a line for what each agent holds here by having edited it."""
+def _print_claims(context: Context, overview: Overview, here: Checkout | None, width: int, *, verbose: bool) -> None:
     claims = sorted(
         overview.claims,
         key=lambda claim: (claim["worktree"] != overview.tree, claim["namespace"] != overview.namespace),
     )
+    Claims(claims, overview.rows, here, overview.tree, overview.now).show(Reader.of(context), width, verbose=verbose)
     is_shared = overview.machines is None and _is_shared(context, here)
-    if by_hand := [claim for claim in claims if not claim["task_id"].startswith(AUTOMATIC)]:
-        output.claims_table(
-            [claim | {"owner": reader.name(claim["owner"])} for claim in by_hand],
-            lambda claim: _where(claim, overview.names),
-            overview.now,
-            width,
-        )
-        output.result("")
-    automatic = [claim for claim in claims if claim["task_id"].startswith(AUTOMATIC)]
-    automatic = [claim for claim in automatic if not here or claim["worktree"] in (overview.tree, "")]
-    for claim in automatic:
-        output.result(columns.cut(f"held by {reader.name(claim['owner'])}: {output.paths(claim, most=3)}", width))
-    if here and len(automatic) > 1 and _hold_only_lines(here, automatic):
-        output.result("each holds only its own lines there: other agents may edit the rest")
-    if not claims and not any(machine["claims"] for machine in overview.machines or ()):
+    is_claimed = claims or any(machine["claims"] for machine in overview.machines or ())
+    if not is_claimed and (verbose or not any(row["agents"] for row in overview.rows)):
         by = " by agents of this machine" if is_shared else ""
-        output.result(f"nothing is claimed{by}. Agents claim files by editing them")
+        output.result(f"nothing is claimed{by}" + ". Agents claim files by editing them" * verbose)
     if overview.machines is not None:
         team.show_other_machines(overview.machines, overview.now)
     elif is_shared:
         output.message("note: what is claimed on other machines: synapse-git status --all-hosts")
-
-
-def _hold_only_lines(here: Checkout, claims: Sequence[Mapping[str, Any]]) -> bool:
-    rules = sharing.read(here)
-    paths = (repo_paths.from_wire(path) for claim in claims for path in claim["paths"])
-    return all(rules.of(here, path) is not sharing.Shared.NOTHING for path in paths)
-
-
-def _where(claim: Mapping[str, Any], names: Mapping[str, str]) -> str:
-    worktree: str = claim["worktree"]
-    return names.get(worktree, worktree) if worktree else f"shared: {claim['namespace']}"
 
 
 def _is_shared(context: Context, here: Checkout | None) -> bool:

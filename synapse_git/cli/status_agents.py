@@ -17,7 +17,7 @@ from synapse_git.cli.status_worktrees import Worktree
 from synapse_git.client import hub_client
 from synapse_git.history.storage import location
 from synapse_git.repo import uncommitted
-from synapse_git.views import side_by_side, worktree_rows
+from synapse_git.views import side_by_side
 
 _NO_LINES = {"files": 0, "added": 0, "removed": 0}
 # How long to wait for the hub to record a repository with several worktrees. It gives up on a slow one before that.
@@ -28,7 +28,7 @@ Lines = Mapping[str, Mapping[str, int]]
 
 
 class Writers(NamedTuple):
-    """Those of one worktree, as `{name, prompt, state, asks, work}`. ``is_slow``: their lines were not counted."""
+    """Those of one worktree, as `{name, prompt, task, state, asks, work}`. ``is_slow``: no lines were counted."""
 
     agents: list[dict[str, Any]]
     is_slow: bool = False
@@ -55,27 +55,27 @@ def find(context: Context, worktrees: Sequence[Worktree]) -> dict[str, Writers]:
         agents = [
             {
                 "name": name,
-                "prompt": states.of(name).task,
+                "prompt": states.of(name).first_prompt,
+                "task": states.of(name).task,
                 "state": states.of(name).state,
                 "asks": [call.id for call in asking if call.agent == name],
                 "work": changed.get(name, _NO_LINES),
             }
             for name in names
         ]
-        writers[worktree.root] = Writers(worktree_rows.agents_by_urgency(agents), is_slow=worktree.root not in lines)
+        writers[worktree.root] = Writers(agents, is_slow=worktree.root not in lines)
     return writers
 
 
-def documents(worktrees: Sequence[Worktree], writers: Mapping[str, Writers]) -> list[dict[str, Any]]:
-    """`{name, worktree, prompt, state, asks, files, added, removed}`. The person is listed only beside an agent."""
-    rows = []
-    for worktree in worktrees:
-        agents = writers[worktree.root].agents if worktree.root in writers and not worktree.is_gone else []
-        if worktree.listed and any(agent["name"] != "you" for agent in agents):
-            for agent in agents:
+def documents(rows: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
+    """The agents of all rows, each with its ``worktree`` and the keys of its work. The person is listed beside one."""
+    listed = []
+    for row in rows:
+        if row["worktree"] and any(agent["name"] != "you" for agent in row["agents"]):
+            for agent in row["agents"]:
                 about = {key: value for key, value in agent.items() if key != "work"}
-                rows.append({**about, "worktree": worktree.listed["worktree"], **agent["work"]})
-    return rows
+                listed.append({**about, "worktree": row["worktree"], **agent["work"]})
+    return listed
 
 
 def _lines(context: Context, worktrees: Sequence[Worktree]) -> Mapping[str, Lines | None]:

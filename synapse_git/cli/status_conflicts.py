@@ -11,7 +11,7 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from synapse_git.base import layout, repo_paths
+from synapse_git.base import layout, repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.cli.common import output
 from synapse_git.cli.status_agents import Writers
@@ -19,7 +19,9 @@ from synapse_git.cli.status_worktrees import Worktree
 from synapse_git.merging import conflicts, trial_merge
 from synapse_git.merging.conflicts import Side
 from synapse_git.repo import checkout
-from synapse_git.views import side_by_side
+from synapse_git.views import side_by_side, worktree_rows
+
+MAIN = "the main branch"
 
 _TIMEOUT_S = 5.0
 _MAX_PATHS = 100
@@ -54,6 +56,12 @@ def find(worktrees: Sequence[Worktree], writers: Mapping[str, Writers]) -> Confl
 def key_of(worktree: Worktree) -> str:
     """What ``with`` calls it."""
     return str(worktree.listed["worktree"]) if worktree.listed else repo_paths.show(worktree.root)
+
+
+def labels(worktrees: Sequence[Worktree]) -> dict[str, str]:
+    """By `key_of`: its branch, or its name if it has none."""
+    names = worktree_rows.short_names({worktree.root for worktree in worktrees})
+    return {key_of(worktree): texts.said(worktree.branch.branch) or names[worktree.root] for worktree in worktrees}
 
 
 def _has_uncommitted(writers: Writers) -> bool:

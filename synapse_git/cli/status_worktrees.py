@@ -135,10 +135,10 @@ def lacks_agent_hooks(listed: Listed) -> bool:
     return GUARD in listed["layers"] and not listed["tools"]
 
 
-def checks(known: Sequence[Listed], names: Mapping[str, str], tree: str) -> list[str]:
+def checks(known: Sequence[Listed], names: Mapping[str, str], tree: str, *, verbose: bool) -> list[str]:
     """Lines that say what checks the work. ``names``: by worktree id. ``tree``: the worktree that asks, if any does.
 
-    Its siblings are named only if something is wrong with them.
+    Without ``verbose``, only what is wrong. Its siblings are never named otherwise.
     """
     by_checks = defaultdict[str, list[str]](list)
     problems = []
@@ -149,12 +149,16 @@ def checks(known: Sequence[Listed], names: Mapping[str, str], tree: str) -> list
             problems.append(
                 f"{repo_paths.show(root)} {how}. Claims in the one that was there: synapse-git release -t TASK"
             )
-        elif tree in ("", listed["worktree"]) or GUARD not in listed["layers"] or _watcher_problem(listed):
+        elif (
+            (verbose and tree in ("", listed["worktree"])) or GUARD not in listed["layers"] or _watcher_problem(listed)
+        ):
             by_checks[_checked_by(listed)].append(name)
         if listed["displaced"]:
             problems.append(f"the hooks in {repo_paths.show(root)} do not run: {listed['displaced']}")
             problems.append(f"do: synapse-git -C {texts.shell(root)} install")
-    if len(by_checks) == 1 and not (tree and problems):
+    named = {name for where in by_checks.values() for name in where}
+    needs_no_names = len(by_checks) == 1 and (names.get(tree) in named or len(named) == len(known))
+    if needs_no_names and not (tree and problems):
         return [*(f"checked by {what}" for what in by_checks), *problems]
     return [*(f"{texts.few(where)}: checked by {what}" for what, where in by_checks.items()), *problems]
 

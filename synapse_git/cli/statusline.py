@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import sys
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
@@ -16,6 +17,7 @@ from synapse_git.base.errors import SynapseError
 from synapse_git.cli.common.command import command
 from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
+from synapse_git.repo.checkout import Checkout
 
 _PATIENCE_S = 1.0
 
@@ -23,33 +25,37 @@ _PATIENCE_S = 1.0
 @command()
 @click.argument("place", metavar="[claude|prompt]", type=click.Choice(["claude", "prompt"]), default="prompt")
 def statusline(context: Context, place: str) -> None:
-    """Print a few words for a status bar: who is at work here, and who waits.
+    """Print a few words for a status bar: who is at work here, and how much needs you.
 
     `claude` is for Claude Code, which tells on standard input whose status bar it is. It starts no hub.
 
     \b
       synapse-git statusline claude  # "claude-2 · 3 files · ben waits"
-      synapse-git statusline prompt  # "claude-1, claude-2 at work · ben waits"
+      synapse-git statusline prompt  # "claude-1, claude-2 at work · 2 need you"
     """
     told = _told_by_claude() if place == "claude" else {}
     context.directory_option = str((told.get("workspace") or {}).get("current_dir") or context.directory_option)
-    me, worktrees = "", list[dict[str, Any]]()
+    me, worktrees, needs = "", list[dict[str, Any]](), list[dict[str, Any]]()
     with suppress(SynapseError):
         here = context.checkout_if_any
         git_dir = here.outer.git_dir if here else ""
         session = str(told.get("session_id", ""))
         me = agent_names.of_session("claude", session, "", context.env, git_dir) if told else context.agent
-        worktrees = _overview(context, here.tree()) if here else []
+        if here:
+            worktrees, needs = _overview(context, here)
     agents = [agent for worktree in worktrees for agent in worktree["agents"]]
     own: dict[str, Any] = next((one for one in agents if one["name"] == me), {})
     words = [me, _count(own.get("files", 0), "file")] if told else [_others(me, agents)]
     words += [f"{texts.few(own['wanted'], 2)} wait{'s' * (len(own['wanted']) == 1)}"] if own.get("wanted") else []
     words += [f"waits for {one['for']}" for one in own.get("waits", ())[:1]]
     words.append(_count(own.get("messages", 0), "message"))
-    if lost := sum(worktree.get("lost", 0) for worktree in worktrees):
+    if needs:
+        words.append(f"{len(needs)} need{'s' * (len(needs) == 1)} you")
+    lost = sum(worktree.get("lost", 0) for worktree in worktrees)
+    if lost and any(item["kind"] == "loss" for item in needs):
         words.append(f"work lost in {_count(lost, 'file')}: synapse-git recover")
     shown = " · ".join(filter(None, words))
-    context.answer({"agent": me, "text": shown}, shown and repo_paths.show(shown))
+    context.answer({"agent": me, "text": shown, "needs_you": len(needs)}, shown and repo_paths.show(shown))
 
 
 def _told_by_claude() -> dict[str, Any]:
@@ -60,10 +66,16 @@ def _told_by_claude() -> dict[str, Any]:
     return found if isinstance(found, dict) else {}
 
 
-def _overview(context: Context, tree: str) -> list[dict[str, Any]]:
+def _overview(context: Context, here: Checkout) -> tuple[list[dict[str, Any]], list[dict[str, Any]]]:
+    """This worktree, and what needs the person in its repository."""
+    tree = here.tree()
     target = f"/v2/overview?worktree={hub_client.quote(tree)}"
     answer = hub_client.ask_running(context.hub, target, _PATIENCE_S) if tree else None
-    return list(answer.document["worktrees"]) if answer else []
+    if not answer:
+        return [], []
+    repository = os.fsencode(here.outer.common_dir).decode("utf-8", "replace")
+    items = answer.document.get("needs_you", ())  # the hub may be of an earlier release
+    return list(answer.document["worktrees"]), [item for item in items if item["repository"] == repository]
 
 
 def _others(me: str, agents: Sequence[Mapping[str, Any]]) -> str:

@@ -25,7 +25,7 @@ def watch(context: Context) -> None:
     position = str(context.query("/v2/claims", limit="1").document["seq"])
     if not context.json and (here := context.checkout_if_any):
         _tell_state(context, here.outer)
-    story = Story(context, everywhere=False)
+    story = Story(context, everywhere=False, verbose=True)
     for event in log.follow(context, position):
         if context.json:
             output.structure(with_former_keys(event))

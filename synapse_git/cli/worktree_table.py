@@ -27,11 +27,12 @@ class Column(StrEnum):
     TASK = "TASK"
 
 
-# The first that fits is taken: whether files are counted, and how far each column may shrink.
+# The first that fits is taken: whether files are counted, and how far each column may shrink. Names go last.
 _LAYOUTS: list[tuple[bool, dict[str, int]]] = [
     (True, {Column.TASK: 30}),
-    (False, {Column.TASK: 18}),
-    (False, {Column.WORKTREE: 8, Column.BRANCH: 16, Column.AGENT: 12, Column.TASK: 18}),
+    (False, {Column.TASK: 10}),
+    (False, {Column.TASK: 4, Column.COMMITS: 21}),
+    (False, {Column.WORKTREE: 8, Column.BRANCH: 8, Column.TASK: 4, Column.COMMITS: 21}),
     (False, {Column.WORKTREE: 8, Column.BRANCH: 8, Column.AGENT: 9, Column.TASK: 4, Column.COMMITS: 21}),
 ]
 _NAMES = (Column.WORKTREE, Column.BRANCH)
@@ -82,7 +83,7 @@ def _cells(row: Row, reader: Reader, *, with_files: bool) -> dict[str, str]:
         cells[Column.AGENT] = reader.name(agent["name"])
         cells[Column.STATE] = _state(agent)
         cells[Column.UNCOMMITTED] = _uncommitted(agent["work"], with_files=with_files)
-        cells[Column.TASK] = texts.said(agent["prompt"], most=None) or _claimed(agent)
+        cells[Column.TASK] = texts.said(agent["task"], most=None) or _claimed(agent)
     elif url := row.worktree.get("pull_request"):
         cells[Column.TASK] = f"pull request #{url.rpartition('/')[2]}"
     elif subject := row.worktree.get("subject"):
@@ -93,8 +94,10 @@ def _cells(row: Row, reader: Reader, *, with_files: bool) -> dict[str, str]:
 
 
 def _state(agent: Document) -> str:
-    if agent["asks"]:
+    if agent["asking"]:
         return "asks you"
+    if agent["error"]:
+        return "failed"
     if agent.get("waits"):
         return "waits"
     return "uncertain" if is_uncertain(agent["name"]) else str(agent["state"])

@@ -9,7 +9,7 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from synapse_git.agents import agent_names
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.versioned_files import Format
 from synapse_git.landing import branches, state
@@ -65,18 +65,13 @@ def record(common_dir: str, outcome: Outcome, into: str, *, by_pr: bool = False)
         _FORMAT.write(path(common_dir), {"results": [result._asdict() for result in results[-_MAX_RESULTS:]]})
 
 
-def unattended_failures(here: Checkout) -> list[str]:
-    """For `status`: branches that did not land and have not changed since, with no agent left to mend them."""
-    try:
-        failures = state.read(here).failures
-    except CheckoutError as error:
-        return [str(error)]
-    return [
-        f"{repo_paths.show(name)} did not land {texts.span(time.time() - failure.at)} ago: {failure.detail}. "
-        + retry_advice(name, by_pr=failure.by_pr)
-        for name, failure in failures.items()
+def unattended_failures(here: Checkout) -> dict[str, state.Failure]:
+    """By branch: those that have not changed since, with no agent left to mend them. Raises: CheckoutError."""
+    return {
+        name: failure
+        for name, failure in state.read(here).failures.items()
         if not agent_names.at_work(failure.told, os.environ) and branches.tip(here.common_dir, name) == failure.commit
-    ]
+    }
 
 
 def retry_advice(branch: str, *, by_pr: bool) -> str:

@@ -95,7 +95,7 @@ def read(common_dir: str) -> dict[str, BranchState]:
         checked_out[root] = branch._replace(commit=refs.head(git_dir), root=root)
     main = _main(first, known)
     progress = _Progress(common_dir, checked_out.values(), main) if main else None
-    landings = _last_landings(first)
+    landings = last_landings(first)
     states = {}
     for root, branch in checked_out.items():
         operation = next((word for marker, word in _OPERATIONS.items() if refs.exists(git_dirs[root], marker)), "")
@@ -172,7 +172,7 @@ def _with_landing(branch: BranchState, landing: Result | None) -> BranchState:
     return branch._replace(landing=landing) if matters else branch
 
 
-def _last_landings(first: Checkout) -> dict[str, Result]:
+def last_landings(first: Checkout) -> dict[str, Result]:
     """By branch. Release 0.3 kept only failures."""
     landings = {}
     with suppress(CheckoutError):

@@ -1,8 +1,11 @@
-"""One refused call can leave two events in the journal: that of the claim in its way, then that of the rule."""
+"""Refusals in the journal. One refused call can leave two events: that of the claim in its way, then the rule's."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
+
+DECLINED = "declined"
+"""The ``action`` of a refusal that is no more than a question which got no yes."""
 
 _SAME_CALL_S = 1.0
 

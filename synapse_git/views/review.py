@@ -6,7 +6,7 @@ All is as last recorded. Functions may raise `SynapseError`.
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from typing import Any, NamedTuple
 
@@ -15,11 +15,14 @@ from synapse_git.base.errors import CheckoutError, UsageError
 from synapse_git.changes import turn_review, work_summary
 from synapse_git.history.storage import location, turns
 from synapse_git.history.storage.store import Store
+from synapse_git.history.storage.turns import Turn
 from synapse_git.landing import branch_review
 from synapse_git.repo import checkout, guard_settings
+from synapse_git.views import unseen_turns
 
 UNCOMMITTED = "uncommitted"
 BRANCH = "branch"
+NEW = "new"
 """The parts besides the turns, which go by their numbers."""
 
 _MAX_TURNS = 30
@@ -36,11 +39,12 @@ class Patch(NamedTuple):
 
 
 def turns_of(env: Mapping[str, str], root: str, writer: str) -> list[dict[str, Any]]:
-    """The latest, newest first, as `{number, at, prompt, files, added, removed}`."""
+    """The latest, newest first, as `{number, at, prompt, files, added, removed, unseen}`."""
     with _history(env, root) as store:
         if store is None or not (recorded := turns.of(store, writer)[-_MAX_TURNS:]):
             return []
         shows_prompts = guard_settings.read(checkout.find(root, env)).policy.show_task
+        unseen = {turn.number for turn in _unseen(env, store, root, writer)}
         with turn_review.opened(store, os.path.realpath(root)) as review:
             summaries = review.summaries(recorded, turn_review.not_hidden(), writer)
     return [
@@ -51,13 +55,14 @@ def turns_of(env: Mapping[str, str], root: str, writer: str) -> list[dict[str, A
             "files": len(summary.files),
             "added": summary.added,
             "removed": summary.removed,
+            "unseen": summary.turn.number in unseen,
         }
         for summary in reversed(summaries)
     ]
 
 
 def patch(env: Mapping[str, str], root: str, writer: str, part: str) -> Patch:
-    """Of `UNCOMMITTED`, `BRANCH` or a turn's number. It never has the content of ignored, hidden or binary files."""
+    """Of `UNCOMMITTED`, `BRANCH`, `NEW` or a turn's number. It has no content of ignored, hidden or binary files."""
     root, note = os.path.realpath(root), ""
     with _history(env, root) as store:
         if store is None:
@@ -67,24 +72,32 @@ def patch(env: Mapping[str, str], root: str, writer: str, part: str) -> Patch:
         elif part == BRANCH:
             here = checkout.find(root, env)
             raw = branch_review.patch(store, here, branch_review.of_worktree(here, root))
+        elif part == NEW:
+            raw, note = _of_turns(store, root, writer, _unseen(env, store, root, writer))
         elif part.isascii() and part.isdigit() and len(part) < 10:
-            raw, note = _of_turn(store, root, writer, int(part))
+            raw, note = _of_turns(store, root, writer, [turn_review.find(store, writer, int(part))])
         else:
-            raise UsageError(f"{texts.said(part)} is neither {UNCOMMITTED}, {BRANCH} nor the number of a turn")
+            raise UsageError(f"{texts.said(part)} is neither {UNCOMMITTED}, {BRANCH}, {NEW} nor the number of a turn")
     return Patch(raw[:_MAX_PATCH_BYTES].decode("utf-8", "replace"), len(raw) > _MAX_PATCH_BYTES, note)
 
 
-def _of_turn(store: Store, root: str, writer: str, number: int) -> tuple[bytes, str]:
+def _unseen(env: Mapping[str, str], store: Store, root: str, writer: str) -> list[Turn]:
+    found = unseen_turns.find(env, store, checkout.shared(checkout.at(root)))
+    return [unseen.turn for unseen in found if unseen.turn.agent == writer and unseen.root == os.path.realpath(root)]
+
+
+def _of_turns(store: Store, root: str, writer: str, chosen: Sequence[Turn]) -> tuple[bytes, str]:
     with turn_review.opened(store, root) as review:
-        (summary,) = review.summaries([turn_review.find(store, writer, number)], turn_review.not_hidden(), writer)
-        raw = b"".join(map(review.patch, summary.parts))
+        summaries = review.summaries(chosen, turn_review.not_hidden(), writer)
+        parts = [part for summary in summaries for part in summary.parts]
+        raw = b"".join(map(review.patch, parts))
     left_out = {
-        "Ignored files are not shown": [path for part in summary.parts for path in part.ignored],
-        "No copy was kept": [path for part in summary.parts for path in part.not_kept],
-        "Changed by this agent or another": [path for part in summary.parts for path in part.uncertain],
+        "Ignored files are not shown": [path for part in parts for path in part.ignored],
+        "No copy was kept": [path for part in parts for path in part.not_kept],
+        "Changed by this agent or another": [path for part in parts for path in part.uncertain],
     }
     notes = [f"{why}: {texts.few([*map(repo_paths.show, paths)])}." for why, paths in left_out.items() if paths]
-    if not summary.is_complete:
+    if not all(summary.is_complete for summary in summaries):
         notes.append("The history may have dropped some of this turn's changes.")
     return raw, " ".join(notes)
 

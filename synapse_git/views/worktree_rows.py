@@ -31,7 +31,7 @@ def summary(
 ) -> dict[str, Any]:
     """`BranchState.document` with ``need`` and ``progress``.
 
-    ``agents``: each with ``state``, ``asks`` and ``work``. ``conflicts``: the names of what it conflicts with.
+    ``agents``: each with ``state``, ``asking``, ``error`` and ``work``. ``conflicts``: the names of its rivals.
     """
     has_uncommitted = any(agent["work"]["files"] for agent in agents)
     if branch.remote is OnRemote.MERGED and not has_uncommitted:
@@ -64,9 +64,9 @@ def _need(branch: BranchState, agents: Sequence[Document], *, conflicts: bool, l
     has_finished_work = any(agent["state"] in ("idle", "ended") and agent["work"]["files"] for agent in agents)
     is_handed_in = branch.has_landed or branch.remote is OnRemote.PUSHED
     applies = {
-        Need.ANSWER: any(agent["asks"] for agent in agents),
+        Need.ANSWER: any(agent["asking"] for agent in agents),
         Need.LOSS: losses,
-        Need.FAILURE: branch.has_failed and not working,
+        Need.FAILURE: (branch.has_failed and not working) or any(agent["error"] for agent in agents),
         Need.CONFLICT: conflicts,
         Need.REVIEW: has_finished_work or (branch.ahead and not is_handed_in and not working),
         Need.WORKING: working,
@@ -85,7 +85,7 @@ def agents_by_urgency(agents: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
     def rank(agent: Document) -> tuple[bool, bool, bool, bool, str]:
         is_known = agent["state"] or agent["work"]["files"] or agent.get("tasks") or agent.get("waits")
         padded = re.sub(r"\d+", lambda number: number[0].zfill(9), agent["name"])  # claude-10 after claude-9
-        return not agent["asks"], not is_known, agent["name"] == "you", is_uncertain(agent["name"]), padded
+        return not agent["asking"], not is_known, agent["name"] == "you", is_uncertain(agent["name"]), padded
 
     return sorted(agents, key=rank)
 
@@ -93,6 +93,13 @@ def agents_by_urgency(agents: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
 def is_uncertain(writer: str) -> bool:
     """Is it the name of lines that one of several agents wrote, such as ``claude-1 or claude-2``?"""
     return " or " in writer
+
+
+def repository_names(common_dirs: Collection[str]) -> dict[str, str]:
+    """For display, by shared git dir: the name of the directory that holds it."""
+    roots = {common_dir: common_dir.removesuffix("/.git") for common_dir in common_dirs}
+    names = short_names(set(roots.values()))
+    return {common_dir: names[root] for common_dir, root in roots.items()}
 
 
 def short_names(roots: Collection[str]) -> dict[str, str]:

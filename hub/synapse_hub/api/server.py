@@ -191,6 +191,8 @@ async def serve(
                 await asyncio.to_thread(round_)
             with logged("expiring sessions"):
                 services.roster.tend()
+            with logged("notifications"):
+                services.notifications.tend()
 
     services.hub.subscribe(wake)
     services.peer_feeds.expect_news()

@@ -65,7 +65,7 @@ class Services:
         self.checkouts = CheckoutMemory()
         self.changes = Changes()
         self.overview = Overview(hub, self.leases, self.checkouts, self.changes, journal_path)
-        self._notifications = Notifications()
+        self.notifications = Notifications(self.overview.attention)
         # Up to which message each agent was told that something waits for it.
         self.mentioned: dict[str, int] = {}
         self.roster = Roster(hub)
@@ -114,6 +114,6 @@ class Services:
     def published(self, events: Sequence[Event], state: State) -> None:
         """Wake whoever follows the journal, and tell sessions and peers: ``state`` is that after ``events``."""
         self.feed.publish(events, state)
-        self._notifications.follow(events, state)
+        self.notifications.follow(events, state)
         self.changes.announce()
         self.roster.follow(events)

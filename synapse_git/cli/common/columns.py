@@ -12,6 +12,9 @@ _WIDTH_OF_A_PIPE = 100
 
 
 def output_width() -> int:
+    """``COLUMNS`` comes first, as for other programs."""
+    if (chosen := os.environ.get("COLUMNS", "")).isascii() and chosen.isdigit() and int(chosen):
+        return int(chosen)
     try:
         return os.get_terminal_size(sys.stdout.fileno()).columns or _WIDTH_OF_A_PIPE
     except (OSError, ValueError):

@@ -137,7 +137,7 @@ class Neighbours:
     def _describe(self, agent: str, other: str, paths: Sequence[str], *, is_known: bool) -> str:
         # Subagents of one session have the same task.
         known = agent_tasks.of(self._sessions.env, other) if top(other) != top(agent) and not is_known else None
-        task = f' (its task: "{known.task}")' if known and known.task else ""
+        task = f' (its task: "{known.shown}")' if known and known.task else ""
         state = f"has uncommitted changes in {_few(paths)}" if paths else "has no uncommitted changes yet"
         return f"{texts.said(other)}{task} {state}"
 

@@ -99,6 +99,11 @@ class OpenCalls:
             commands = _processes_of(self._of(agent))
         return any(command.alive() for command in commands)
 
+    def agents_in(self, session: str) -> set[str]:
+        """Who has an open call, of ``session`` and its subagents."""
+        with self._lock:
+            return {call.agent for call in self._calls.values() if top(call.agent) == session and not call.has_ended}
+
     def follow(self, session: str | None = None) -> list[ToolCall]:
         """Notice starts and ends that no hook reports, in one session or all. Returns the calls that were cancelled."""
         with self._lock:

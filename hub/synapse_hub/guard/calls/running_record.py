@@ -54,16 +54,20 @@ class RunningRecords:
         self._replace(agent, call_id, [call._replace(background=True, reasons=())] if background else [])
         return call if call.reasons else None
 
-    def abandon(self, agent: str, call_id: str, *, declined: bool) -> None:
-        """The call will not run. ``declined``: the person has said no, so it does not wait for ``allow`` either."""
+    def abandon(self, agent: str, call_id: str, *, declined: bool) -> RunningCall | None:
+        """The call will not run. Returns it if it needed a yes.
+
+        ``declined``: the person has said no, so it does not wait for ``allow`` either.
+        """
         call = self._find(agent, call_id)
         if call is None:
-            return
+            return None
         if call.reasons and declined:
             pending_calls.remove(self._env, pending_calls.of_call(call))
         elif call.reasons and call.attended:
             pending_calls.stop_awaiting(self._env, pending_calls.of_call(call))
         self._replace(agent, call_id, [])
+        return call if call.reasons else None
 
     def forget(self, agent: str) -> None:
         """``agent`` has nothing running any more, and neither have its subagents and background jobs."""

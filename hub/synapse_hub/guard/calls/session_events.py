@@ -12,6 +12,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.edit_claims import UNIDENTIFIED
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.open_calls import OpenCalls
+from synapse_hub.guard.calls.questions import Questions
 from synapse_hub.guard.calls.turn_ends import TurnEnds
 from synapse_hub.guard.claims.claim_ends import ClaimEnds
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment
@@ -41,6 +42,7 @@ class SessionEvents:
         self._calls = calls
         self._succession = Succession(sessions, ends, histories)
         self._turns = AgentTurns(sessions.env, histories)
+        self._questions = Questions(sessions, calls)
         self._turn_ends = TurnEnds(sessions, calls, self._turns, self._succession, claim_ends)
 
     def identify(self, event: AgentEvent, hook: HookCall, home: Checkout | None) -> Author:
@@ -70,15 +72,23 @@ class SessionEvents:
         return Author(agent, person=False)
 
     def known_agent(self, event: AgentEvent, hook: HookCall) -> str:
-        """The agent's name without looking at a checkout; '' if no hook has reported it yet."""
+        """At the end of a batch: the agent's name without looking at a checkout; '' if no hook has reported it yet.
+
+        After a tool that only reads, no other hook shows that the agent's question has been answered.
+        """
         is_known = hook.env.get("SYNAPSE_AGENT") or self._sessions.with_id(event.harness, event.session)
-        return self._name(event, hook, None) if is_known else ""
+        if not is_known:
+            return ""
+        agent = self._name(event, hook, None)
+        self._questions.goes_on(agent)
+        return agent
 
     def follow(self, run: HookRun) -> None:
         """Update the session. Before a tool, call this first."""
         event, agent = run.event, run.agent
         if not event.ran_s or event.moment is Moment.END:
             self._calls.abandon(agent, subagents=event.moment is Moment.END)
+        self._questions.follow(run)
         match event.moment:
             case Moment.BEFORE:
                 self._turn_ends.works(run)
@@ -99,7 +109,7 @@ class SessionEvents:
             case Moment.SUBAGENT_END:  # under a chosen name, subagents count as their session
                 self._calls.abandon(agent)
             case Moment.END:
-                self._turns.stopped(agent)
+                self._turns.stopped(agent, run.home)
                 self._turn_ends.forget(agent)
                 self._ends.end(agent)
 
@@ -114,6 +124,7 @@ class SessionEvents:
             self._calls.abandon(agent, subagents=True)
             self._turn_ends.forget(agent)
         self._turn_ends.tend()
+        self._questions.tend()
 
     def _begin_turn(self, run: HookRun) -> None:
         event, agent = run.event, run.agent

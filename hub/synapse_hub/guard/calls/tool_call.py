@@ -86,6 +86,7 @@ class ToolCall:
         self._snapshot: Snapshot | None = None
         self._branch_tips: BranchTips | None = None
         self._transcript = ""
+        self._home: Checkout | None = None
         self._openings: list[_Opening] = []
         # How many calls with the same input run beside this one. Without ids they share this object.
         self._twins = 0
@@ -106,6 +107,7 @@ class ToolCall:
         stages, event = self._stages, run.event
         is_twin = not event.call and self._intent is not None and time.time() - (self.opened_at or self.began) < _TWIN_S
         self._intent = intent = read_intent(event)
+        self._home = run.home
         announced = self._as_running(event)
         approval = ApprovalBeforeCall(
             self._guard.sessions.env, announced, attended=run.attended, unattended=run.unattended
@@ -181,7 +183,8 @@ class ToolCall:
                 return
             self.has_ended = True
             self._record.abandon(user_hooks_ran=user_hooks_ran)
-            self._stages.running.abandon(self.agent, self.id, declined=self.cancelled() is not None)
+            if asked := self._stages.running.abandon(self.agent, self.id, declined=self.cancelled() is not None):
+                self._stages.log.declined(self.agent, self._home, asked.reasons[0])
             with suppress(CheckoutError):  # then the claim stays until the turn ends
                 self._stages.edit_claims.give_back(self.agent, self._edits)
 

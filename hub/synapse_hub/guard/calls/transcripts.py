@@ -54,6 +54,15 @@ def interrupted_at(transcript: str) -> float:
     return max((_time(entry) for entry in entries if _is_interrupt(entry)), default=0.0)
 
 
+def error_at(transcript: str, at: float) -> str:
+    """The error with which Codex ended a turn at that Unix time; '' if it was none."""
+    for entry in _entries(transcript, _CODEX_TURN_END):
+        match entry:
+            case {"payload": {"error": {"message": str(message)} | str(message)}} if _time(entry) == at:
+                return message
+    return ""
+
+
 def _is_interrupt(entry: dict[str, Any]) -> bool:
     match entry:
         case {"type": "user", "message": {"content": [{"type": "text", "text": str(text)}]}}:

@@ -68,7 +68,7 @@ class TurnEnds:
         event, agent = run.event, run.agent
         self._close_turn(run)
         self._working.pop(agent, None)
-        if not event.subagent and TaskKind.SUBAGENT not in _kinds(event.left_running or ()):
+        if not event.subagent and (event.error or TaskKind.SUBAGENT not in _kinds(event.left_running or ())):
             self._turns.answered(agent, event, run.home)
         if event.left_running is not None:  # no hook reports the end of a subagent that the person has stopped
             subagents = self._sessions.subagents_of(agent)
@@ -87,18 +87,18 @@ class TurnEnds:
         else:
             self._finish([run.agent], run.home)
 
-    def interrupt(self, agent: str, home: Checkout | None, *, at: float = math.inf) -> None:
-        """The person has stopped ``agent`` at that Unix time. What its calls have written stays its own."""
+    def interrupt(self, agent: str, home: Checkout | None, *, at: float = math.inf, error: str = "") -> None:
+        """The person or ``error`` has stopped ``agent`` at that Unix time. What its calls wrote stays its own."""
         self._calls.interrupt(agent, at)
-        self.stop(agent, home, at=at)
+        self.stop(agent, home, at=at, error=error)
 
-    def stop(self, agent: str, home: Checkout | None, *, at: float = math.inf) -> None:
+    def stop(self, agent: str, home: Checkout | None, *, at: float = math.inf, error: str = "") -> None:
         """As `interrupt`, where hooks still report the ends of its calls."""
         if (activity := self._working.get(agent)) and activity.at > at:
             return  # it has gone on since
         self._working.pop(agent, None)
         if agent == top(agent):
-            self._turns.stopped(agent, if_begun_before=at)
+            self._turns.stopped(agent, home, if_begun_before=at, error=error)
             self._finish(self._in_foreground(agent), home)
         elif TaskKind.TEAMMATE in _kinds(self._background.get(top(agent), ())):
             self._set_subagent_state(agent, working=False)
@@ -130,7 +130,7 @@ class TurnEnds:
     def _notice_interrupt(self, agent: str) -> None:
         activity = self._working.get(agent)
         if activity and activity.transcript and (at := transcripts.interrupted_at(activity.transcript)) > activity.at:
-            self.interrupt(agent, activity.home, at=at)
+            self.interrupt(agent, activity.home, at=at, error=transcripts.error_at(activity.transcript, at))
 
     def _close_turn(self, run: HookRun) -> None:
         if run.event.harness == "opencode":

@@ -6,6 +6,7 @@ from synapse_git.base import texts
 from synapse_git.base.constants import MAX_NOTE_BYTES
 from synapse_git.base.errors import SynapseError
 from synapse_git.repo.checkout import Checkout
+from synapse_git.views import refusals
 from synapse_hub.checkouts.changed_paths import in_tree
 from synapse_hub.core.commands import RecordEvent, RecordOverride
 from synapse_hub.core.events import GuardDenied, GuardOverridden
@@ -28,6 +29,10 @@ class GuardLog:
     def approval(self, agent: str, here: Checkout | None, question: str) -> None:
         """A call has run with the person's yes."""
         self._record(GuardOverridden, agent, here, "allowed", question)
+
+    def declined(self, agent: str, here: Checkout | None, question: str) -> None:
+        """The agent's program was to ask the person, and the call has not run."""
+        self._record(GuardDenied, agent, here, refusals.DECLINED, question)
 
     def override(self, change: ProposedChange, reason: str) -> None:
         """``change`` goes in despite a refusal. Raises: SynapseError, if that cannot be written."""

@@ -31,6 +31,7 @@ class Moment(StrEnum):
     START = "start"
     PROMPT = "prompt"
     TURN_END = "turn end"
+    QUESTION = "question"
     INTERRUPT = "interrupt"
     SUBAGENT_END = "subagent end"
     END = "end"
@@ -73,6 +74,7 @@ class AgentEvent(NamedTuple):
     ends, and its process goes on with another. ``prompt``: what the person has typed; ``transcript``: the agent's own
     log, for what no hook reports. ``left_running``: the background tasks that outlast the turn, None if the agent
     does not say. ``is_teammate``: the subagent whose turn ends stays, and waits for messages.
+    At the end of a turn, ``answer`` is the agent's last message, and ``error`` what has cut the turn short.
     """
 
     harness: str
@@ -99,6 +101,8 @@ class AgentEvent(NamedTuple):
     transcript: str = ""
     left_running: tuple[BackgroundTask, ...] | None = None
     is_teammate: bool = False
+    answer: str = ""
+    error: str = ""
 
     @property
     def edited_paths(self) -> list[str]:
@@ -145,6 +149,8 @@ class Dialect:
     def with_session(self, found: AgentEvent, payload: Mapping[str, Any], event: str) -> AgentEvent:
         """``found`` with what the payload says of the session and its turn."""
         prompt = payload.get("prompt")
+        if found.moment is Moment.TURN_END:
+            found = _with_turn_end(found, payload, event)
         return found._replace(
             failed=event.endswith("Failure"),
             source=str(payload.get("source", "")),
@@ -186,6 +192,15 @@ class Dialect:
         if self.told:
             return {self.told: context}
         return {"hookSpecificOutput": {"hookEventName": event, "additionalContext": context}}
+
+
+def _with_turn_end(found: AgentEvent, payload: Mapping[str, Any], event: str) -> AgentEvent:
+    """Claude Code has an event for a turn that fails, and Cursor a status. The last message is then the error's."""
+    if event.endswith("Failure") or payload.get("status") == "error":
+        error = payload.get("error")
+        return found._replace(error=error.replace("_", " ") if error and isinstance(error, str) else "unknown error")
+    answer = payload.get("last_assistant_message") or payload.get("prompt_response")
+    return found._replace(answer=answer) if isinstance(answer, str) else found
 
 
 def _with_other_tool(found: AgentEvent, tool: str, given: Mapping[str, Any]) -> AgentEvent:

@@ -1,4 +1,4 @@
-"""Follow each session's turns: its task, whether it is working, and when each turn began."""
+"""Follow each session's turns: its task, whether it is working, and when and how each turn began and ended."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from synapse_git.agents import agent_names, agent_tasks
 from synapse_git.agents.agent_tasks import AgentTask
 from synapse_git.base import files
 from synapse_git.base.errors import CheckoutError
-from synapse_git.history.storage import turns
+from synapse_git.history.storage import turn_ends, turns
 from synapse_git.repo import guard_settings
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.dialects.agent_event import AgentEvent
@@ -45,28 +45,44 @@ class AgentTurns:
         """The turn ends. One in which Codex has called no tool becomes known only now."""
         if event.harness == "codex":
             self.calls_tool(agent, event, home)
-        self.stopped(agent)
+        is_shown = home is not None and guard_settings.read(home).policy.show_task
+        self.stopped(agent, home, answer=event.answer if is_shown else "", error=event.error)
 
-    def stopped(self, agent: str, *, if_begun_before: float = math.inf) -> None:
-        known = agent_tasks.of(self._env, agent)
-        if known and known.working and known.since <= if_begun_before:
-            agent_tasks.put(self._env, agent, known._replace(working=False, since=time.time()))
+    def stopped(
+        self, agent: str, home: Checkout | None, *, if_begun_before: float = math.inf, answer: str = "", error: str = ""
+    ) -> None:
+        known, now = agent_tasks.of(self._env, agent), time.time()
+        if not known or known.since > if_begun_before or not (known.working or error):
+            return
+        if home:
+            answer = agent_tasks.summary(answer, agent_tasks.MAX_ANSWER_CHARACTERS)
+            with suppress(CheckoutError):
+                store = self._histories.of(home).store
+                turn_ends.finish(store, agent, now, answer=answer, error=agent_tasks.summary(error))
+        agent_tasks.put(self._env, agent, known._replace(working=False, since=now, question=None))
 
     def _work(self, agent: str, event: AgentEvent, prompt: str, home: Checkout | None, *, is_turn: bool) -> None:
         known, now = agent_tasks.of(self._env, agent) or AgentTask(), time.time()
         # Outside of a guarded repository the setting is unknown, so no prompt is kept.
         shown = home is not None and guard_settings.read(home).policy.show_task
-        task = (known.task or agent_tasks.summary(prompt)) if shown else ""
-        agent_tasks.put(self._env, agent, AgentTask(task if home else known.task, working=True, since=now))
+        if home:
+            known = known.with_prompt(prompt) if shown else AgentTask()
+        agent_tasks.put(self._env, agent, known._replace(working=True, since=now, question=None))
         if is_turn:
             self._forget_named_files(agent)
-        if home and is_turn:
-            with suppress(CheckoutError):  # a broken history must not keep the call from being checked
-                store, root = self._histories.of(home).store, os.fsencode(os.path.realpath(home.outer.root))
-                if not shown:
-                    turns.forget_prompts(store, agent)
-                start = agent_tasks.summary(prompt) if shown else ""
-                turns.record(store, agent, now, prompt=start, session=event.session, root=root)
+        if not home:
+            return
+        with suppress(CheckoutError):  # a broken history must not keep the call from being checked
+            store, root = self._histories.of(home).store, os.fsencode(os.path.realpath(home.outer.root))
+            if not is_turn:
+                turn_ends.resume(store, agent)
+                return
+            if not shown:
+                turns.forget_prompts(store, agent)
+                turn_ends.forget_answers(store, agent)
+            start = agent_tasks.summary(prompt) if shown else ""
+            turns.record(store, agent, now, prompt=start, session=event.session, root=root)
+            turn_ends.begin(store, agent)
 
     def _forget_named_files(self, agent: str) -> None:
         """Naming one of the person's files lets it into the agent's commits of that turn only."""

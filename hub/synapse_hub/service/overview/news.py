@@ -11,6 +11,7 @@ import msgspec
 from synapse_git.base import texts
 from synapse_git.base.constants import HUB_AGENT
 from synapse_git.base.repo_paths import WirePath, from_wire, show
+from synapse_git.views import refusals
 from synapse_git.views.reader import Reader
 from synapse_hub.core.events import (
     ClaimDenied,
@@ -46,6 +47,8 @@ def news(event: Event, reader: Reader) -> News | None:
     match event:
         case GuardDenied(moved=False, action="push"):  # where the policy is to warn, it went on
             kind, text = "conflict", f"wanted to push {_what(event)}: {_holders(event, reader, 'is')} working on it"
+        case GuardDenied(action=refusals.DECLINED):
+            kind, text = "refused", f"asked you, and was declined: “{reader.quote(event.reason_text)}”"
         case GuardDenied() if event.reason_text:
             kind, text = "refused", f"{was} refused: “{reader.quote(event.reason_text)}”"
         case ClaimDenied() | GuardDenied(moved=False):

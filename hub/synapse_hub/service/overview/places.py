@@ -16,8 +16,9 @@ from synapse_git.base import hub_process, texts
 from synapse_git.base.repo_paths import covers, from_bytes, from_wire, show, to_wire, upwards
 from synapse_git.changes.work_summary import Summary
 from synapse_git.history.lines.writers import YOU
-from synapse_git.views import worktree_rows
+from synapse_git.views import needs_you, worktree_rows
 from synapse_git.views.branch_states import BranchState
+from synapse_git.views.items import Item, Kind
 from synapse_hub.core.claim import Claim, TreeKey
 from synapse_hub.service.checkout_memory import CheckoutMemory
 from synapse_hub.service.overview import waits
@@ -38,7 +39,10 @@ def clock_ahead(hub: Hub) -> int:
 class Places:
     """Made for one look, on the event loop."""
 
-    def __init__(self, hub: Hub, leases: LeaseCache, checkouts: CheckoutMemory, day: Day, details: Details) -> None:
+    def __init__(
+        self, hub: Hub, leases: LeaseCache, checkouts: CheckoutMemory, day: Day, details: Details, items: Sequence[Item]
+    ) -> None:
+        self._items = items
         self._state = hub.state
         self._now = hub.now()
         self._ahead = clock_ahead(hub)
@@ -94,6 +98,10 @@ class Places:
         yield from ((wait.worktree, agent) for agent, wait in self._waits)
         for worktree, details in self._details.checkouts.items():
             yield from ((worktree, call.agent) for call in details.asking)
+        ids = {location.root: worktree for worktree, location in self._details.locations.items()}
+        for item in self._items:
+            if item.root in ids and item.kind in (Kind.QUESTION, Kind.ERROR):
+                yield ids[item.root], item.agent
 
     def _worktree(self, tree: TreeKey, held: dict[str, list[Claim]], names: Mapping[str, str]) -> dict[str, Any]:
         namespace, worktree = tree
@@ -135,7 +143,7 @@ class Places:
             ),
         }
         rivals = [names.get(self._root(other), "main") for other, _ in conflicts]
-        has_losses = bool(details.losses)
+        has_losses = any(item.kind is Kind.LOSS and item.root == root for item in self._items)
         return document | worktree_rows.summary(branch, document["agents"], conflicts=rivals, losses=has_losses)
 
     def _claimed(self, claims: Sequence[Claim], edits: Iterable[str]) -> dict[str, Any]:
@@ -157,7 +165,8 @@ class Places:
         mailbox = self._details.person if name == YOU else name
         return {
             "name": name,
-            "prompt": state.task,
+            "prompt": state.first_prompt,
+            "task": state.task,
             "state": state.state,
             "work": details.work.get(name, Summary()).document(SHOWN_PATHS),
             "seen": int(self._seen.get(tree, {}).get(name, 0.0)) // 60 * 60 or None,
@@ -169,6 +178,7 @@ class Places:
             "wanted": sorted({agent for agent, wait in self._waits if wait.owner == name}),
             "asks": [{"id": call.id, "since": int(call.at)} for call in details.asking if call.agent == name],
             "messages": sum(not message.notice for message in self._state.mail.box(mailbox)),
+            **needs_you.about(self._items, name, self._root(tree[1])),
         }
 
     def _place(self, worktree: str) -> str:

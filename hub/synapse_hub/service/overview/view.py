@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 import time
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Sequence
 from itertools import chain
 from typing import Any
 
@@ -13,10 +13,12 @@ import msgspec
 
 from synapse_git.agents import agent_names
 from synapse_git.base.repo_paths import from_wire
+from synapse_git.views.items import Item
 from synapse_git.views.reader import Reader
 from synapse_hub.core.events import WorktreeRegistered
 from synapse_hub.service.changes import Changes
 from synapse_hub.service.checkout_memory import CheckoutMemory
+from synapse_hub.service.overview.attention import Attention
 from synapse_hub.service.overview.day import MOST_SPANS, Day, Span
 from synapse_hub.service.overview.details import DetailReader, Details, Location
 from synapse_hub.service.overview.news import News
@@ -35,6 +37,7 @@ _PAUSE_S = 0.1
 _PAUSE_TIMES = 80
 _PAUSE_TIMES_FOR_DETAILS = 50
 _PATIENCE_S = 5.0
+_STATUS_LINE_PATIENCE_S = 0.5
 _IDLE_S = 15.0
 
 
@@ -50,6 +53,7 @@ class Overview:
         self._changes = changes
         self._journal_path = journal_path
         self._day = Day(agent_names.person(os.environ))
+        self.attention = Attention(hub, checkouts)
         self._spelling = ViewSpelling()
         self._turn = asyncio.Lock()
         self._pause_until = 0.0
@@ -60,24 +64,32 @@ class Overview:
         self._read_after = 0.0
 
     async def look(self, worktree: str = "") -> dict[str, Any]:
-        """All there is to see; with ``worktree`` only who is at work there, without what is read from disk."""
+        """All there is to see; with ``worktree`` only who is at work there, and what needs the person."""
         async with self._turn:
             await self._catch_up()
             if worktree:  # status lines ask this at every prompt
-                return await self._spelled({"worktrees": self._places(Details()).documents(worktree)})
-            await self._read_details(at_once=True)
-            return await self._spelled(self._whole())
+                items = await self.attention.items(at_once=True, patience_s=_STATUS_LINE_PATIENCE_S)
+                places = self._places(Details(), items).documents(worktree)
+                return await self._spelled({"needs_you": self._documents(items), "worktrees": places})
+            items, _ = await asyncio.gather(self.attention.items(at_once=True), self._read_details(at_once=True))
+            return await self._spelled(self._whole(items))
 
     async def _spelled(self, view: dict[str, Any]) -> dict[str, Any]:
         roots = {tree: from_wire(entry.root) for tree, entry in self._hub.state.worktrees.items()}
         return await self._spelling.restore(view, roots)
 
-    def _whole(self) -> dict[str, Any]:
+    def _documents(self, items: Sequence[Item]) -> list[dict[str, Any]]:
+        ids = {from_wire(entry.root): worktree for worktree, entry in self._hub.state.worktrees.items()}
+        ids = {location.root: worktree for worktree, location in self._details.locations.items()} | ids
+        return [item.document() | {"worktree": ids.get(item.root, "")} for item in items]
+
+    def _whole(self, items: Sequence[Item]) -> dict[str, Any]:
         ahead, day, since = clock_ahead(self._hub), self._day, self._hub.now() - _DAY_S
         reader = Reader(self._details.person)
         spans = [one for one in chain(day.over, day.held.values()) if (one.ended or self._hub.now()) > since]
         return {
-            "worktrees": self._places(self._details).documents(),
+            "needs_you": self._documents(items),
+            "worktrees": self._places(self._details, items).documents(),
             "spans": [_moved(one, ahead) | {"agent": reader.name(one.agent)} for one in spans[-MOST_SPANS:]],
             "news": [_moved(one, ahead) for one in day.news if one.at > since],
             "activity": [
@@ -107,9 +119,9 @@ class Overview:
         async with self._turn:
             if time.monotonic() >= self._pause_until:
                 await self._catch_up()
-                await self._read_details(at_once=False)
+                items, _ = await asyncio.gather(self.attention.items(at_once=False), self._read_details(at_once=False))
                 began = time.thread_time()
-                view = self._whole()
+                view = self._whole(items)
                 self._latest = msgspec.json.encode(view)
                 cost = time.thread_time() - began
                 if (spelled := await self._spelled(view)) != view:
@@ -149,8 +161,8 @@ class Overview:
         began = time.thread_time()
         return self._reader.read(entries, at_once=at_once), time.thread_time() - began
 
-    def _places(self, details: Details) -> Places:
-        return Places(self._hub, self._leases, self._checkouts, self._day, details)
+    def _places(self, details: Details, items: Sequence[Item]) -> Places:
+        return Places(self._hub, self._leases, self._checkouts, self._day, details, items)
 
 
 def _moved(one: Span | News, ahead: int) -> dict[str, Any]:

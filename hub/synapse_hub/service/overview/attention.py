@@ -1,0 +1,120 @@
+"""The hub's side of `needs_you`: it keeps each repository's backlog, and adds the conflicts that it knows."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import time
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import partial
+from itertools import chain
+
+from synapse_git.agents import agent_names, agent_tasks, pending_calls
+from synapse_git.base import files, layout, texts
+from synapse_git.base.repo_paths import from_wire
+from synapse_git.landing import results
+from synapse_git.views import backlog, branch_states, needs_you
+from synapse_git.views.branch_states import BranchState
+from synapse_git.views.items import Item
+from synapse_git.views.needs_you import Conflict
+from synapse_git.views.reader import Reader
+from synapse_hub.service.checkout_memory import CheckoutMemory
+from synapse_hub.service.overview.places import clock_ahead
+from synapse_hub.service.overview.refreshed import Refreshed, Source
+from synapse_hub.service.scratch_worktrees import is_scratch
+from synapse_hub.threads import in_own_thread
+from synapse_hub.writer import Hub
+
+_PATIENCE_S = 2.0
+# Losses expire, which changes nothing on disk.
+_MAX_AGE_S = 300
+
+
+class Attention:
+    """Belongs to the event loop. It reads disks in one thread at a time, so one that hangs leaves the list stale."""
+
+    def __init__(self, hub: Hub, checkouts: CheckoutMemory) -> None:
+        self._hub = hub
+        self._checkouts = checkouts
+        self._backlogs = Refreshed[str, list[Item]]()
+        # By repository: the stamp of its branches, and their states.
+        self._branches: dict[str, tuple[object, Mapping[str, BranchState]]] = {}
+        self._reading: asyncio.Future[list[Item]] | None = None
+        self._reading_since = 0.0
+        self._items: list[Item] = []
+        self._signs: object = None
+
+    async def items(self, *, at_once: bool, patience_s: float = _PATIENCE_S) -> list[Item]:
+        """Of all repositories. ``at_once``: also read what was read a moment ago."""
+        await self._await_reading(patience_s)  # one that began earlier may have missed the latest change
+        if self._reading is None:
+            entries = [entry for entry in self._hub.state.worktrees.values() if not is_scratch(entry)]
+            worktrees = {from_wire(entry.root): entry.repository for entry in entries if entry.repository}
+            self._reading = asyncio.ensure_future(in_own_thread(self._read, worktrees, [*self._conflicts()], at_once))
+            self._reading_since = time.monotonic()
+            await self._await_reading(patience_s)
+        return self._items
+
+    async def items_if_changed(self) -> list[Item]:
+        """For polling. Empty unless a turn, a question, a loss, a landing or a conflict may have added one."""
+        repositories = {entry.repository for entry in self._hub.state.worktrees.values()} - {""}
+        losses = [self._checkouts.watched(worktree).lost for worktree in self._hub.state.worktrees]
+        conflicts = [conflict.sides for conflict in self._conflicts()]
+        signs = losses, conflicts, await in_own_thread(_signs_on_disk, repositories)
+        if signs == self._signs:
+            return []
+        self._signs = signs
+        return await self.items(at_once=True)
+
+    async def _await_reading(self, patience_s: float) -> None:
+        if (reading := self._reading) is None:
+            return
+        await asyncio.wait([reading], timeout=max(0.0, self._reading_since + patience_s - time.monotonic()))
+        if reading.done() and reading is self._reading:
+            self._reading = None
+            self._items = reading.result()
+
+    def _conflicts(self) -> Iterator[Conflict]:
+        entries, ahead = self._hub.state.worktrees, clock_ahead(self._hub)
+
+        def side(worktree: str) -> str:
+            if not worktree:
+                return "the main branch"
+            entry = entries[worktree]
+            branch = self._checkouts.branches.get(worktree, entry.branch)
+            return texts.said(branch or os.path.basename(from_wire(entry.root)))
+
+        for worktree, entry in entries.items():
+            for other, paths in self._checkouts.conflicts(worktree):
+                if other in entries or not other:
+                    sides = side(worktree), side(other)
+                    yield Conflict(from_wire(entry.root), sides, [*paths], min(paths.values()) + ahead)
+
+    def _read(self, worktrees: Mapping[str, str], conflicts: Sequence[Conflict], at_once: bool) -> list[Item]:
+        reader = Reader(agent_names.person(os.environ))
+        sources = {repository: self._source(repository, reader) for repository in set(worktrees.values())}
+        backlogs = self._backlogs.get(sources, at_once=at_once)
+        return needs_you.find(os.environ, worktrees, chain.from_iterable(backlogs.values()), conflicts, reader)
+
+    def _source(self, repository: str, reader: Reader) -> Source[list[Item]]:
+        """The hub starts Git only in guarded repositories."""
+
+        def stamp() -> object:
+            return layout.has_guard(repository) and (backlog.stamp(os.environ, repository), time.time() // _MAX_AGE_S)
+
+        def read() -> list[Item]:
+            branches = partial(self._branches_of, repository)
+            return backlog.read(os.environ, repository, reader, branches) if layout.has_guard(repository) else []
+
+        return Source(stamp, read)
+
+    def _branches_of(self, repository: str) -> Mapping[str, BranchState]:
+        stamp = branch_states.stamp(repository)
+        if repository not in self._branches or self._branches[repository][0] != stamp:
+            self._branches[repository] = stamp, branch_states.read(repository)
+        return self._branches[repository][1]
+
+
+def _signs_on_disk(repositories: Iterable[str]) -> list[float]:
+    landings = [files.written_at(results.path(repository)) for repository in sorted(repositories)]
+    return [agent_tasks.stamp(os.environ), pending_calls.stamp(os.environ), *landings]

@@ -1,0 +1,75 @@
+"""``seen``: take finished turns and warnings off the list of what needs you."""
+
+from __future__ import annotations
+
+import time
+from collections import Counter
+from collections.abc import Sequence
+
+import click
+
+from synapse_git.agents import agent_names
+from synapse_git.base import texts
+from synapse_git.base.errors import UsageError
+from synapse_git.cli.common import work_access
+from synapse_git.cli.common.command import command, text
+from synapse_git.cli.common.context import Context
+from synapse_git.views import backlog, marks, needs_you
+from synapse_git.views.items import Item, Kind
+from synapse_git.views.reader import Reader
+
+_CALLED = {Kind.FINISHED: "turn", Kind.ERROR: "error", Kind.LOSS: "loss report", Kind.FAILED_LANDING: "failed landing"}
+
+
+@command()
+@click.argument("agent", required=False, type=text, shell_complete=work_access.complete_writers)
+@click.option("--all", "everywhere", is_flag=True, help="In all repositories on this machine.")
+def seen(context: Context, agent: str | None, everywhere: bool) -> None:
+    """Mark finished turns and warnings as seen.
+
+    They leave the list of what needs you, and `diff --new` goes on from here. Nothing else changes: lost work can still
+    be recovered. A question or a conflict stays until it is settled. Agents cannot run this.
+
+    \b
+      synapse-git seen           # all in this repository; outside of any, on this machine
+      synapse-git seen claude-1  # only what concerns this agent
+    """
+    needs_you.require_person(context.hub)
+    began, here = time.time(), None if everywhere else context.checkout_if_any
+    if here:
+        repositories = {here.outer.common_dir}
+    else:
+        repositories = {listed["repository"] for listed in context.query("/v2/worktrees").document["worktrees"]} - {""}
+    reader = Reader.of(context)
+    items = [item for repository in sorted(repositories) for item in backlog.read(context.hub, repository, reader)]
+    if agent:
+        items = [item for item in items if any(agent_names.related(name, agent) for name in item.agents)]
+        if not items:
+            _check_known(context, agent)
+    documents = [item.document() for item in items]
+    needs_you.mark_seen(context.hub, documents)
+    if not agent:
+        marks.SEEN.add(context.hub, {marks.key_of_warnings(here.outer.common_dir if here else ""): began})
+    context.answer({"seen": documents}, _summary(items, agent))
+
+
+def _check_known(context: Context, agent: str) -> None:
+    """Raises: UsageError, for a name that may be mistyped."""
+    if any(agent_names.related(session.name, agent) for session in agent_names.sessions(context.hub)):
+        return
+    if context.checkout_if_any:
+        with work_access.open_work(context, up_to_date=False) as work:
+            if work_access.is_known(context, work, agent):
+                return
+    raise UsageError(f"no agent is called {texts.said(agent)}. To see the agents: synapse-git status")
+
+
+def _summary(items: Sequence[Item], agent: str | None) -> str:
+    counts = Counter[Kind]()
+    for item in items:
+        counts[item.kind] += len(item.marks)
+    if not counts:
+        return f"Nothing new from {texts.said(agent)}." if agent else "Nothing new."
+    return "Marked as seen: " + ", ".join(
+        texts.count(counts[kind], noun) for kind, noun in _CALLED.items() if counts[kind]
+    )

@@ -1,0 +1,80 @@
+"""The part of `status` about claims."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any, NamedTuple
+
+from synapse_git.agents import agent_names
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.constants import AUTOMATIC, COMMAND, LANDING, NAMES_TREE
+from synapse_git.cli.common import columns, output
+from synapse_git.history import sharing
+from synapse_git.repo.checkout import Checkout
+from synapse_git.views.reader import Reader
+
+Document = Mapping[str, Any]
+
+
+class Claims(NamedTuple):
+    """``rows``: of the worktrees. ``tree``: the id of ``here``. ``now``: by the hub's clock."""
+
+    claims: Sequence[Document]
+    rows: Sequence[Document]
+    here: Checkout | None
+    tree: str
+    now: float
+
+    def show(self, reader: Reader, width: int, *, verbose: bool) -> None:
+        """A table of those that somebody made by hand, and a line for each other one that the rows do not explain."""
+        if by_hand := [
+            claim for claim in self.claims if not claim["task_id"].startswith((AUTOMATIC, COMMAND, LANDING))
+        ]:
+            shown = [{**claim, "owner": reader.name(claim["owner"])} for claim in by_hand]
+            output.claims_table(shown, self._where, self.now, width)
+            output.result("")
+        for line in [*self._of_commands(reader, verbose=verbose), *self._automatic(reader, verbose=verbose)]:
+            output.result(columns.cut(line, width))
+
+    def _where(self, claim: Document) -> str:
+        if not claim["worktree"]:
+            return f"shared: {claim['namespace']}"
+        return str(next((row["name"] for row in self.rows if row["worktree"] == claim["worktree"]), claim["worktree"]))
+
+    def _of_commands(self, reader: Reader, *, verbose: bool) -> list[str]:
+        lines = []
+        for claim in self.claims:
+            owner, note = reader.name(claim["owner"]), texts.said(claim["note"])
+            if claim["task_id"].startswith(LANDING) and verbose:
+                lines.append(f"held by {owner} for {note}: all of {self._where(claim)}")
+            elif claim["worktree"] == NAMES_TREE and claim["paths"] == ["land"]:
+                lines.append(f"being run by {owner}: synapse-git {note}")
+            elif claim["task_id"].startswith(COMMAND):
+                lines.append(f'held by {owner} until its command ends: {output.paths(claim, most=3)}, for "{note}"')
+        return lines
+
+    def _automatic(self, reader: Reader, *, verbose: bool) -> list[str]:
+        claims = [claim for claim in self.claims if claim["task_id"].startswith(AUTOMATIC)]
+        if self.here:
+            claims = [claim for claim in claims if claim["worktree"] in (self.tree, "")]
+        if not verbose:
+            claims = [claim for claim in claims if not self._has_uncommitted(claim)]
+        lines = [f"held by {reader.name(claim['owner'])}: {output.paths(claim, most=3)}" for claim in claims]
+        if verbose and self.here and len(claims) > 1 and _hold_only_lines(self.here, claims):
+            lines.append("each holds only its own lines there: other agents may edit the rest")
+        return lines
+
+    def _has_uncommitted(self, claim: Document) -> bool:
+        """Then its holder's row says it all. Any other claim keeps agents out for no visible reason."""
+        for row in self.rows:
+            if claim["worktree"] in (row["worktree"], ""):
+                writers = [agent["name"] for agent in row["agents"] if agent["work"]["files"]]
+                if any(agent_names.related(name, claim["owner"]) for name in writers):
+                    return True
+        return False
+
+
+def _hold_only_lines(here: Checkout, claims: Sequence[Document]) -> bool:
+    rules = sharing.read(here)
+    paths = (repo_paths.from_wire(path) for claim in claims for path in claim["paths"])
+    return all(rules.of(here, path) is not sharing.Shared.NOTHING for path in paths)

@@ -1,0 +1,149 @@
+"""The items of `needs_you` that a repository has on disk: finished and failed turns, losses and failed landings."""
+
+from __future__ import annotations
+
+import os
+from collections import defaultdict
+from collections.abc import Iterator, Mapping
+from contextlib import closing, suppress
+from functools import cache
+from typing import TYPE_CHECKING
+
+from synapse_git.agents import agent_names
+from synapse_git.base import files, repo_paths, texts
+from synapse_git.base.errors import CheckoutError
+from synapse_git.history.storage import location
+from synapse_git.landing import branches, results, state
+from synapse_git.landing.results import Result
+from synapse_git.repo import checkout
+from synapse_git.repo.checkout import Checkout
+from synapse_git.views import branch_states, marks
+from synapse_git.views.items import Item, Kind
+from synapse_git.views.reader import Reader
+
+if TYPE_CHECKING:
+    from synapse_git.history.recovery.losses import Loss
+    from synapse_git.history.storage.store import Store
+    from synapse_git.views.unseen_turns import Branches, UnseenTurn
+
+
+def read(env: Mapping[str, str], repository: str, reader: Reader, known: Branches | None = None) -> list[Item]:
+    """Without what the person has seen. What cannot be read is left out: `status` and `doctor` say why.
+
+    ``repository``: its shared git dir. ``known``: gives the states of its branches, if the caller has them.
+    """
+    states = known or cache(lambda: branch_states.read(repository))
+    seen, items = marks.SEEN.read(env), list[Item]()
+    with suppress(CheckoutError):
+        items += _failed_landings(env, repository, states)
+    with suppress(CheckoutError):
+        items += _of_history(env, repository, reader, states)
+    return [item for item in items if any(at > seen.get(key, 0.0) for key, at in item.marks.items())]
+
+
+def stamp(env: Mapping[str, str], repository: str) -> object:
+    """Changes whenever `read` may give something else, except that losses also expire. It starts no process."""
+    history = location.stamp(location.folder(env, repository))
+    live = [session.name for session in agent_names.sessions(env) if not agent_names.is_over(session)]
+    return history, branch_states.stamp(repository), files.written_at(marks.SEEN.path(env)), sorted(live)
+
+
+def unseen_losses(env: Mapping[str, str], store: Store) -> list[Loss]:
+    """The recent ones, newest first. Raises: HistoryError."""
+    from synapse_git.history.recovery import losses
+
+    seen, found = marks.SEEN.read(env), []
+    for loss in losses.recent(store):
+        seen_at = seen.get(_key_of(loss), 0.0)
+        if entries := [stored for stored in loss.entries if stored.entry.at > seen_at]:
+            found.append(loss._replace(entries=entries))
+    return found
+
+
+def key_of_landing(repository: str, branch: str) -> str:
+    return marks.key("landing", repository, branch)
+
+
+def _key_of(loss: Loss) -> str:
+    return marks.key("loss", loss.root, loss.writer.name, loss.writer.is_guess, loss.victims)
+
+
+def _of_history(env: Mapping[str, str], repository: str, reader: Reader, states: Branches) -> Iterator[Item]:
+    folder = location.folder(env, repository)
+    if not location.exists(folder):
+        return
+    # These take long to import, and a repository without a history does not need them.
+    from synapse_git.history.storage.store import Store
+    from synapse_git.views import unseen_turns
+
+    with closing(Store(folder)) as store:
+        for loss in unseen_losses(env, store):
+            yield _lost(repository, loss, reader)
+        yield from _errors(repository, store)
+        by_place = defaultdict[tuple[str, str], list["UnseenTurn"]](list)
+        for unseen in unseen_turns.find(env, store, repository, states):
+            by_place[unseen.turn.agent, unseen.root].append(unseen)
+    for unseen_there in by_place.values():
+        yield _finished(repository, unseen_there)
+
+
+def _lost(repository: str, loss: Loss, reader: Reader) -> Item:
+    key = _key_of(loss)
+    text = f"{reader.name(loss.writer.name)} took away {reader.work_of(loss.victims)} in {loss.files()}"
+    agents = tuple(filter(None, (*loss.victims, *loss.writer.agents)))
+    return Item(Kind.LOSS, key, loss.at, repository, loss.root, text, loss.way_back(), agents, marks={key: loss.at})
+
+
+def _errors(repository: str, store: Store) -> Iterator[Item]:
+    from synapse_git.history.storage import turn_ends
+
+    for end in turn_ends.read(store):
+        if end.error:
+            root = os.fsdecode(end.root)
+            key, text = marks.key("error", root, end.agent, end.number), f"{texts.said(end.agent)} failed"
+            item = Item(Kind.ERROR, key, end.at, repository, root, text, agents=(end.agent,))
+            yield item._replace(detail=end.error, marks={key: end.at})
+
+
+def _finished(repository: str, unseen: list[UnseenTurn]) -> Item:
+    last = unseen[-1]
+    agent = last.turn.agent
+    paths = sorted({path for turn in unseen for path in turn.paths})
+    which = f"turn {last.turn.number}" if len(unseen) == 1 else f"{len(unseen)} turns"
+    return Item(
+        Kind.FINISHED,
+        last.key,
+        last.at,
+        repository,
+        last.root,
+        f"{texts.said(agent)} finished {which} in {texts.few([*map(repo_paths.show, paths[:2])], 2, len(paths))}",
+        f"Review it: synapse-git diff {texts.shell(agent)} --new",
+        (agent,),
+        detail=last.answer,
+        turns=tuple(turn.turn.number for turn in unseen),
+        marks={turn.key: turn.at for turn in unseen},
+    )
+
+
+def _failed_landings(env: Mapping[str, str], repository: str, states: Branches) -> Iterator[Item]:
+    """The branches that did not land and have not changed since."""
+    first = Checkout(checkout.work_tree(repository, env), repository, repository, {})
+    if not any(result.failure for result in branch_states.last_landings(first).values()):
+        return
+    checked_out = set()
+    for root, branch in states().items():
+        checked_out.add(branch.branch or root)
+        if branch.landing and branch.has_failed:
+            yield _failed_landing(repository, root, branch.landing)
+    for name, failure in state.read(first).failures.items():
+        if name not in checked_out and branches.tip(repository, name) == failure.commit:
+            result = Result(name, "", failure.commit, failure.at, failure.detail, failure.by_pr)
+            yield _failed_landing(repository, "", result)
+
+
+def _failed_landing(repository: str, root: str, result: Result) -> Item:
+    key = key_of_landing(repository, result.branch)
+    text = f"{repo_paths.show(result.branch)} did not land"
+    advice = results.retry_advice(result.branch, by_pr=result.by_pr)
+    item = Item(Kind.FAILED_LANDING, key, result.at, repository, root, text, advice)
+    return item._replace(detail=texts.said(result.failure, most=None), marks={key: result.at})

@@ -1,0 +1,63 @@
+"""One thing that needs the person. See `needs_you`."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from enum import StrEnum
+from types import MappingProxyType
+from typing import Any, NamedTuple
+
+from synapse_git.base import repo_paths
+
+
+class Kind(StrEnum):
+    """The most urgent comes first."""
+
+    QUESTION = "question"
+    ERROR = "error"
+    LOSS = "loss"
+    FAILED_LANDING = "failed_landing"
+    CONFLICT = "conflict"
+    FINISHED = "finished"
+
+
+class Item(NamedTuple):
+    """``key``: the same for as long as the item lasts. ``at``: since when, in Unix seconds.
+
+    ``text``: what it is about, on one printable line. ``advice``: what to do; it ends with the command, if there is
+    one. ``agents``: whom it concerns; the first is the subject. ``root``: its checkout, '' if it has none.
+    ``detail``: the error, or the start of the agent's answer. ``turns``: the numbers of the unseen ones.
+    ``marks``: what `seen` stores for it. Empty for an item that ends only when it is settled.
+    """
+
+    kind: Kind
+    key: str
+    at: float
+    repository: str
+    root: str
+    text: str
+    advice: str = ""
+    agents: tuple[str, ...] = ()
+    detail: str = ""
+    turns: tuple[int, ...] = ()
+    marks: Mapping[str, float] = MappingProxyType({})
+
+    @property
+    def agent(self) -> str:
+        return self.agents[0] if self.agents else ""
+
+    def document(self) -> dict[str, Any]:
+        return {
+            "kind": self.kind,
+            "id": self.key,
+            "at": int(self.at),
+            "repository": self.repository,
+            "root": repo_paths.to_wire(self.root),
+            "agent": self.agent,
+            "agents": list(self.agents),
+            "text": self.text,
+            "detail": self.detail,
+            "advice": self.advice,
+            "turns": list(self.turns),
+            "marks": dict(self.marks),
+        }

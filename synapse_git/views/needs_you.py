@@ -1,0 +1,97 @@
+"""The one list of what needs the person, for `status`, the live view, the page, `statusline` and notifications."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
+
+from synapse_git.agents import agent_names, agent_states, pending_calls
+from synapse_git.base import repo_paths, texts
+from synapse_git.views import marks
+from synapse_git.views.items import Item, Kind
+from synapse_git.views.reader import Reader
+
+_NAMED_FILES = 3
+
+
+class Conflict(NamedTuple):
+    """Of the worktree at ``root``. ``sides``: the two branches, for display. ``since``: in Unix seconds."""
+
+    root: str
+    sides: tuple[str, str]
+    paths: Sequence[str]
+    since: float
+
+
+def find(
+    env: Mapping[str, str],
+    worktrees: Mapping[str, str],
+    backlog: Iterable[Item],
+    conflicts: Iterable[Conflict],
+    reader: Reader,
+) -> list[Item]:
+    """The most urgent kind first, and within a kind the newest. ``env`` leads to the hub's state directory.
+
+    ``worktrees``: the shared git dir of each, by root. ``backlog``: `backlog.read` for each of those repositories.
+    Raises: HubUnreachable, if the sessions are stored in a newer format.
+    """
+    items = [*_questions(env, worktrees, reader), *backlog, *_conflicts(worktrees, conflicts)]
+    unique = {item.key: item for item in reversed(items)}
+    return sorted(unique.values(), key=lambda item: (list(Kind).index(item.kind), -int(item.at), item.text))
+
+
+def mark_seen(env: Mapping[str, str], documents: Iterable[Mapping[str, Any]]) -> None:
+    """Take these items off the list, as far as `seen` can. What has happened since they were read stays on it.
+
+    Raises: Refused, if a coding agent runs this process. CheckoutError.
+    """
+    require_person(env)
+    new = {key: at for document in documents for key, at in document["marks"].items()}
+    if new:
+        marks.SEEN.add(env, new)
+
+
+def require_person(env: Mapping[str, str]) -> None:
+    """Raises: Refused, if a coding agent runs this process."""
+    pending_calls.require_person(env, "mark something as seen", "synapse-git seen")
+
+
+def about(items: Iterable[Item], agent: str, root: str) -> dict[str, Any]:
+    """For the row of ``agent`` in the worktree at ``root``: `{asking, error, unseen, answer}`."""
+    own = [item for item in items if item.agent == agent]
+    finished = [item for item in own if item.kind is Kind.FINISHED and item.root == root]
+    return {
+        "asking": any(item.kind is Kind.QUESTION for item in own),
+        "error": next((item.detail for item in own if item.kind is Kind.ERROR), ""),
+        "unseen": sum(len(item.turns) for item in finished),
+        "answer": finished[0].detail if finished else "",
+    }
+
+
+def _questions(env: Mapping[str, str], worktrees: Mapping[str, str], reader: Reader) -> Iterator[Item]:
+    """One for each agent. Where its program shows our own question, that is not a second one."""
+    asking = set()
+    for call in pending_calls.awaited(env):
+        if call.agent not in asking and (root := call.worktree(worktrees)):
+            asking |= {call.agent, call.agent.partition(agent_names.SUBAGENT)[0]}
+            text = f"{texts.said(call.agent)} waits for {reader.whose('you')} yes"
+            key = marks.key("call", call.id)
+            yield Item(Kind.QUESTION, key, call.at, worktrees[root], root, text, "synapse-git allow", (call.agent,))
+    for name, state in agent_states.read(env).known.items():
+        question = state.question
+        if question and name not in asking and question.root in worktrees:
+            text = f"{texts.said(name)} asks {reader.name('you')} in its own window"
+            key = marks.key("question", name, question.at)
+            yield Item(Kind.QUESTION, key, question.at, worktrees[question.root], question.root, text, agents=(name,))
+
+
+def _conflicts(worktrees: Mapping[str, str], conflicts: Iterable[Conflict]) -> Iterator[Item]:
+    """Each of two worktrees may report the same one. Both then have the same key."""
+    for conflict in conflicts:
+        if repository := worktrees.get(conflict.root):
+            sides, paths = sorted(conflict.sides), sorted(conflict.paths)
+            files = texts.few([*map(repo_paths.show, paths[:_NAMED_FILES])], _NAMED_FILES, len(paths))
+            key, text = marks.key("conflict", repository, sides), f"{' and '.join(sides)} conflict in {files}"
+            yield Item(
+                Kind.CONFLICT, key, conflict.since, repository, conflict.root, text, "See: synapse-git conflicts"
+            )

@@ -1,0 +1,107 @@
+"""The finished turns with changes that the person has neither seen nor dealt with.
+
+A turn is seen after `seen` or the next prompt. It is dealt with once the person has committed, undone or landed it.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Callable, Mapping, Sequence
+from functools import cached_property
+from typing import NamedTuple
+
+from synapse_git.agents import agent_names
+from synapse_git.changes import turn_review
+from synapse_git.changes.work import by
+from synapse_git.history.storage import activity, turn_ends, turns
+from synapse_git.history.storage.store import Store, Stored
+from synapse_git.history.storage.turn_ends import TurnEnd
+from synapse_git.history.storage.turns import Turn
+from synapse_git.landing import results
+from synapse_git.views import branch_states, marks
+from synapse_git.views.branch_states import BranchState
+
+Branches = Callable[[], Mapping[str, BranchState]]
+"""Gives `branch_states.read`. That runs Git, so it is called only for a turn whose agent has committed."""
+
+
+class UnseenTurn(NamedTuple):
+    """``key``: for `marks`. ``at``: when it ended, in Unix seconds. ``root``: the checkout of its last change."""
+
+    turn: Turn
+    key: str
+    at: float
+    answer: str
+    root: str
+    paths: frozenset[str]
+
+
+def find(env: Mapping[str, str], store: Store, common_dir: str, branches: Branches | None = None) -> list[UnseenTurn]:
+    """In one repository, by agent and number. Raises: CheckoutError."""
+    ends = turn_ends.read(store)
+    if not ends:
+        return []
+    seen = marks.SEEN.read(env)
+    live = agent_names.at_work({end.agent for end in ends if not end.at}, env)
+    repository = _Repository(store, common_dir, branches or (lambda: branch_states.read(common_dir)))
+    found = []
+    for end in ends:
+        key = marks.key("turn", end.agent, end.number, end.session, os.fsdecode(end.root))
+        seen_at = seen.get(key, 0.0)
+        is_finished = bool(end.at) or end.agent not in live  # no hook reports the end of a session that was killed
+        if is_finished and not 0 < end.at <= seen_at and (unseen := repository.unseen(end, key, seen_at)):
+            found.append(unseen)
+    return found
+
+
+class _Repository:
+    def __init__(self, store: Store, common_dir: str, branches: Branches) -> None:
+        self._store = store
+        self._common_dir = common_dir
+        self._read_branches = branches
+        self._roots = {worktree.id: worktree.root for worktree in store.worktrees()}
+
+    def unseen(self, end: TurnEnd, key: str, seen_at: float) -> UnseenTurn | None:
+        turn = next((turn for turn in turns.of(self._store, end.agent) if turn.number == end.number), None)
+        if turn is None:  # it has expired
+            return None
+        entries = turn_review.entries_of(self._store, end.agent, turn.start, turn.end)
+        changes = [stored for stored in entries if not stored.entry.ignored and stored.worktree in self._roots]
+        if not changes or changes[-1].entry.at <= seen_at or (turn.agent, turn.number) in self._undone:
+            return None
+        at, root = max(end.at, changes[-1].entry.at), self._roots[changes[-1].worktree]
+        if not self._has_uncommitted(end.agent, changes) and not self._has_open_commits(turn, changes[-1], at):
+            return None
+        return UnseenTurn(turn, key, at, end.answer, root, frozenset(stored.path for stored in changes))
+
+    def _has_uncommitted(self, agent: str, changes: Sequence[Stored]) -> bool:
+        for worktree, path in {(stored.worktree, stored.path) for stored in changes}:
+            state = self._store.file(worktree, path)
+            if state and any(map(by(agent), state.ownership.owners)) and self._exists(worktree):
+                return True
+        return False
+
+    def _exists(self, worktree: int) -> bool:
+        return os.path.lexists(f"{self._roots[worktree]}/.git")
+
+    def _has_open_commits(self, turn: Turn, last: Stored, ended_at: float) -> bool:
+        """Has the agent committed the turn itself, with no landing or merge by the person since?"""
+        facts = self._store.facts_of_author(turn.agent)
+        times = [json.loads(raw).get("at", 0.0) for kind, _, raw in facts if kind == "commit"]
+        if not any(turn.start <= at < turn.end for at in times):
+            return False
+        for result in reversed(results.read(self._common_dir)):
+            is_own_branch = result.branch in (last.entry.branch, self._roots[last.worktree])
+            if is_own_branch and not result.failure and result.at > last.entry.at:
+                return result.at <= ended_at  # then the agent has landed it
+        branch = self._branches.get(self._roots[last.worktree])
+        return branch is not None and (branch.is_main or bool(branch.ahead))
+
+    @cached_property
+    def _branches(self) -> Mapping[str, BranchState]:
+        return self._read_branches()
+
+    @cached_property
+    def _undone(self) -> set[tuple[str, int]]:
+        return activity.undone_turns(self._store)
