@@ -84,7 +84,7 @@ def _revoked(event: Event) -> str:
 def _guard_denied(event: Event) -> str:
     if event.get("moved"):
         return f"{event['agent']} moved {_changed(event)} to other commits{_owners(event)}"
-    if event["action"] == refusals.DECLINED:
+    if event.get("action") == refusals.DECLINED:
         return f'{event["agent"]} asked {event["person"]}, and was declined: "{event["reason_text"]}"'
     if why := event.get("reason_text"):
         return f'{_was(event)} refused: "{why}"'

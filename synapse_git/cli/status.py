@@ -6,6 +6,7 @@ import os
 import sys
 import time
 from collections.abc import Mapping, Sequence
+from functools import partial
 from typing import Any, NamedTuple
 
 import click
@@ -212,8 +213,7 @@ def _rows(
 def _print(context: Context, overview: Overview, here: Checkout | None, warnings: Warnings, *, verbose: bool) -> None:
     reader, width = Reader.of(context), columns.output_width()
     listed = [item for item in overview.listed if item["worktree"] in overview.names]
-    directory = here.root if here and context.directory == here.root else ""
-    needs = status_needs.lines(overview.items, reader, width, directory=directory)
+    needs = status_needs.lines(overview.items, reader, width, here, context.directory)
     notes = [
         *worktree_table.merged(overview.rows),
         *(
@@ -224,18 +224,32 @@ def _print(context: Context, overview: Overview, here: Checkout | None, warnings
         ),
         *(columns.in_two_lines(f"warning: {warning}", width) for warning in warnings.other),
     ]
-    for section in filter(None, (needs, _table(overview, reader, width, here), notes)):
-        output.result("\n".join(section) + "\n")
-    _print_claims(context, overview, here, width, verbose=verbose)
-    for line in status_worktrees.checks(listed, overview.names, overview.tree if here else "", verbose=verbose):
-        output.result(line)
-    own = next((item for item in listed if item["worktree"] == overview.tree), None)
-    if here and own and not overview.claims and status_worktrees.lacks_agent_hooks(own):
-        output.result(agent_setup.next_step(here.root, context.env))
-    elif here and not listed and not here.installed():
-        output.result("commits are not checked here yet: synapse-git install")
-    for offer in context.query("/v2/resources", namespace=overview.namespace if here else "").document["resources"]:
-        output.result(f"\n{output.offer(offer)}")
+    claims = _claims(overview, here)
+    is_shared = overview.machines is None and _is_shared(context, here)
+    last = [
+        *claims.lines(reader, width, verbose=verbose),
+        *_if_unclaimed(overview, is_shared=is_shared, verbose=verbose),
+        *status_worktrees.checks(listed, overview.names, overview.tree if here else "", verbose=verbose),
+        *(_next_step(context, overview, here, listed) if here else ()),
+        *map(output.offer, _offers(context, overview.namespace if here else "")),
+    ]
+    sections = [
+        partial(output.result, "\n".join(lines))
+        for lines in (needs, _table(overview, reader, width, here), notes)
+        if lines
+    ]
+    if claims.by_hand:
+        sections.append(partial(claims.print_table, reader, width))
+    if overview.machines is not None:
+        sections.append(partial(team.show_other_machines, overview.machines, overview.now))
+    if last:
+        sections.append(partial(output.result, "\n".join(last)))
+    for number, print_section in enumerate(sections):
+        if number:
+            output.result("")
+        print_section()
+    if is_shared:
+        output.message("note: what is claimed on other machines: synapse-git status --all-hosts")
     if here:
         _warn_of_no_owner(here)
 
@@ -250,21 +264,32 @@ def _table(overview: Overview, reader: Reader, width: int, here: Checkout | None
     return [columns.GAP.join(cells.values()).rstrip() for cells in lines]
 
 
-def _print_claims(context: Context, overview: Overview, here: Checkout | None, width: int, *, verbose: bool) -> None:
-    claims = sorted(
+def _claims(overview: Overview, here: Checkout | None) -> Claims:
+    nearest_first = sorted(
         overview.claims,
         key=lambda claim: (claim["worktree"] != overview.tree, claim["namespace"] != overview.namespace),
     )
-    Claims(claims, overview.rows, here, overview.tree, overview.now).show(Reader.of(context), width, verbose=verbose)
-    is_shared = overview.machines is None and _is_shared(context, here)
-    is_claimed = claims or any(machine["claims"] for machine in overview.machines or ())
-    if not is_claimed and (verbose or not any(row["agents"] for row in overview.rows)):
-        by = " by agents of this machine" if is_shared else ""
-        output.result(f"nothing is claimed{by}" + ". Agents claim files by editing them" * verbose)
-    if overview.machines is not None:
-        team.show_other_machines(overview.machines, overview.now)
-    elif is_shared:
-        output.message("note: what is claimed on other machines: synapse-git status --all-hosts")
+    return Claims(nearest_first, overview.rows, here, overview.tree, overview.now)
+
+
+def _if_unclaimed(overview: Overview, *, is_shared: bool, verbose: bool) -> list[str]:
+    if overview.claims or any(machine["claims"] for machine in overview.machines or ()):
+        return []
+    unclaimed = "nothing is claimed by agents of this machine" if is_shared else "nothing is claimed"
+    if verbose:
+        return [f"{unclaimed}. Agents claim files by editing them"]
+    return [] if any(row["agents"] for row in overview.rows) else [f"nobody is at work, and {unclaimed}"]
+
+
+def _next_step(context: Context, overview: Overview, here: Checkout, listed: Sequence[Listed]) -> list[str]:
+    own = next((item for item in listed if item["worktree"] == overview.tree), None)
+    if own and not overview.claims and status_worktrees.lacks_agent_hooks(own):
+        return [agent_setup.next_step(here.root, context.env)]
+    return [] if listed or here.installed() else ["commits are not checked here yet: synapse-git install"]
+
+
+def _offers(context: Context, namespace: str) -> list[dict[str, Any]]:
+    return list(context.query("/v2/resources", namespace=namespace).document["resources"])
 
 
 def _is_shared(context: Context, here: Checkout | None) -> bool:

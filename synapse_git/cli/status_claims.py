@@ -25,16 +25,19 @@ class Claims(NamedTuple):
     tree: str
     now: float
 
-    def show(self, reader: Reader, width: int, *, verbose: bool) -> None:
-        """A table of those that somebody made by hand, and a line for each other one that the rows do not explain."""
-        if by_hand := [
-            claim for claim in self.claims if not claim["task_id"].startswith((AUTOMATIC, COMMAND, LANDING))
-        ]:
-            shown = [{**claim, "owner": reader.name(claim["owner"])} for claim in by_hand]
-            output.claims_table(shown, self._where, self.now, width)
-            output.result("")
-        for line in [*self._of_commands(reader, verbose=verbose), *self._automatic(reader, verbose=verbose)]:
-            output.result(columns.cut(line, width))
+    @property
+    def by_hand(self) -> list[Document]:
+        return [claim for claim in self.claims if not claim["task_id"].startswith((AUTOMATIC, COMMAND, LANDING))]
+
+    def print_table(self, reader: Reader, width: int) -> None:
+        """Of those that somebody made by hand."""
+        shown = [{**claim, "owner": reader.name(claim["owner"])} for claim in self.by_hand]
+        output.claims_table(shown, self._where, self.now, width)
+
+    def lines(self, reader: Reader, width: int, *, verbose: bool) -> list[str]:
+        """For the other claims. Without ``verbose``, only for those that the rows do not explain."""
+        lines = [*self._of_commands(reader, verbose=verbose), *self._automatic(reader, verbose=verbose)]
+        return [columns.cut(line, width) for line in lines]
 
     def _where(self, claim: Document) -> str:
         if not claim["worktree"]:

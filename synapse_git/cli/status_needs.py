@@ -11,6 +11,7 @@ from synapse_git.cli import status_conflicts
 from synapse_git.cli.common import columns
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.status_worktrees import Worktree
+from synapse_git.repo.checkout import Checkout
 from synapse_git.views import backlog, needs_you, side_by_side, worktree_rows
 from synapse_git.views.branch_states import BranchState
 from synapse_git.views.items import Item, Kind
@@ -47,25 +48,29 @@ def _branches(worktrees: Sequence[Worktree], repository: str) -> Mapping[str, Br
     return {worktree.root: worktree.branch for worktree in worktrees if worktree.repository == repository}
 
 
-def lines(items: Sequence[Item], reader: Reader, width: int, *, directory: str) -> list[str]:
-    """``directory``: the root of the checkout if the command runs there, so that paths can be relative; else ''."""
+def lines(items: Sequence[Item], reader: Reader, width: int, here: Checkout | None, directory: str) -> list[str]:
+    """``here``: None if all repositories are shown. ``directory``: where the command runs."""
     if reader.is_agent:  # reviewing is not for it
         items = [item for item in items if item.kind is not Kind.FINISHED]
     if not items:
         return []
-    repositories = worktree_rows.repository_names({item.repository for item in items})
+    if here is None:
+        names = worktree_rows.repository_names({item.repository for item in items})
+        items = [
+            item._replace(text=f"{names[item.repository]}: {item.text}", advice=item.advice_anywhere) for item in items
+        ]
+    elif directory == here.root:
+        items = [item._replace(advice=item.advice.replace(f" {directory}/", " ./")) for item in items]
     shown = [f"Needs {reader.name('you')}:"]
     for kind in Kind:
         of_kind = [item for item in items if item.kind is kind]
         most = _MAX_OF_A_KIND if kind in _MORE else len(of_kind)
         for item in of_kind[:most]:
-            place = f"{repositories[item.repository]}: " if len(repositories) > 1 else ""
-            advice = item.advice.replace(f" {directory}/", " ./") if directory else item.advice
-            shown += _of_item(item._replace(text=place + item.text, advice=advice), width)
+            shown += _of_item(item, width)
         if len(of_kind) > most:
             what, command = _MORE[kind]
             shown.append(f"{_INDENT}and {len(of_kind) - most} {what}: synapse-git {command}")
-    if not reader.is_agent and (hint := _hint(items)):
+    if not reader.is_agent and (hint := _hint(items, everywhere=here is None)):
         shown.append(hint)
     return shown
 
@@ -85,10 +90,10 @@ def _of_item(item: Item, width: int) -> list[str]:
     return [line + stop, f"{_INDENT * 2}{item.advice}"]
 
 
-def _hint(items: Sequence[Item]) -> str:
+def _hint(items: Sequence[Item], *, everywhere: bool) -> str:
     hints = []
     if any(item.kind is Kind.FINISHED for item in items):
-        hints.append("To review: synapse-git diff --new")
+        hints.append(f"To review{', in each repository' * everywhere}: synapse-git diff --new")
     if any(item.marks for item in items):
-        hints.append("To dismiss: synapse-git seen")
+        hints.append(f"To dismiss: synapse-git seen{' --all' * everywhere}")
     return "    ".join(hints)

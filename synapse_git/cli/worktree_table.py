@@ -28,12 +28,14 @@ class Column(StrEnum):
 
 
 # The first that fits is taken: whether files are counted, and how far each column may shrink. Names go last.
+# Where the task has no minimum, it is left out.
 _LAYOUTS: list[tuple[bool, dict[str, int]]] = [
     (True, {Column.TASK: 30}),
     (False, {Column.TASK: 10}),
     (False, {Column.TASK: 4, Column.COMMITS: 21}),
-    (False, {Column.WORKTREE: 8, Column.BRANCH: 8, Column.TASK: 4, Column.COMMITS: 21}),
-    (False, {Column.WORKTREE: 8, Column.BRANCH: 8, Column.AGENT: 9, Column.TASK: 4, Column.COMMITS: 21}),
+    (False, {Column.COMMITS: 21}),
+    (False, {Column.WORKTREE: 8, Column.BRANCH: 8, Column.COMMITS: 21}),
+    (False, {Column.WORKTREE: 8, Column.BRANCH: 8, Column.AGENT: 9, Column.COMMITS: 21}),
 ]
 _NAMES = (Column.WORKTREE, Column.BRANCH)
 
@@ -62,7 +64,8 @@ def lay_out(rows: Sequence[Row], reader: Reader, width: int) -> list[dict[str, s
     """The headings and then each row, as padded cells by column."""
     for with_files, minimums in _LAYOUTS:
         cells = [_cells(row, reader, with_files=with_files) for row in rows]
-        widths = columns.fit(cells, list(Column), minimums, width)
+        headings = [column for column in Column if column is not Column.TASK or column in minimums]
+        widths = columns.fit(cells, headings, minimums, width)
         if sum(widths.values()) + len(columns.GAP) * (len(widths) - 1) <= width:
             break
     return [

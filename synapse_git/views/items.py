@@ -7,7 +7,7 @@ from enum import StrEnum
 from types import MappingProxyType
 from typing import Any, NamedTuple
 
-from synapse_git.base import repo_paths
+from synapse_git.base import repo_paths, texts
 
 
 class Kind(StrEnum):
@@ -46,6 +46,14 @@ class Item(NamedTuple):
     def agent(self) -> str:
         return self.agents[0] if self.agents else ""
 
+    @property
+    def advice_anywhere(self) -> str:
+        """``advice`` with a command that works in any directory. Those for a question or a loss do already."""
+        if self.kind in (Kind.QUESTION, Kind.LOSS):
+            return self.advice
+        directory = self.repository.removesuffix("/.git")
+        return self.advice.replace("synapse-git ", f"synapse-git -C {texts.shell(directory)} ", 1)
+
     def document(self) -> dict[str, Any]:
         return {
             "kind": self.kind,
@@ -58,6 +66,7 @@ class Item(NamedTuple):
             "text": self.text,
             "detail": self.detail,
             "advice": self.advice,
+            "advice_anywhere": self.advice_anywhere,
             "turns": list(self.turns),
             "marks": dict(self.marks),
         }

@@ -27,7 +27,10 @@ Branches = Callable[[], Mapping[str, BranchState]]
 
 
 class UnseenTurn(NamedTuple):
-    """``key``: for `marks`. ``at``: when it ended, in Unix seconds. ``root``: the checkout of its last change."""
+    """``key``: for `marks`. ``at``: when it ended, in Unix seconds. ``root``: the checkout of its last change.
+
+    ``has_failed``: an error has cut it short.
+    """
 
     turn: Turn
     key: str
@@ -35,6 +38,7 @@ class UnseenTurn(NamedTuple):
     answer: str
     root: str
     paths: frozenset[str]
+    has_failed: bool
 
 
 def find(env: Mapping[str, str], store: Store, common_dir: str, branches: Branches | None = None) -> list[UnseenTurn]:
@@ -73,7 +77,8 @@ class _Repository:
         at, root = max(end.at, changes[-1].entry.at), self._roots[changes[-1].worktree]
         if not self._has_uncommitted(end.agent, changes) and not self._has_open_commits(turn, changes[-1], at):
             return None
-        return UnseenTurn(turn, key, at, end.answer, root, frozenset(stored.path for stored in changes))
+        paths = frozenset(stored.path for stored in changes)
+        return UnseenTurn(turn, key, at, end.answer, root, paths, has_failed=bool(end.error))
 
     def _has_uncommitted(self, agent: str, changes: Sequence[Stored]) -> bool:
         for worktree, path in {(stored.worktree, stored.path) for stored in changes}:

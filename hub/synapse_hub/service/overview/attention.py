@@ -28,6 +28,8 @@ from synapse_hub.writer import Hub
 _PATIENCE_S = 2.0
 # Losses expire, which changes nothing on disk.
 _MAX_AGE_S = 300
+# A slow repository may not have been read in time for the first.
+_POLLS_AFTER_A_CHANGE = 3
 
 
 class Attention:
@@ -43,6 +45,7 @@ class Attention:
         self._reading_since = 0.0
         self._items: list[Item] = []
         self._signs: object = None
+        self._polls_left = 0
 
     async def items(self, *, at_once: bool, patience_s: float = _PATIENCE_S) -> list[Item]:
         """Of all repositories. ``at_once``: also read what was read a moment ago."""
@@ -61,9 +64,11 @@ class Attention:
         losses = [self._checkouts.watched(worktree).lost for worktree in self._hub.state.worktrees]
         conflicts = [conflict.sides for conflict in self._conflicts()]
         signs = losses, conflicts, await in_own_thread(_signs_on_disk, repositories)
-        if signs == self._signs:
+        if signs != self._signs:
+            self._signs, self._polls_left = signs, _POLLS_AFTER_A_CHANGE
+        if not self._polls_left:
             return []
-        self._signs = signs
+        self._polls_left -= 1
         return await self.items(at_once=True)
 
     async def _await_reading(self, patience_s: float) -> None:

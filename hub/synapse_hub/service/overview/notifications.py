@@ -8,18 +8,18 @@ import os
 import subprocess
 import sys
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
 from synapse_git.agents import agent_names, pending_calls
 from synapse_git.base import trusted_programs
 from synapse_git.base.bounded import trim
-from synapse_git.base.constants import LANDING, NOTICE_COALESCE_SECONDS
+from synapse_git.base.constants import ALLOW_SECONDS, LANDING, NOTICE_COALESCE_SECONDS
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.repo_paths import from_wire
 from synapse_git.repo import git
 from synapse_git.views import marks, refusals, worktree_rows
-from synapse_git.views.items import Item
+from synapse_git.views.items import Item, Kind
 from synapse_git.views.reader import Reader
 from synapse_hub.core.events import (
     ClaimDenied,
@@ -37,6 +37,8 @@ _MOST_SAID = 1000
 # What is older than this when the hub starts is no news any more.
 _BEFORE_START_S = 60.0
 _SAME_CALL_S = 2.0
+# An agent may repeat its call, and the hub finds a conflict again after a pause or a restart. Neither is news.
+_QUIET_S = {Kind.QUESTION: ALLOW_SECONDS, Kind.CONFLICT: 86_400.0}
 _MAC = ("on run argv", "display notification (item 2 of argv) with title (item 1 of argv)", "end run")
 
 
@@ -79,8 +81,8 @@ class Notifications:
 
     async def _check(self) -> None:
         items = await self._attention.items_if_changed()
-        new = [item for item in items if _version(item) > self._handled.get(item.key, 0.0)]
-        self._handled |= {item.key: _version(item) for item in new}
+        new = [item for item in items if _is_new(item, self._handled)]
+        self._handled |= {item.key: item.at for item in new}
         trim(self._handled, _MOST_SAID)
         if recent := [item for item in new if item.at > self._started - _BEFORE_START_S]:
             await in_own_thread(_show_items, recent)
@@ -91,17 +93,16 @@ def _is_of_landing(message: MessageSent) -> bool:
     return (message.client_msg_id or "").startswith(LANDING)
 
 
-def _version(item: Item) -> float:
-    """Grows when there is news about the item. A conflict or question that is found again has none."""
-    return item.at if item.marks else 1.0
+def _is_new(item: Item, handled: Mapping[str, float]) -> bool:
+    return item.at > handled.get(item.key, 0.0) + _QUIET_S.get(item.kind, 0.0)
 
 
 def _show_items(items: Sequence[Item]) -> None:
     notified = marks.NOTIFIED.read(os.environ)
     for item in items:
-        if _version(item) > notified.get(item.key, 0.0) and _is_wanted(item.repository):
+        if _is_new(item, notified) and _is_wanted(item.repository):
             with suppress(CheckoutError):  # then it may be repeated after a restart
-                marks.NOTIFIED.add(os.environ, {item.key: _version(item)})
+                marks.NOTIFIED.add(os.environ, {item.key: item.at})
             title = worktree_rows.repository_names([item.repository])[item.repository]
             _show(title, f"{item.text}: {item.detail}" if item.detail else item.text)
 
