@@ -240,15 +240,15 @@ def _print(context: Context, overview: Overview, here: Checkout | None, warnings
     ]
     if claims.by_hand:
         sections.append(partial(claims.print_table, reader, width))
-    if overview.machines is not None:
-        sections.append(partial(team.show_other_machines, overview.machines, overview.now))
     if last:
         sections.append(partial(output.result, "\n".join(last)))
     for number, print_section in enumerate(sections):
         if number:
             output.result("")
         print_section()
-    if is_shared:
+    if overview.machines is not None:
+        team.show_other_machines(overview.machines, overview.now)
+    elif is_shared:
         output.message("note: what is claimed on other machines: synapse-git status --all-hosts")
     if here:
         _warn_of_no_owner(here)

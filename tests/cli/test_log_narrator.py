@@ -29,21 +29,22 @@ def refused(at, agent, why=""):
     }
 
 
-def told(*events, amends=True, is_agent=False):
-    narrator = Narrator(Reader(PERSON, is_agent), amends=amends)
+def told(*events, amends=True, is_agent=False, verbose=False):
+    narrator = Narrator(Reader(PERSON, is_agent), amends=amends, verbose=verbose)
     return [str(line).partition("  ")[2] for line in [*map(narrator.tell, events)] if line and line.times]
 
 
-def test_an_automatic_claim_is_told_by_its_new_files():
+def test_an_automatic_claim_is_told_only_on_request_and_by_its_new_files():
     events = [granted(at, "claude-1", "auto:1", *paths) for at, paths in ((0, "a"), (5, "ab"), (9, "ab"), (900, "abc"))]
     events.append(released(901, "claude-1", "auto:1"))
-    assert told(*events) == ["claude-1 claimed a, b", "claude-1 claimed c"]
-    assert told(*events, amends=False) == [f"claude-1 claimed {path}" for path in "abc"]
+    assert told(*events) == []
+    assert told(*events, verbose=True) == ["claude-1 claimed a, b", "claude-1 claimed c"]
+    assert told(*events, amends=False, verbose=True) == [f"claude-1 claimed {path}" for path in "abc"]
 
 
 def test_taking_an_automatic_claim_away_is_told():
     taken = released(1, "claude-1", "auto:1", by=PERSON, forced=True, reason_text="stuck")
-    assert told(granted(0, "claude-1", "auto:1", "a"), taken)[1] == 'you took a away from claude-1: "stuck"'
+    assert told(granted(0, "claude-1", "auto:1", "a"), taken) == ['you took a away from claude-1: "stuck"']
 
 
 @pytest.mark.parametrize(("is_agent", "name"), [(False, "you"), (True, "the user")])

@@ -39,7 +39,7 @@ def test_status_json_has_claims_and_worktrees_and_all_pages(held: Box) -> None:
     for number in range(101):
         hub_client.command(held.env, "/v2/claim", {**body, "task_id": f"t{number}", "paths": [f"docs/{number}"]})
     found = held.synapse("status", "--json").json()
-    assert set(found) == {"agents", "branches", "claims", "worktrees", "warnings"}
+    assert set(found) == {"agents", "branches", "claims", "needs_you", "worktrees", "warnings"}
     assert len(found["claims"]) == 102
     (worktree,) = found["worktrees"]
     assert (worktree["root"], worktree["branch"], worktree["layers"]) == (str(held.cwd), "main", [])
@@ -47,10 +47,11 @@ def test_status_json_has_claims_and_worktrees_and_all_pages(held: Box) -> None:
 
 
 def test_status_of_nothing_says_what_to_do(box: Box) -> None:
-    """No claims: how agents get one; works outside of any repository."""
+    """No claims: on request, how agents get one; works outside of any repository."""
     ended = box.synapse("status", cwd=box.home)
     assert ended.code == 0
-    assert "Agents claim files by editing them" in ended.out
+    assert ended.out == "nobody is at work, and nothing is claimed\n"
+    assert "Agents claim files by editing them" in box.synapse("status", "-v", cwd=box.home).out
 
 
 def test_status_marks_worktrees_that_are_gone(held: Box) -> None:

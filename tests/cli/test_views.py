@@ -114,7 +114,7 @@ def test_the_page_shows_who_works_on_what_and_changes_with_it(day: Box, tmp_path
     with browser.opened(link(day), tmp_path) as page:
         page.wait_for("at work")
         text = page.text()
-        assert all(name in text for name in TEAM) and "gemini-1 waits for claude-2" in text, text
+        assert all(name in text for name in TEAM) and "waits for claude-2: src/shop/refund.py" in text, text
         assert "tests/test_orders.py" not in text
         page.press("ArrowDown")
         page.wait_for("tests/test_orders.py")

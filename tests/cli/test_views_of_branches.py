@@ -21,7 +21,7 @@ def day(tmp_path_factory):
 
 def test_status_has_a_row_for_each_worktree_the_most_urgent_first(day):
     text = as_person(day, "synapse-git status")
-    assert [" ".join(line.split()) for line in text.splitlines()[1:6]] == [
+    assert [" ".join(line.split()) for line in text.split("\n\n")[1].splitlines()[1:]] == [
         "shop-search search claude-2 idle 1 ahead, did not land Add a product search",
         "own own 1 ahead last commit: Mine",
         "shop-coupons coupons claude-1 working +12 -1 1 ahead Add coupons to the…",

@@ -208,6 +208,8 @@ def test_a_turn_of_codex_ends_where_it_logs_an_error(box, repo):
         agents.append(agent)
     until(lambda: not is_working(box, agents[1].name))
     assert is_working(box, agents[0].name)
+    (item,) = box.synapse("status", "--json").json()["needs_you"]
+    assert (item["kind"], item["agent"], item["detail"]) == ("error", agents[1].name, "429 Too Many Requests")
 
 
 def test_an_api_error_ends_the_turn_of_the_one_that_gets_it(box, claude):
