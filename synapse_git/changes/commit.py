@@ -16,7 +16,7 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.interruptions import handled_by
-from synapse_git.changes import cross_check, index, separation, staged_versions
+from synapse_git.changes import index, separation, staged_versions
 from synapse_git.changes.index import Index
 from synapse_git.changes.scratch import scratch_directory
 from synapse_git.changes.work import Blob, FileWork, Work
@@ -88,22 +88,14 @@ def parts(files: Sequence[FileWork], chosen: Chosen) -> list[Part]:
     """What a commit of the chosen writers contains. Raises: CheckoutError."""
     found = []
     for file in (file for file in files if any(map(chosen, file.owners))):
-        is_divided = file.others(chosen) and file.divisible_lines is not None
-        blob = file.part(chosen, file.texts_to_commit(chosen)) if is_divided else Blob(file.mode, file.content)
+        blob = Blob(file.mode, file.content)
+        if file.others(chosen) and (lines := file.divisible_lines) is not None:
+            blob = file.part(chosen, separation.to_commit(lines, chosen).texts)
         is_committed = file.base and file.base.mode == blob.mode and has_content(file.base, blob.content)
         is_empty = not file.base and blob.content == b"" and not any(map(chosen, file.owned.whole))
         if not is_committed and not is_empty:
             found.append(Part(file, blob, blob != Blob(file.mode, file.content)))
     return found
-
-
-def objection(tree: WorkingTree, part: Part, chosen: Chosen) -> str:
-    """Why a divided file must not go in; '' if it may. Raises: CheckoutError."""
-    lines = part.file.owned.lines
-    if not part.partial or lines is None:
-        return ""
-    division = cross_check.Division(lines, separation.to_commit(lines, chosen), part.blob.content or b"")
-    return cross_check.against_head(tree, division, part.file.original)
 
 
 def check_writable(git_dir: str, common_dir: str) -> None:
