@@ -72,6 +72,29 @@ ask_hub() {
 	[ "$line" = . ] || answer=''
 }
 
+# Sets `answer` to what arrives in the pipe $1 before a line with a dot; see waiting_hooks.py. The read blocks, and ends
+# once a minute, when `sleep` closes the pipe: the agent may have been killed while no hub ran.
+await_comment() {
+	answer='' last=''
+	[ -p "$1" ] || return
+	# shellcheck disable=SC2094 # it is a pipe
+	exec 4<>"$1" 3<"$1" 4>&-
+	trap 'kill -9 $!; exit 0' INT TERM HUP
+	until [ -n "$last" ]; do
+		if [ -p "$1" ] && kill -0 "$PPID"; then
+			{ LC_ALL=C PATH=/usr/bin:/bin:$PATH sleep 60 3<&- & } >"$1"
+		else
+			last=yes
+			: &
+		fi
+		while IFS= read -r line <&3 && [ "$line" != . ]; do
+			answer=$answer$line$newline
+		done
+		[ "$line" != . ] || { last=yes && kill -9 $!; }
+		wait $!
+	done
+}
+
 # A coding agent reads the answer, and goes on where there is none. The shell need not parse the rest then.
 if [ "$name" = agent-hook ]; then
 	exec 2>/dev/null
@@ -85,8 +108,19 @@ if [ "$name" = agent-hook ]; then
 	else
 		answer=$({ question "$@" && copy_input; } | "$python" -I "$ask" "$git")
 	fi
-	case $answer in '{'*) printf '%s\n' "$answer" ;; esac
-	exit 0
+	if [ "${2-}" != Wait ]; then
+		case $answer in '{'*) printf '%s\n' "$answer" ;; esac
+		exit 0
+	fi
+	case $answer in
+	wait"$newline"*) await_comment "${answer#*"$newline"}" ;;
+	wake"$newline"*) answer=${answer#*"$newline"} ;;
+	*) exit 0 ;;
+	esac
+	# Status 2 makes Claude Code go on, with this text.
+	[ -n "$answer" ] || exit 0
+	printf '%s\n' "$answer"
+	exit 2
 fi
 
 # Without the program nothing can be judged. Whoever took it away on purpose means to refuse nothing.

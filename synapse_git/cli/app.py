@@ -31,7 +31,7 @@ _INTERRUPTED = 130
 SECTIONS = {
     "Set up": ("setup", "doctor", "uninstall"),
     "See and review": ("status", "diff", "turns", "seen", "log", "web"),
-    "Keep or take back": ("commit", "undo", "recover", "adopt", "allow"),
+    "Keep or take back": ("comment", "commit", "undo", "recover", "adopt", "allow"),
     "Test and branch": ("alone", "split", "prepare", "port", "land", "tidy", "conflicts"),
     "One repository or agent": ("install", "agents"),
     "Claims by hand": ("claim", "release", "check", "renew", "handoff", "update", "checkpoint", "heartbeat", "with"),

@@ -21,6 +21,8 @@ MAX_REQUEST_BYTES = MAX_HOOK_PAYLOAD_BYTES + MAX_BODY_BYTES
 _MAX_HEAD_BYTES = 16_384
 AGENT_HOOK = "agent-hook"
 """The hook name of every request from a coding agent."""
+WAIT = "Wait"
+"""In the place of an event: the hook that waits for a comment. `waiting_hooks` describes its answer."""
 
 GIT_PLACES = (
     "GIT_DIR",

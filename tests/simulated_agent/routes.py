@@ -74,6 +74,7 @@ class InstalledHooks(Route):
             for entry in entries
             if not tool or re.fullmatch(entry.get("matcher", ".*"), tool)
             for hook in entry.get("hooks", [entry])
+            if not hook.get("asyncRewake")
         ]
 
 

@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
 from synapse_git.base import hub_process
+from synapse_git.client.hook_protocol import WAIT
 
 # The file that every agent starts, under a path that is spelled alike on every machine: a project can track it, and an
 # agent that asks its user to trust a command asks once. Where the program is missing nothing happens.
@@ -13,6 +14,8 @@ LAUNCHER = "agent-hook"
 _FILE = f'"${{XDG_DATA_HOME:-$HOME/.local/share}}/synapse-git/{LAUNCHER}"'
 # Seconds for one call: long enough for a hub that has to be started first.
 _TIMEOUT_S = 10
+# The hook that waits for a comment ends with its session or the next turn, which may be after a holiday.
+_WAIT_TIMEOUT_S = 21 * 86_400
 
 Entry = dict[str, Any]
 
@@ -29,6 +32,7 @@ class CodingAgent(NamedTuple):
 
     ``events``: those that we are told of, each with the tools that it is for ('' for all, or where there are none);
     ``second_entries``: more tools for some events, in an entry of their own;
+    ``waits_after``: the events after which a hook waits in the background, to wake the agent with a comment;
     ``entry``: makes what stands under an event of a command and its tools; ``root``: what else the file must say;
     ``script``: the plugin that is the whole configuration; ``note``: what is left to the user after an installation.
 
@@ -44,6 +48,7 @@ class CodingAgent(NamedTuple):
     events: Mapping[str, str]
     entry: Callable[[str, str, str], Entry]
     second_entries: Mapping[str, str] = {}
+    waits_after: tuple[str, ...] = ()
     untracked: str = ""
     variables: Mapping[str, str] = {}
     root: Mapping[str, Any] = {}
@@ -60,6 +65,9 @@ class CodingAgent(NamedTuple):
         wanted: dict[str, list[Entry]] = {}
         for event, tools in (*self.events.items(), *self.second_entries.items()):
             wanted.setdefault(event, []).append(self.entry(event, command(name, event), tools))
+        for event in self.waits_after:
+            hook = {"type": "command", "command": command(name, WAIT), "timeout": _WAIT_TIMEOUT_S, "asyncRewake": True}
+            wanted[event].append({"hooks": [hook]})
         return wanted
 
     def users(self, env: Mapping[str, str]) -> str:
@@ -132,6 +140,7 @@ CODING_AGENTS: dict[str, CodingAgent] = {
         | {"PostToolUseFailure": "|".join(_CLAUDE)}
         | dict.fromkeys(("PostToolBatch", "SessionStart", "UserPromptSubmit", "Stop", "SessionEnd", "SubagentStop"), "")
         | dict.fromkeys(("StopFailure", "Notification"), ""),
+        waits_after=("Stop", "StopFailure"),
         entry=_claude,
         tolerates=(BYTE_ORDER_MARK,),
         settings=("settings.json",),

@@ -10,7 +10,7 @@ from typing import Any
 
 from synapse_git.base.constants import AGENT_CHECK_DEADLINE_SECONDS
 from synapse_git.base.errors import AnotherHub, SynapseError
-from synapse_git.client.hook_protocol import ATTENDED
+from synapse_git.client.hook_protocol import ATTENDED, WAIT
 from synapse_git.repo import git
 from synapse_hub.guard.calls import unchecked
 from synapse_hub.guard.calls.displaced_hooks import DisplacedHooks
@@ -53,6 +53,8 @@ class AgentHooks:
         self._displaced = DisplacedHooks(guard.sessions.env)
         self._first_visits = FirstVisits(guard.sessions)
         self._notices = guard.sessions.notices
+        self._comments = guard.sessions.comments
+        self._is_live = guard.sessions.is_live
 
     def answer(self, hook: HookCall) -> str:
         """The JSON that the agent's program reads; '' if another hub is to be asked.
@@ -86,13 +88,15 @@ class AgentHooks:
             directory=real_directories.of(event.directory or hook.directory),
             arguments=payload.get("toolArgs") or payload.get("tool_input"),
         )
+        if event_name == WAIT:
+            return self._begin_wait(event, hook, dialect) or encode({})
         if event.moment is Moment.BATCH_END:  # it follows every tool, those that only read too, so it must be cheap
             if agent := self._sessions.known_agent(event, hook):
                 self._calls.end_batch(agent)
             if not event.failed:
                 return encode(dialect.proceed(event.moment))
         for_person = "\n".join(self._first_visits.protect(event))
-        run = self._look_up(event, hook, dialect)
+        run = self._follow_comments(self._look_up(event, hook, dialect))
         if event.moment is Moment.PROMPT:
             self._news.before_turn(run)
         if event.moment is not Moment.BATCH_END:
@@ -101,6 +105,24 @@ class AgentHooks:
             self._notices.add(run.agent, f"{for_person}\nTell the user this.")
         shown = {dialect.shown: for_person} if for_person and dialect.shown else {}
         return encode(self._answer(run, dialect, event_name) | shown)
+
+    def _begin_wait(self, event: AgentEvent, hook: HookCall, dialect: Dialect) -> str:
+        """Only an interactive Claude Code runs this hook in the background. Any other program would wait for it."""
+        if dialect.name != "claude" or hook.env.get(ATTENDED) != "1" or event.subagent:
+            return ""
+        agent = self._sessions.known_agent(event, hook)
+        return self._comments.begin_wait(agent) if agent and self._is_live(agent) else ""
+
+    def _follow_comments(self, run: HookRun) -> HookRun:
+        """An agent that goes on needs no waiting hook. If a comment has woken it, that is the prompt of its turn."""
+        event = run.event
+        if event.subagent or event.moment not in (Moment.PROMPT, Moment.BEFORE):
+            return run
+        woken_by = self._comments.end_wait(run.agent)
+        if event.moment is Moment.BEFORE:
+            return run
+        self._comments.drop_those_in(run.agent, event.prompt)
+        return run._replace(event=event._replace(prompt=event.prompt or woken_by))
 
     def _answer(self, run: HookRun, dialect: Dialect, event_name: str) -> dict[str, Any]:
         event = run.event

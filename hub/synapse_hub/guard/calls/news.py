@@ -1,4 +1,4 @@
-"""Collect what an agent reads at its start and after a tool: who else is there, losses, notices and messages."""
+"""Collect what an agent reads at its start and after a tool: who else is there, comments, notices and messages."""
 
 from __future__ import annotations
 
@@ -57,6 +57,9 @@ class News:
         if run.home and event.moment is not Moment.START:
             lines += self._neighbours.news(run.agent, run.home)
         room = tokens.MAX_PER_ANSWER - tokens.count(_EDIT_WAS_MADE)
+        # A session that is resumed may have the comments in its prompt, so they wait until that is known.
+        if event.moment is not Moment.START and not event.subagent:
+            lines += self._guard.sessions.comments.take(run.agent, room - tokens.count(*lines))
         lines += self._guard.sessions.notices.take(run.agent, room - tokens.count(*lines))
         lines += self._messages(run, room - tokens.count(*lines))
         # Otherwise a model takes the notice for a refusal, and repeats the edit.

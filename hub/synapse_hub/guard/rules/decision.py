@@ -315,7 +315,11 @@ def _setting(command: str, setting: Setting) -> Verdict:
 
 def _privileged(command: str, privileged: Privileged) -> Verdict:
     match privileged.effect.verb:
-        case "allow":
+        case "comment":
+            return Deny(
+                f"{command} speaks for the user. To tell another agent something: synapse-git send --to AGENT TEXT"
+            )
+        case "allow" | "seen":
             return Deny(f"{command} is for the user to type, in a terminal of their own. Ask them.")
         case "uninstall":
             return Deny(advice.past_the_guard(command, "its hooks as they are"))

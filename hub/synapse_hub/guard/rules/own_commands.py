@@ -28,8 +28,8 @@ def own_step(words: list[Word], directory: str) -> Step:
             return Step("synapse-git tidy", directory, (Tidies(),))
         case ["adopt", *_]:
             return Step(ADOPT, directory, (Unknown(),))
-        case ["allow", *_]:
-            return Step("synapse-git allow", directory, (Administers("allow"),))
+        case ["allow" | "comment" | "seen" as verb, *_]:
+            return Step(f"synapse-git {verb}", directory, (Administers(verb),))
         case ["uninstall", *_] | ["agents", "uninstall", *_]:
             return Step("synapse-git uninstall", directory, (Administers("uninstall"),))
         case _:

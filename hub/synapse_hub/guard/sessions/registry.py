@@ -16,6 +16,7 @@ from synapse_git.base.bounded import trim
 from synapse_git.base.repo_paths import from_wire
 from synapse_hub.guard.sessions.command_times import CommandTimes
 from synapse_hub.guard.sessions.notices import Notices
+from synapse_hub.guard.sessions.unread_comments import UnreadComments
 from synapse_hub.service.services import Services
 
 _MAX_ENDED = 1000
@@ -34,6 +35,7 @@ class Sessions:
         self._whereabouts: dict[str, str] = {}
         self._ended: dict[str, None] = {}
         self.notices = Notices()
+        self.comments = UnreadComments(env)
         self.commands = CommandTimes()
         agent_names.pinned_host(self.env)
         self._resume(services)
@@ -179,6 +181,7 @@ class Sessions:
             agent_names.forget_session(name, self.env)
         agent_tasks.forget(self.env, name)
         self.notices.forget(name)
+        self.comments.forget(name)
         self.commands.forget(name)
         self._known.pop(name, None)
 

@@ -37,6 +37,7 @@ class SessionEnds:
                 self._hub.transact(ReleaseClaim(agent=claim.owner, namespace=claim.namespace, task_id=claim.task_id))
         self._sessions.mark_ended(agent)
         pending_calls.end_session(self._sessions.env, agent)
+        self._sessions.comments.end_wait(agent)
         self.free_names_soon()
         self._leave(agent)
 

@@ -16,6 +16,11 @@ def count(*lines: str) -> int:
     return sum(-(-(len(_encoded(line)) + 1) // _BYTES_PER_TOKEN) for line in lines)
 
 
+def in_bytes(tokens: int) -> int:
+    """How long one text may be, so that it has at most so many tokens with its line end."""
+    return tokens * _BYTES_PER_TOKEN - 1
+
+
 def cut(text: str, most: int) -> str:
     """``text``, or as much of its start as fits into ``most`` tokens together with an ellipsis."""
     if count(text) <= most:

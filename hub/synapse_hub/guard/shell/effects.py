@@ -195,7 +195,7 @@ class Configures:
 class Administers:
     """A command of ours that is the person's to run."""
 
-    verb: Literal["allow", "uninstall"]
+    verb: Literal["allow", "comment", "seen", "uninstall"]
 
 
 @dataclass(frozen=True)

@@ -1,0 +1,63 @@
+"""The hub's part in the person's comments: hand them to an agent, and begin and end the hook that waits for them."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+
+from synapse_git.agents import comments, waiting_hooks
+from synapse_git.agents.comments import Unread
+from synapse_git.base.versioned_files import NewerFormat
+from synapse_hub.guard.sessions import tokens
+
+log = logging.getLogger("synapse_hub")
+
+
+class UnreadComments:
+    """``env`` leads to the hub's state directory. If that fails, the comments wait and the call is still checked."""
+
+    def __init__(self, env: Mapping[str, str]) -> None:
+        self._env = env
+
+    def take(self, agent: str, room: int) -> list[str]:
+        """The oldest that fit into ``room`` tokens, each only once. The later ones go on waiting."""
+        unread = Unread(self._env, agent)
+        if unread.exists():
+            with _logged(agent), unread.locked():
+                waiting = unread.read()
+                told = comments.fitting(waiting, tokens.in_bytes(room))
+                unread.write(waiting[len(told) :])
+                return [comments.as_notice(told)] if told else []
+        return []
+
+    def drop_those_in(self, agent: str, prompt: str) -> None:
+        """The command that resumes a session has the comments in its prompt."""
+        unread = Unread(self._env, agent)
+        if unread.exists():
+            with _logged(agent):
+                unread.drop(lambda comment: comment.remark in prompt)
+
+    def begin_wait(self, agent: str) -> str:
+        """The answer to the hook that is about to wait, '' if it cannot."""
+        with _logged(agent):
+            return waiting_hooks.begin(Unread(self._env, agent))
+        return ""
+
+    def end_wait(self, agent: str) -> str:
+        """Returns the comment that has woken the agent, '' if none has."""
+        with _logged(agent):
+            return waiting_hooks.end(Unread(self._env, agent))
+        return ""
+
+    def forget(self, agent: str) -> None:
+        self.end_wait(agent)
+        Unread(self._env, agent).forget()
+
+
+@contextmanager
+def _logged(agent: str) -> Iterator[None]:
+    try:
+        yield
+    except (OSError, NewerFormat) as error:
+        log.warning("the comments for %s cannot be read or changed: %s", agent, error)

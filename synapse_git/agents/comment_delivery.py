@@ -1,0 +1,142 @@
+"""Send the person's comments to an agent, in the quickest way that its program has."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from collections.abc import Mapping, Sequence
+from enum import StrEnum
+from typing import NamedTuple
+
+from synapse_git.agents import agent_names, agent_tasks, comments, waiting_hooks
+from synapse_git.agents.agent_names import AgentSession
+from synapse_git.agents.comments import Comment, Unread
+from synapse_git.base import texts, trusted_programs
+from synapse_git.base.errors import CheckoutError, Refused
+
+_QUEUE_TIMEOUT_S = 10.0
+_RESUME = {
+    "claude": "claude --resume {session} {prompt}",
+    "codex": "codex resume {session} {prompt}",
+    "gemini": "gemini --resume {session} --prompt-interactive {prompt}",
+    "cursor": "cursor-agent --resume {session} {prompt}",
+    "copilot": "copilot --resume {session} --interactive {prompt}",
+    "opencode": "opencode --session {session} --prompt {prompt}",
+}
+
+
+class Recipient(NamedTuple):
+    """``session``: the id of the session that had the name, '' for the one that has it now."""
+
+    name: str
+    session: str = ""
+
+
+class How(StrEnum):
+    WOKEN = "woken"
+    QUEUED = "queued"
+    NEXT_CALL = "next_call"
+    NEXT_PROMPT = "next_prompt"
+    ENDED = "ended"
+
+
+class Delivery(NamedTuple):
+    """``resume``: for a session that has ended, the command that resumes it with the comments; '' if there is none."""
+
+    agent: str
+    how: How
+    count: int
+    resume: str = ""
+
+    def in_words(self) -> str:
+        agent = texts.said(self.agent)
+        what = "your comment" if self.count == 1 else f"your {self.count} comments"
+        match self.how:
+            case How.WOKEN:
+                return f"Woke {agent} with {what}."
+            case How.QUEUED:
+                return f"Queued {what} in Codex, as the next prompt of {agent}."
+            case How.NEXT_CALL:
+                return f"{agent} is working, and reads {what} after its next edit or command, or at its next prompt."
+            case How.NEXT_PROMPT:
+                return f"{agent} is idle and cannot be woken. It reads {what} once you give it a prompt."
+            case How.ENDED if self.resume:
+                return f"{agent} has ended, and has not read {what}. To resume it with that:\n  {self.resume}"
+            case How.ENDED:
+                return f"{agent} has ended, and has not read {what}. To ask another agent: --to AGENT"
+
+
+def require_person(env: Mapping[str, str]) -> None:
+    """Raises: Refused, if a coding agent runs this process."""
+    if agent_names.within_agent(env):
+        detail = "only a person can comment, and a coding agent runs this command"
+        fix = "To tell another agent something: synapse-git send --to AGENT TEXT"
+        raise Refused({"reason": "NOT_AUTHORISED", "detail": detail, "fix": fix})
+
+
+def send(env: Mapping[str, str], recipient: Recipient, sent: Sequence[Comment]) -> Delivery:
+    """A subagent's comments go to its session. Raises: Refused, as `require_person`; CheckoutError."""
+    require_person(env)
+    name = recipient.name.partition(agent_names.SUBAGENT)[0]
+    session = _session_of(env, name, recipient.session)
+    if session is None and agent_names.is_session(name):  # it is forgotten, and its name may be another's
+        return Delivery(name, How.ENDED, len(sent), _resume_command(AgentSession(name, recipient.session), sent))
+    name = session.name if session else name
+    unread = Unread(env, name)
+    try:
+        with unread.locked():
+            unread.write([*unread.read(), *sent])
+        if session and agent_names.is_over(session):
+            return Delivery(name, How.ENDED, len(sent), _resume_command(session, sent))
+        return Delivery(name, _alert(env, name, session, unread, sent), len(sent))
+    except OSError as error:
+        why = error.strerror or error
+        raise CheckoutError(f"your comment cannot be stored in {unread.folder}: {why}. Make it writable") from error
+
+
+def _alert(
+    env: Mapping[str, str], name: str, session: AgentSession | None, unread: Unread, sent: Sequence[Comment]
+) -> How:
+    if waiting_hooks.wake(unread):
+        return How.WOKEN
+    task = agent_tasks.of(env, name)
+    if task and task.working:
+        return How.NEXT_CALL
+    if session and name.startswith("codex-") and _queue_in_codex(env, session, sent):
+        unread.drop(lambda comment: comment in sent)
+        return How.QUEUED
+    return How.NEXT_PROMPT
+
+
+def _session_of(env: Mapping[str, str], name: str, session_id: str) -> AgentSession | None:
+    """A session that was resumed after its name was given away has another name."""
+    for session in agent_names.sessions(env):
+        if session_id in (session.id, session.first_id) if session_id else session.name == name:
+            return session
+    return None
+
+
+def _queue_in_codex(env: Mapping[str, str], session: AgentSession, sent: Sequence[Comment]) -> bool:
+    """False if Codex is missing, too old for ``queue``, or does not know the session."""
+    program = trusted_programs.find("codex", env)
+    if not program:
+        return False
+    command = [program, "queue", f"--thread={session.id}", f"--message={comments.as_prompt(sent)}"]
+    null = subprocess.DEVNULL
+    try:
+        ended = subprocess.run(
+            command, env=dict(env), stdin=null, stdout=null, stderr=null, timeout=_QUEUE_TIMEOUT_S, check=False
+        )
+    except (OSError, subprocess.TimeoutExpired):
+        return False
+    return ended.returncode == 0
+
+
+def _resume_command(session: AgentSession, sent: Sequence[Comment]) -> str:
+    """Agents look for a session in the directory where it began."""
+    template = _RESUME.get(session.name.partition("-")[0])
+    if not template or not session.id:
+        return ""
+    directory = next(filter(os.path.isdir, session.places), sent[0].root)
+    resume = template.format(session=texts.shell(session.id), prompt=texts.shell(comments.as_prompt(sent)))
+    return f"cd {texts.shell(directory)} && {resume}"

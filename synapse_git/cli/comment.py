@@ -1,0 +1,102 @@
+"""``comment``: send the person's remark on a line to the agent that wrote it."""
+
+from __future__ import annotations
+
+import os
+import re
+
+import click
+
+from synapse_git.agents import agent_names, agent_tasks, comment_delivery, comments
+from synapse_git.agents.comment_delivery import Recipient
+from synapse_git.agents.comments import Comment
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import UsageError
+from synapse_git.changes import line_writers
+from synapse_git.cli.common import work_access
+from synapse_git.cli.common.command import command, complete_files, path, text
+from synapse_git.cli.common.context import Context
+
+# Compilers and grep add a column or a colon.
+_PLACE = re.compile(r"(.+?):([0-9]{1,9})(?::[0-9]*)?", re.DOTALL)
+
+
+@command()
+@click.argument("place", metavar="PATH:LINE", type=path, shell_complete=complete_files)
+@click.argument("words", metavar="TEXT", nargs=-1, required=True, type=text)
+@click.option(
+    "--to",
+    metavar="AGENT",
+    type=text,
+    shell_complete=work_access.complete_writers,
+    help="Send it to this agent, whoever wrote the line.",
+)
+def comment(context: Context, place: str, words: tuple[str, ...], to: str | None) -> None:
+    """Send a comment on a line to the agent that wrote it.
+
+    LINE is the number in the file as it is now, in any worktree. The comment wakes an idle Claude Code, and becomes the
+    next prompt of an idle Codex. Other agents read it at their next prompt or call. If the writer has ended, this
+    prints the command that resumes it with the comment. Agents cannot run this.
+
+    \b
+      synapse-git comment src/cart.py:30 'use a constant here'
+      synapse-git comment src/cart.py:8 'handle this too' --to claude-2
+    """
+    comment_delivery.require_person(context.env)
+    written = comments.checked(" ".join(words))
+    full, number = _parsed(context, place)
+    content = line_writers.content_of(full, number)
+    there = context_at(context, os.path.dirname(full))
+    relative = there.checkout.relative(full, there.directory)
+    remark = Comment(os.path.realpath(there.checkout.root), relative, number, content, written)
+    recipient = _named(there, to) if to else writer_of(there, remark)
+    delivery = comment_delivery.send(there.hub, recipient, [remark])
+    document = {
+        "agent": delivery.agent,
+        "delivery": delivery.how,
+        "resume": delivery.resume or None,
+        "worktree": repo_paths.to_wire(remark.root),
+        "path": repo_paths.to_wire(remark.path),
+        "line": number,
+    }
+    context.answer(document, delivery.in_words())
+
+
+def context_at(context: Context, directory: str) -> Context:
+    """As with ``-C``: a file may be in another worktree or in a submodule."""
+    there = Context(context.env)
+    there.directory_option = directory
+    return there
+
+
+def writer_of(context: Context, remark: Comment) -> Recipient:
+    """Raises: UsageError, unless exactly one agent wrote the line; CheckoutError."""
+    with work_access.open_work(context) as work:
+        writer = line_writers.of(work, remark.path, remark.line)
+    if len(writer.agents) == 1:
+        return Recipient(writer.agents[0], writer.session)
+    if writer.agents:
+        why = f"{' or '.join(map(texts.said, writer.agents))} wrote {remark.place}"
+    elif writer.commit:
+        why = f"{remark.place} is from the commit {writer.commit[:7]}, which no agent is known to have made"
+    else:
+        why = f"no agent is known to have written {remark.place}"
+    raise UsageError(f"{why}. Nothing was sent. Say who is to read it: --to AGENT")
+
+
+def _parsed(context: Context, place: str) -> tuple[str, int]:
+    """The file's real path, and the line's number. Raises: UsageError."""
+    found = _PLACE.fullmatch(place)
+    if not found:
+        raise UsageError(f"{texts.said(place)} names no line. Write it as PATH:LINE, such as src/cart.py:30")
+    return os.path.realpath(os.path.join(context.directory, found[1])), int(found[2])
+
+
+def _named(context: Context, name: str) -> Recipient:
+    """Raises: UsageError, for a name that may be mistyped, or of an agent without hooks."""
+    sessions = [session.name for session in agent_names.sessions(context.hub) if session.pid]
+    if name.partition(agent_names.SUBAGENT)[0] not in sessions and not agent_tasks.of(context.hub, name):
+        raise UsageError(
+            f"--to: no agent with hooks is called {texts.shell(name)}. To see the names: synapse-git status"
+        )
+    return Recipient(name)
