@@ -49,7 +49,7 @@ def comment(context: Context, place: str, words: tuple[str, ...], to: str | None
     there = context_at(context, os.path.dirname(full))
     relative = there.checkout.relative(full, there.directory)
     remark = Comment(os.path.realpath(there.checkout.root), relative, number, content, written)
-    recipient = _named(there, to) if to else writer_of(there, remark)
+    recipient = named(there, to) if to else writer_of(there, remark)
     delivery = comment_delivery.send(there.hub, recipient, [remark])
     document = {
         "agent": delivery.agent,
@@ -92,11 +92,9 @@ def _parsed(context: Context, place: str) -> tuple[str, int]:
     return os.path.realpath(os.path.join(context.directory, found[1])), int(found[2])
 
 
-def _named(context: Context, name: str) -> Recipient:
+def named(context: Context, name: str) -> Recipient:
     """Raises: UsageError, for a name that may be mistyped, or of an agent without hooks."""
     sessions = [session.name for session in agent_names.sessions(context.hub) if session.pid]
     if name.partition(agent_names.SUBAGENT)[0] not in sessions and not agent_tasks.of(context.hub, name):
-        raise UsageError(
-            f"--to: no agent with hooks is called {texts.shell(name)}. To see the names: synapse-git status"
-        )
+        raise UsageError(f"no agent with hooks is called {texts.shell(name)}. To see the names: synapse-git status")
     return Recipient(name)

@@ -15,6 +15,7 @@ from synapse_git.base.errors import EXIT_REFUSED, SynapseError
 from synapse_git.cli.common import output
 from synapse_git.cli.common.confirmation import confirm
 from synapse_git.cli.common.context import Context
+from synapse_git.cli.live_comments import Drafts
 from synapse_git.cli.live_selection import Part, Selected, root_of
 from synapse_git.cli.worktree_table import Document, Row, operand
 from synapse_git.repo import git
@@ -29,8 +30,9 @@ _NOTHING_DONE = "Nothing was changed"
 class Actions:
     """Each action returns a line to show afterwards."""
 
-    def __init__(self, context: Context) -> None:
+    def __init__(self, context: Context, drafts: Drafts) -> None:
         self._context = context
+        self._drafts = drafts
         self._on_selected: dict[str, Callable[[Row, Selected], str]] = {
             "d": self._diff,
             "c": self._commit,
@@ -41,7 +43,7 @@ class Actions:
         self._on_agent = {"s": self._send, "h": self._hand_over, "r": self._release}
 
     def takes(self, key: str) -> bool:
-        return key in ("a", "l", *self._on_selected, *self._on_agent)
+        return key in ("a", "l", "m", "S", *self._on_selected, *self._on_agent)
 
     def press(self, key: str, worktrees: Sequence[Document], selected: Selected) -> str:
         """``worktrees`` and ``selected``: what the person saw when they pressed it."""
@@ -51,6 +53,10 @@ class Actions:
                 return self._allow(worktrees, row.agent if row else None)
             if key == "l":
                 return _losses(worktrees)
+            if key == "m":
+                return self._drafts.write(selected)
+            if key == "S":
+                return self._send_comments()
             if key in self._on_agent:
                 return self._on_agent[key](row.agent) if row and row.agent else ""
             return self._on_selected[key](row, selected) if row and row.worktree["root"] else ""
@@ -173,7 +179,15 @@ class Actions:
         pending_calls.allow(self._context.hub, call)
         return f"Allowed. Tell {agent} to try again"
 
-    # ---- messages and claims ----
+    # ---- comments, messages and claims ----
+
+    def _send_comments(self) -> str:
+        said = self._drafts.send()
+        if len(said) <= 1:
+            return said[0] if said else "No comments to send. To write one, press m on a line of the diff"
+        output.result("\n".join(["", *said]))
+        _pause()
+        return ""
 
     def _send(self, agent: Document) -> str:
         name = agent["name"]

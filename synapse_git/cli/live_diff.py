@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import codecs
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -18,6 +18,7 @@ _HUNK = re.compile(r"@@ -\S+ \+(\d+)\S* @@ ?(.*)")
 _NOTES = {"new file": "new", "deleted": "deleted", "Binary": "binary", "new mode": "mode changed"}
 _STYLES = {"+": "green", "-": "red", " ": "", "@": "dim cyan"}
 _NUMBER_WIDTH = 4
+_NEIGHBOURS = 5
 
 
 class Line(NamedTuple):
@@ -38,6 +39,28 @@ class File:
     lines: list[Line] = field(default_factory=list)
     added: int = 0
     removed: int = 0
+
+
+class Spot(NamedTuple):
+    """A line of a file's patch, by its index."""
+
+    file: File
+    at: int
+
+    @property
+    def line(self) -> Line:
+        return self.file.lines[self.at]
+
+
+class Drawn(NamedTuple):
+    """A row on the screen. ``spot``: None for a heading or a gap."""
+
+    text: Text
+    spot: Spot | None = None
+
+
+Remarks = Mapping[tuple[str, Line], str]
+"""The person's unsent comments, by path and line."""
 
 
 def parse(patch: str) -> list[File]:
@@ -83,30 +106,56 @@ def counts(added: int, removed: int) -> Text:
     return Text.assemble((f"+{added}", "green"), " ", (f"-{removed}", "red")) if added or removed else Text()
 
 
-def draw(files: Sequence[File], width: int) -> list[Text]:
+def draw(files: Sequence[File], width: int, remarks: Remarks) -> list[Drawn]:
     """Long lines are wrapped, since a review must not miss their ends."""
-    drawn: list[Text] = []
+    drawn: list[Drawn] = []
+    room = max(width - _NUMBER_WIDTH - 2, 8)
     for file in files:
-        drawn += [Text()] if drawn else []
+        drawn += [Drawn(Text())] if drawn else []
         notes = f"  {', '.join(file.notes)}" if file.notes else ""
-        drawn.append(
-            Text.assemble((repo_paths.show(file.path), "bold"), (notes, "dim"), "  ", counts(file.added, file.removed))
-        )
-        for line in file.lines:
-            drawn += _wrapped(line, max(width - _NUMBER_WIDTH - 2, 8))
+        name = repo_paths.show(file.path)
+        drawn.append(Drawn(Text.assemble((name, "bold"), (notes, "dim"), "  ", counts(file.added, file.removed))))
+        for at, line in enumerate(file.lines):
+            spot = None if line.sign == "@" else Spot(file, at)
+            drawn += [Drawn(text, spot) for text in _wrapped(line, room)]
+            for piece in chop_cells(remarks.get((file.path, line), ""), room):
+                drawn.append(Drawn(Text(f"{'':>{_NUMBER_WIDTH}} ┃{piece}", "yellow"), spot))
     return drawn
 
 
-def _visible(text: str) -> str:
+def number_in(lines: Sequence[str], spot: Spot) -> int:
+    """The number that the line has among the ``lines`` of its file now, 0 if it is not there.
+
+    A patch leaves out other writers' lines and later turns, so its own numbers may differ. Of equal lines, this takes
+    the one with the most neighbours in common, and then the nearest.
+    """
+    if spot.line.sign == "-":
+        return 0
+    near = spot.file.lines[max(spot.at - _NEIGHBOURS, 0) : spot.at + _NEIGHBOURS + 1]
+    expected = {line.number - spot.line.number: _plain(line) for line in near if line.number}
+
+    def likeness(at: int) -> tuple[int, int]:
+        same = sum(0 <= at + step < len(lines) and lines[at + step] == text for step, text in expected.items())
+        return same, -abs(at + 1 - spot.line.number)
+
+    candidates = [at for at, text in enumerate(lines) if text == expected[0]]
+    return max(candidates, key=likeness, default=-1) + 1
+
+
+def _plain(line: Line) -> str:
+    return line.text.rstrip("\r").removeprefix("\ufeff")
+
+
+def visible(line: Line) -> str:
     """A terminal would obey control characters, and changes of writing direction hide what a line really says."""
+    text = line.text.removesuffix("\r").expandtabs(4)
     if text.isprintable():
         return text
     return "".join(letter if letter.isprintable() else f"<U+{ord(letter):04X}>" for letter in text)
 
 
 def _wrapped(line: Line, width: int) -> Iterator[Text]:
-    text = _visible(line.text.removesuffix("\r").expandtabs(4))
     number, sign = str(line.number or ""), "⋯" if line.sign == "@" else line.sign
-    for piece in chop_cells(text, width) or [""]:
+    for piece in chop_cells(visible(line), width) or [""]:
         yield Text.assemble((f"{number:>{_NUMBER_WIDTH}} ", "dim"), (sign + piece, _STYLES[line.sign]))
         number, sign = "", " "

@@ -10,6 +10,7 @@ from collections.abc import Sequence
 
 from rich.text import Text
 
+from synapse_git.base import texts
 from synapse_git.cli.live_selection import Selected
 from synapse_git.cli.worktree_table import Document
 from synapse_git.views.review import BRANCH
@@ -26,9 +27,11 @@ PAGES = {" ": 1, "\x1b[6~": 1, "b": -1, "\x1b[5~": -1}
 
 _MAX_SEQUENCE = 8
 _HELP = (
-    ("↑ ↓ j k", "select, or scroll the diff"),
+    ("↑ ↓ j k", "select, or move through the diff"),
     ("→ ← Tab", "go between agents, changes, files and the diff"),
     ("Space b", "scroll the diff by a page"),
+    ("m", "comment on the marked line of the diff, or change that comment"),
+    ("S", "send your comments, each to the agent that wrote its line"),
     ("d", "open the diff in Git's pager"),
     ("u", "undo what is selected: the uncommitted changes, a turn, or a file"),
     ("U", "undo the selected turn and all later ones"),
@@ -62,14 +65,16 @@ def read(descriptor: int) -> str:
     return key
 
 
-def hints(worktrees: Sequence[Document], selected: Selected, width: int) -> Text:
-    """Those that do something now, as many as fit."""
+def hints(worktrees: Sequence[Document], selected: Selected, unsent: int, width: int) -> Text:
+    """Those that do something now, as many as fit. ``unsent``: the number of comments."""
     row, part = selected.row, selected.part
     agent = row.agent if row else None
     has_lines = bool(agent and agent["work"]["files"])
     keys = {
         "? help": True,
         "q quit": True,
+        f"S send {texts.count(unsent, 'comment')}": bool(unsent),
+        "m comment": bool(selected.spot),
         "a allow": any(one["asks"] for worktree in worktrees for one in worktree["agents"]),
         "l losses": any(worktree["losses"] for worktree in worktrees),
         "Tab next list": bool(part),
@@ -78,7 +83,7 @@ def hints(worktrees: Sequence[Document], selected: Selected, width: int) -> Text
         "L land": bool(row and row.worktree["ahead"]),
         "d pager": bool(part or (agent and agent["tasks"])),
         "e events": bool(part),
-        "s send": bool(agent and agent["name"] != "you" and not is_uncertain(agent["name"])),
+        "s message": bool(agent and agent["name"] != "you" and not is_uncertain(agent["name"])),
         "r release": bool(agent and agent["tasks"]),
         "h hand over": bool(agent and agent["tasks"]),
     }

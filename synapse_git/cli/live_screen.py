@@ -13,7 +13,8 @@ from rich.text import Text
 from synapse_git.base import repo_paths, texts
 from synapse_git.cli import live_diff, live_keys, live_notices, worktree_table
 from synapse_git.cli.common import columns
-from synapse_git.cli.live_selection import Pane, Selected, key_of
+from synapse_git.cli.live_diff import Drawn, Remarks, Spot
+from synapse_git.cli.live_selection import Pane, Position, Selected, key_of
 from synapse_git.cli.worktree_table import Column, Document, Row
 from synapse_git.views.reader import Reader
 from synapse_git.views.worktree_rows import Need
@@ -47,22 +48,24 @@ class View(NamedTuple):
 
 
 class Frame(NamedTuple):
-    """``scroll``: as far as the text allows it. ``page_size``: how many of its lines are visible."""
+    """``position``: as far as the text allows it. ``page_size``: how many of its rows are visible."""
 
     lines: list[Text]
-    scroll: int
+    position: Position
     page_size: int
+    spot: Spot | None
 
 
 class Screen:
-    """It keeps the lines of the last diff, since wrapping a long one takes a while."""
+    """It keeps the lines of the last diff, since wrapping a long one takes a while. ``remarks`` are drawn in it."""
 
     def __init__(self) -> None:
-        self._diff_of: tuple[object, object, int] = (None, None, 0)
-        self._diff: list[Text] = []
+        self.remarks: Remarks = {}
+        self._diff_of: tuple[object, object, int, Remarks] = (None, None, 0, {})
+        self._diff: list[Drawn] = []
 
     def draw(
-        self, view: View, selected: Selected, focus: Pane, page: Page, scroll: int, size: tuple[int, int]
+        self, view: View, selected: Selected, focus: Pane, page: Page, position: Position, size: tuple[int, int]
     ) -> Frame:
         """All but the first and the last line of a terminal of this width and height."""
         width, height = size[0], max(size[1] - 2, 3)
@@ -77,13 +80,14 @@ class Screen:
         left = 0 if not has_lists else min(max(width * 3 // 8, 28), 48) if width >= _SIDE_BY_SIDE else width
         right = width - left - len(_DIVIDER) if left else width
         heading, text = self._text(view, selected, page, right) if right > 0 else ("", [])
-        scroll = max(0, min(scroll, len(text) - room))
+        has_cursor = focus is Pane.DIFF and page is Page.REVIEW and bool(selected.files)
+        scroll, cursor = position = _within(position, text, room, has_cursor=has_cursor)
         if len(text) > room:
             heading += f", {scroll + 1}–{scroll + room} of {len(text)}"
-        rule, body = (
-            _rule(heading, right + 1 if left else width, has_focus=focus is Pane.DIFF),
-            text[scroll : scroll + room],
-        )
+        rule = _rule(heading, right + 1 if left else width, has_focus=focus is Pane.DIFF)
+        body = [row.text for row in text[scroll : scroll + room]]
+        if cursor is not None:
+            body[cursor - scroll] = _under_cursor(text[cursor])
         if left:
             whose = f"Changes by {texts.said(selected.row.name)}" if selected.row and selected.row.name else "Changes"
             left_rule = _rule(whose, min(left + 1, width), has_focus=focus is Pane.CHANGES)
@@ -92,24 +96,45 @@ class Screen:
             pairs = zip_longest(_lists(selected, focus, left, room), body, fillvalue=Text())
             body = [Text.assemble(listed, divider, line) for listed, line in pairs]
         lines = [*top, rule, *body, *[Text()] * (room - len(body))]
-        return Frame(lines[:height], scroll, room)
+        return Frame(lines[:height], position, room, None if cursor is None else text[cursor].spot)
 
-    def _text(self, view: View, selected: Selected, page: Page, width: int) -> tuple[str, list[Text]]:
+    def _text(self, view: View, selected: Selected, page: Page, width: int) -> tuple[str, list[Drawn]]:
         """The heading and the lines of the pane that scrolls."""
         if page is Page.HELP:
-            return "Keys", live_keys.help_lines()
+            return "Keys", [*map(Drawn, live_keys.help_lines())]
         if page is Page.EVENTS or not selected.part:
             events = live_notices.events(view.news, view.activity, view.ahead) or [Text("Nothing yet.", "dim")]
             first = live_notices.notices(view.worktrees) if page is Page.EVENTS else _why_nothing(selected)
-            return "What happened today", [*first, *[Text()] * bool(first), *events]
-        note = [Text(line, "yellow") for line in textwrap.wrap(selected.note, width)]
+            return "What happened today", [*map(Drawn, [*first, *[Text()] * bool(first), *events])]
+        note = [Drawn(Text(line, "yellow")) for line in textwrap.wrap(selected.note, width)]
         if not selected.files:
-            return selected.part.label, note or [Text("Loading …" if selected.files is None else "No changes.", "dim")]
-        files, file, drawn_width = self._diff_of
-        if files is not selected.files or file is not selected.file or drawn_width != width:
-            self._diff_of = selected.files, selected.file, width
-            self._diff = live_diff.draw([selected.file] if selected.file else selected.files, width)
+            nothing = Text("Loading …" if selected.files is None else "No changes.", "dim")
+            return selected.part.label, note or [Drawn(nothing)]
+        files, file, drawn_width, remarks = self._diff_of
+        if files is not selected.files or file is not selected.file or drawn_width != width or remarks != self.remarks:
+            self._diff_of = selected.files, selected.file, width, self.remarks
+            self._diff = live_diff.draw([selected.file] if selected.file else selected.files, width, self.remarks)
         return selected.part.label, [*note, *self._diff]
+
+
+def _within(position: Position, rows: Sequence[Drawn], room: int, *, has_cursor: bool) -> Position:
+    """The cursor stays on a row, and the pane scrolls to show it."""
+    scroll = max(0, min(position.scroll, len(rows) - room))
+    if not has_cursor or not rows:
+        return Position(scroll)
+    cursor = position.cursor
+    if cursor is None:
+        visible = enumerate(rows[scroll : scroll + room], scroll)
+        cursor = next((at for at, row in visible if row.spot and row.spot.line.sign != " "), scroll)
+    cursor = max(0, min(cursor, len(rows) - 1))
+    return Position(min(max(scroll, cursor - room + 1), cursor), cursor)
+
+
+def _under_cursor(row: Drawn) -> Text:
+    """The mark shows without colours too. It takes the place of a blank, so that nothing moves."""
+    if row.text.plain[:1].strip():
+        return Text.assemble(row.text, style="reverse")
+    return Text.assemble(("▶", "blue"), row.text[1:], style="bold")
 
 
 def _why_nothing(selected: Selected) -> list[Text]:

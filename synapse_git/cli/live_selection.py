@@ -10,7 +10,7 @@ from typing import Any, NamedTuple, TypeVar
 
 from synapse_git.base import repo_paths
 from synapse_git.cli import live_diff
-from synapse_git.cli.live_diff import File
+from synapse_git.cli.live_diff import File, Spot
 from synapse_git.cli.live_loader import Loader
 from synapse_git.cli.worktree_table import Document, Row
 from synapse_git.views import review
@@ -42,7 +42,10 @@ class Part(NamedTuple):
 
 
 class Selected(NamedTuple):
-    """What the person sees. ``files``: None while they are loaded. ``file``: None for all. ``note``: on the patch."""
+    """What the person sees. ``files``: None while they are loaded. ``file``: None for all. ``note``: on the patch.
+
+    ``spot``: the line under the cursor, while the diff has the focus.
+    """
 
     row: Row | None = None
     parts: Sequence[Part] = ()
@@ -50,6 +53,17 @@ class Selected(NamedTuple):
     files: Sequence[File] | None = None
     file: File | None = None
     note: str = ""
+    spot: Spot | None = None
+
+
+class Position(NamedTuple):
+    """In the right pane. ``scroll``: its first visible row. ``cursor``: the marked row, None for the first change."""
+
+    scroll: int = 0
+    cursor: int | None = None
+
+    def scrolled(self, rows: int) -> Position:
+        return Position(self.scroll + rows, None if self.cursor is None else self.cursor + rows)
 
 
 def root_of(worktree: Document) -> str:
@@ -63,7 +77,7 @@ def key_of(row: Row) -> tuple[str, str]:
 class Selection:
     """It follows names, not positions, so that a key never acts on something that slid into the selected place.
 
-    ``scroll``: the first line of the right pane. ``wake``: is called when something has been loaded.
+    ``wake``: is called when something has been loaded.
     """
 
     def __init__(self, env: Mapping[str, str], wake: Callable[[], object]) -> None:
@@ -74,7 +88,7 @@ class Selection:
         self._part = ""
         self._file = ""
         self.focus = Pane.AGENTS
-        self.scroll = 0
+        self.position = Position()
 
     def resolve(self, rows: Sequence[Row], activity: Sequence[Document]) -> Selected:
         """What is selected among these rows. It starts to load what is missing or outdated."""
@@ -103,10 +117,11 @@ class Selection:
     def move(self, step: int, rows: Sequence[Row], selected: Selected) -> None:
         """In the pane that has the focus."""
         if self.focus is Pane.DIFF:
-            self.scroll += step
+            self.position = self.position._replace(cursor=(self.position.cursor or 0) + step)
         elif self.focus is Pane.FILES:
             paths = ["", *(file.path for file in selected.files or ())]
-            self._file, self.scroll = _beside(paths, selected.file.path if selected.file else "", step), 0
+            self._file = _beside(paths, selected.file.path if selected.file else "", step)
+            self.position = Position()
         elif self.focus is Pane.CHANGES and selected.part:
             self._choose(self._row, _beside(selected.parts, selected.part, step).name)
         elif self.focus is Pane.AGENTS and selected.row:
@@ -123,7 +138,7 @@ class Selection:
         return row
 
     def _choose(self, row: tuple[str, str] | None, part: str) -> None:
-        self._row, self._part, self._file, self.scroll = row, part, "", 0
+        self._row, self._part, self._file, self.position = row, part, "", Position()
 
     def _load(self, root: str, writer: str, part: str) -> tuple[list[File], str]:
         patch = review.patch(self._env, root, writer, part)

@@ -17,12 +17,14 @@ from rich.console import Console
 from rich.control import Control
 from rich.text import Text
 
+from synapse_git.base import texts
 from synapse_git.base.errors import HubUnreachable
 from synapse_git.cli import live_keys, live_notices
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.live_actions import Actions
+from synapse_git.cli.live_comments import Drafts
 from synapse_git.cli.live_screen import Page, Screen, View
-from synapse_git.cli.live_selection import Pane, Selected, Selection
+from synapse_git.cli.live_selection import Pane, Position, Selected, Selection
 from synapse_git.cli.log import hub_grants
 from synapse_git.client import hub_client
 from synapse_git.repo.checkout import Checkout
@@ -49,6 +51,7 @@ class _LiveView:
         os.set_blocking(self._waker, False)
         self._selection = Selection(context.env, self._wake)
         self._screen = Screen()
+        self._drafts = Drafts(context)
         self._page = Page.REVIEW
         self._page_size = 1
         self._stop_signalled = False
@@ -87,15 +90,20 @@ class _LiveView:
     def run(self) -> None:
         threading.Thread(target=self._follow, daemon=True).start()
         signal.signal(signal.SIGWINCH, lambda *_: self._wake())
-        actions = Actions(self._context)
+        actions = Actions(self._context, self._drafts)
         while True:
             key, view, selected = self._show(actions)
             if key in live_keys.ENDS:
-                return
-            if key == live_keys.SUSPEND:
+                if not key or not self._drafts or self._said == self._unsent_warning():
+                    return
+                self._said = self._unsent_warning()
+            elif key == live_keys.SUSPEND:
                 self._suspend()
             else:
                 self._said = actions.press(key, view.worktrees, selected)
+
+    def _unsent_warning(self) -> str:
+        return f"You have {texts.count(len(self._drafts), 'unsent comment')}. Press S to send, or q again to quit"
 
     def _suspend(self) -> None:
         """Ctrl-Z stops the whole job, such as the Git of ``git synapse``. A signal stops only this process."""
@@ -116,9 +124,10 @@ class _LiveView:
                 while True:
                     view = self._view or View()
                     selected = self._selection.resolve(view.rows(), view.activity)
+                    lines, selected = self._draw(view, selected)
                     with self._console:  # one write, so that nothing flickers
                         self._console.control(Control.home())
-                        screen.update(*self._lines(view, selected))
+                        screen.update(*lines)
                     ready, _, _ = select.select([sys.stdin, self._woken], [], [], _REFRESH_S)
                     if not ready:
                         self._said = ""
@@ -139,11 +148,12 @@ class _LiveView:
         selection, self._said = self._selection, ""
         panes = len(Pane) if selected.parts else 1
         if key in _PAGE_KEYS:
-            self._page, selection.scroll = Page.REVIEW if self._page is _PAGE_KEYS[key] else _PAGE_KEYS[key], 0
+            self._page = Page.REVIEW if self._page is _PAGE_KEYS[key] else _PAGE_KEYS[key]
+            selection.position = Position()
         elif key in live_keys.PAGES:
-            selection.scroll += live_keys.PAGES[key] * max(self._page_size - 1, 1)
+            selection.position = selection.position.scrolled(live_keys.PAGES[key] * max(self._page_size - 1, 1))
         elif self._page is not Page.REVIEW:
-            selection.scroll += live_keys.MOVES.get(key, 0)
+            selection.position = selection.position.scrolled(live_keys.MOVES.get(key, 0))
         elif key in live_keys.MOVES:
             selection.move(live_keys.MOVES[key], view.rows(), selected)
         elif key in live_keys.TABS:
@@ -151,17 +161,21 @@ class _LiveView:
         elif key in live_keys.FOCUS_MOVES:
             selection.focus = Pane(min(max(selection.focus + live_keys.FOCUS_MOVES[key], 0), panes - 1))
 
-    def _lines(self, view: View, selected: Selected) -> list[Text]:
+    def _draw(self, view: View, selected: Selected) -> tuple[list[Text], Selected]:
+        """The screen's lines, and the selection with the line that they show under the cursor."""
         selection, size = self._selection, self._console.size
         if not selected.parts:
             selection.focus = Pane.AGENTS
-        frame = self._screen.draw(view, selected, selection.focus, self._page, selection.scroll, size)
-        selection.scroll, self._page_size = frame.scroll, frame.page_size
-        foot = Text(self._said, "yellow") if self._said else live_keys.hints(view.worktrees, selected, size.width)
+        self._screen.remarks = self._drafts.remarks(selected.row)
+        frame = self._screen.draw(view, selected, selection.focus, self._page, selection.position, size)
+        selection.position, self._page_size = frame.position, frame.page_size
+        selected = selected._replace(spot=frame.spot)
+        hints = live_keys.hints(view.worktrees, selected, len(self._drafts), size.width)
+        foot = Text(self._said, "yellow") if self._said else hints
         lines = [self._title(view), *frame.lines, foot]
         for line in lines:
             line.no_wrap, line.overflow = True, "ellipsis"
-        return lines
+        return lines, selected
 
     def _title(self, view: View) -> Text:
         if not self._connected:

@@ -4,7 +4,7 @@ import pytest
 
 from synapse_git.cli import live_diff
 from synapse_git.cli.live_screen import Page, Screen, View
-from synapse_git.cli.live_selection import Pane, Part, Selected
+from synapse_git.cli.live_selection import Pane, Part, Position, Selected
 from synapse_git.views import worktree_rows
 from synapse_git.views.branch_states import BranchState
 
@@ -24,7 +24,7 @@ def test_a_patch_has_the_files_and_counts_that_git_gives(box):
         ("src/a.py", "", 1, 0),
         ("src/b 2.py", "src/b.py", 0, 0),
     ]
-    drawn = [line.plain for line in live_diff.draw(files, 60)]
+    drawn = [row.text.plain for row in live_diff.draw(files, 60, {})]
     assert "   2 +    b = 2" in drawn and "   4 +<U+001B>[2J<U+202E>" in drawn
 
 
@@ -45,10 +45,11 @@ def test_the_selected_row_and_every_end_of_a_line_can_be_seen_at_any_size(size):
     parts = [Part(str(number), f"Turn {number}") for number in range(30)]
     selected = Selected(view.rows()[17], parts, parts[20], files)
     assert size[0] < 80 or all(
-        line.cell_len <= size[0] for line in Screen().draw(view, selected, Pane.AGENTS, Page.HELP, 0, size).lines
+        line.cell_len <= size[0]
+        for line in Screen().draw(view, selected, Pane.AGENTS, Page.HELP, Position(), size).lines
     )
     for focus in Pane:
-        lines = Screen().draw(view, selected, focus, Page.REVIEW, 10**6, size).lines
+        lines = Screen().draw(view, selected, focus, Page.REVIEW, Position(10**6, 10**6), size).lines
         assert len(lines) == max(size[1] - 2, 3)
         text = "\n".join(line.plain for line in lines)
         if size[0] >= 50:
