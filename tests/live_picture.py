@@ -15,11 +15,16 @@ _HOME = "\x1b[H"
 
 def main() -> None:
     with tempfile.TemporaryDirectory(prefix="picture-") as folder, Box(Path(folder)) as box:
-        shop.four_worktrees(box)
+        coupons, *_ = shop.four_worktrees(box)
+        coupons.event("Stop", last_assistant_message="Coupons now lower the total, and a test covers it.")
         with live_view(box, COLUMNS="110", LINES="34", TERM="xterm-256color", NO_COLOR="") as type_until:
             type_until("", "Turn 1")
             type_until("j", "Turn 3")
-            shown = type_until("\tjjj", "1 file") + type_until("", "hand over")
+            type_until("\tjjjj", "1 file")
+            type_until("\t\t" + "j" * 16 + "m", "Comment for")
+            shown = type_until("Round once, when the invoice is printed\n", "send 1 comment") + type_until(
+                "", "\x1b[0m"
+            )
     frame = shown.rpartition(_HOME)[2].replace("\r", "")
     PICTURE.write_text(recording.draw(frame), encoding="utf-8")
 

@@ -26,10 +26,10 @@ _RESUME = {
 
 
 class Recipient(NamedTuple):
-    """``session``: the id of the session that had the name, '' for the one that has it now."""
+    """``forgotten``: the id of an ended session that has lost the name. '' stands for whoever has the name now."""
 
     name: str
-    session: str = ""
+    forgotten: str = ""
 
 
 class How(StrEnum):
@@ -74,14 +74,23 @@ def require_person(env: Mapping[str, str]) -> None:
         raise Refused({"reason": "NOT_AUTHORISED", "detail": detail, "fix": fix})
 
 
+def resolve(env: Mapping[str, str], name: str, session_id: str = "") -> Recipient:
+    """Who now stands for the writer ``name`` of that session. A subagent's comments go to its session."""
+    name = name.partition(agent_names.SUBAGENT)[0]
+    # A session that was resumed after its name was given away has another name.
+    for session in agent_names.sessions(env) if session_id else ():
+        if session_id in (session.id, session.first_id):
+            return Recipient(session.name)
+    return Recipient(name, session_id)
+
+
 def send(env: Mapping[str, str], recipient: Recipient, sent: Sequence[Comment]) -> Delivery:
-    """A subagent's comments go to its session. Raises: Refused, as `require_person`; CheckoutError."""
+    """``recipient``: as `resolve` returns it. Raises: Refused, as `require_person`; CheckoutError."""
     require_person(env)
-    name = recipient.name.partition(agent_names.SUBAGENT)[0]
-    session = _session_of(env, name, recipient.session)
-    if session is None and agent_names.is_session(name):  # it is forgotten, and its name may be another's
-        return Delivery(name, How.ENDED, len(sent), _resume_command(AgentSession(name, recipient.session), sent))
-    name = session.name if session else name
+    name = recipient.name
+    session = next((session for session in agent_names.sessions(env) if session.name == name), None)
+    if recipient.forgotten or (session is None and agent_names.is_session(name)):
+        return Delivery(name, How.ENDED, len(sent), _resume_command(AgentSession(name, recipient.forgotten), sent))
     unread = Unread(env, name)
     try:
         with unread.locked():
@@ -106,14 +115,6 @@ def _alert(
         unread.drop(lambda comment: comment in sent)
         return How.QUEUED
     return How.NEXT_PROMPT
-
-
-def _session_of(env: Mapping[str, str], name: str, session_id: str) -> AgentSession | None:
-    """A session that was resumed after its name was given away has another name."""
-    for session in agent_names.sessions(env):
-        if session_id in (session.id, session.first_id) if session_id else session.name == name:
-            return session
-    return None
 
 
 def _queue_in_codex(env: Mapping[str, str], session: AgentSession, sent: Sequence[Comment]) -> bool:

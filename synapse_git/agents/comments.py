@@ -71,7 +71,10 @@ def as_notice(comments: Sequence[Comment]) -> str:
 
 def as_prompt(comments: Sequence[Comment]) -> str:
     """The same on one line, for the command line of an agent's program."""
-    return " ".join(f"Comment on {comment.remark} ({_quoted_line(comment)})" for comment in comments)
+    parts = []
+    for comment in comments:
+        parts.append(f"Comment on {comment.remark} (In {repo_paths.show(comment.root)}. {_quoted_line(comment)})")
+    return " ".join(parts)
 
 
 def _full_place(comment: Comment) -> str:

@@ -74,7 +74,7 @@ def writer_of(context: Context, remark: Comment) -> Recipient:
     with work_access.open_work(context) as work:
         writer = line_writers.of(work, remark.path, remark.line)
     if len(writer.agents) == 1:
-        return Recipient(writer.agents[0], writer.session)
+        return comment_delivery.resolve(context.hub, writer.agents[0], writer.session)
     if writer.agents:
         why = f"{' or '.join(map(texts.said, writer.agents))} wrote {remark.place}"
     elif writer.commit:
@@ -97,4 +97,4 @@ def named(context: Context, name: str) -> Recipient:
     sessions = [session.name for session in agent_names.sessions(context.hub) if session.pid]
     if name.partition(agent_names.SUBAGENT)[0] not in sessions and not agent_tasks.of(context.hub, name):
         raise UsageError(f"no agent with hooks is called {texts.shell(name)}. To see the names: synapse-git status")
-    return Recipient(name)
+    return comment_delivery.resolve(context.hub, name)

@@ -19,8 +19,9 @@ from synapse_git.cli.live_comments import Drafts
 from synapse_git.cli.live_selection import Part, Selected, root_of
 from synapse_git.cli.worktree_table import Document, Row, operand
 from synapse_git.repo import git
+from synapse_git.views import needs_you
 from synapse_git.views.reader import Reader
-from synapse_git.views.review import BRANCH
+from synapse_git.views.review import BRANCH, NEW
 from synapse_git.views.worktree_rows import is_uncertain
 
 _PROGRAM = (sys.executable, "-I", "-m", "synapse_git")
@@ -66,6 +67,17 @@ class Actions:
         except SynapseError as error:
             return texts.said(error, most=None)
 
+    def mark_seen(self, needs: Sequence[Document], selected: Selected, *, everything: bool) -> str:
+        """What has happened since the screen was drawn stays on the list. This asks nothing, so the view stays."""
+        items = [item for item in (needs if everything else selected.own(needs)) if item["marks"]]
+        if not items:
+            return "Nothing new" if everything else "Nothing new here. To mark all as seen, press V"
+        try:
+            needs_you.mark_seen(self._context.hub, items)
+        except SynapseError as error:
+            return texts.said(error, most=None)
+        return ""
+
     # ---- changes ----
 
     def _diff(self, row: Row, selected: Selected) -> str:
@@ -73,6 +85,8 @@ class Actions:
         env = dict(self._context.env) | {"LESS": "R"}  # else it would end at once where all fits on the screen
         if part and part.name == BRANCH:
             command = _command(row, "diff", "--branch", *_paths(selected))
+        elif part and part.name == NEW:
+            command = _command(row, "diff", row.name, "--new", *_paths(selected))
         elif part:
             command = _command(row, "diff", row.name, *_turn("--turn", part), *_paths(selected))
         elif agent and agent["tasks"] and not agent["state"]:
@@ -98,11 +112,13 @@ class Actions:
         return self._run(row, "commit", f"--of={row.name}", *([f"-m{message}"] if message else []), *paths)
 
     def _undo(self, row: Row, selected: Selected) -> str:
-        part, paths = selected.part, _paths(selected)
+        part, paths = _as_turn(selected.part), _paths(selected)
         if part is None:
             return _no_changes(row)
         if part.name == BRANCH:
             return "A whole branch is not undone here. Select a turn, or the uncommitted changes"
+        if part.name == NEW:
+            return "Select one of the turns: press Tab, then the arrows"
         if part.is_turn:
             return self._undo_turns(row, [*_turn("--turn", part), *paths], f"turn {part.name}")
         return (
@@ -110,10 +126,11 @@ class Actions:
         )
 
     def _undo_since(self, row: Row, selected: Selected) -> str:
-        if selected.part is None or not selected.part.is_turn:
+        part = _as_turn(selected.part)
+        if part is None or not part.is_turn:
             return "Select the first turn to undo: press Tab, then the arrows"
-        words = [*_turn("--since", selected.part), *_paths(selected)]
-        return self._undo_turns(row, words, f"turn {selected.part.name} and all later ones")
+        words = [*_turn("--since", part), *_paths(selected)]
+        return self._undo_turns(row, words, f"turn {part.name} and all later ones")
 
     def _undo_turns(self, row: Row, words: Sequence[str], which: str) -> str:
         output.result(f"\nUndoing {which} of {texts.said(row.name)} would change this:")
@@ -219,6 +236,11 @@ class Actions:
 
 def _command(row: Row, *words: str) -> list[str]:
     return [*_PROGRAM, "-C", root_of(row.worktree), *words]
+
+
+def _as_turn(part: Part | None) -> Part | None:
+    """If only one turn is unseen, what is new is that turn."""
+    return part._replace(name=str(part.turns[0])) if part and len(part.turns) == 1 else part
 
 
 def _turn(option: str, part: Part) -> list[str]:

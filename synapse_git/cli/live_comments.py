@@ -25,6 +25,9 @@ from synapse_git.views.worktree_rows import is_uncertain
 _DELETE = "-"
 _LINES_BEFORE = 3
 
+# The root of the worktree, the path and the line.
+_Key = tuple[str, str, live_diff.Line]
+
 
 class _Draft(NamedTuple):
     root: str
@@ -46,7 +49,7 @@ class Drafts:
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._drafts: dict[tuple[str, str, live_diff.Line], _Draft] = {}
+        self._drafts: dict[_Key, _Draft] = {}
 
     def __len__(self) -> int:
         return len(self._drafts)
@@ -82,14 +85,14 @@ class Drafts:
 
     def send(self) -> list[str]:
         """One line or more for each agent. Raises: SynapseError; what was not sent then stays."""
-        by_agent = defaultdict[str, list[tuple[str, str, live_diff.Line]]](list)
+        by_agent = defaultdict[Recipient, list[_Key]](list)
         for key, draft in self._drafts.items():
-            by_agent[draft.recipient.name].append(key)
+            by_agent[draft.recipient].append(key)
         said = []
-        for keys in by_agent.values():
+        for recipient, keys in by_agent.items():
             drafts = [self._drafts[key] for key in keys]
             hub = comment.context_at(self._context, drafts[0].root).hub
-            delivery = comment_delivery.send(hub, drafts[0].recipient, [draft.comment() for draft in drafts])
+            delivery = comment_delivery.send(hub, recipient, [draft.comment() for draft in drafts])
             said += delivery.in_words().split("\n")
             for key in keys:
                 del self._drafts[key]
@@ -98,7 +101,7 @@ class Drafts:
     def _recipient(self, row: Row, selected: Selected, draft: _Draft) -> Recipient | None:
         """Whoever wrote the line, else the agent under review, else the one that the person names."""
         has_hooks = bool(row.agent and row.agent["state"]) and not is_uncertain(row.name)
-        reviewed = Recipient(row.name) if has_hooks else None
+        reviewed = comment_delivery.resolve(self._context.hub, row.name) if has_hooks else None
         is_change = draft.spot.line.sign != " "
         if reviewed and is_change and selected.part and selected.part.name != BRANCH:
             return reviewed
@@ -106,8 +109,8 @@ class Drafts:
         with suppress(UsageError):
             if (located := draft.comment()).line:
                 writer = comment.writer_of(there, located)
-                # A committed line around the change is not what is under review.
-                return reviewed if reviewed and writer.session and not is_change else writer
+                # An old line around the change is not what is under review.
+                return reviewed if reviewed and writer.forgotten and not is_change else writer
         if reviewed:
             return reviewed
         name = input("No single agent wrote this line. Who is to read your comment? ").strip()

@@ -82,7 +82,19 @@ def parse(patch: str) -> list[File]:
             file.added += sign == "+"
             file.removed += sign == "-"
             number += sign != "-"
-    return files
+    return _each_once(files)
+
+
+def _each_once(files: Sequence[File]) -> list[File]:
+    """The patches of several turns follow each other, and may change the same file."""
+    by_path: dict[str, File] = {}
+    for file in files:
+        first = by_path.setdefault(file.path, file)
+        if first is not file:
+            first.lines += [Line("@", 0, "and then"), *file.lines]
+            first.added += file.added
+            first.removed += file.removed
+    return [*by_path.values()]
 
 
 def _read_header(file: File, line: str) -> None:

@@ -23,6 +23,7 @@ ENDS = ("q", "\x03", "\x04", "")
 MOVES = {"\x1b[A": -1, "\x1bOA": -1, "k": -1, "\x1b[B": 1, "\x1bOB": 1, "j": 1}
 FOCUS_MOVES = {"\x1b[D": -1, "\x1bOD": -1, "\x1b[C": 1, "\x1bOC": 1, "\n": 1}
 TABS = {"\t": 1, "\x1b[Z": -1}
+SEEN = ("v", "V")
 PAGES = {" ": 1, "\x1b[6~": 1, "b": -1, "\x1b[5~": -1}
 
 _MAX_SEQUENCE = 8
@@ -32,6 +33,7 @@ _HELP = (
     ("Space b", "scroll the diff by a page"),
     ("m", "comment on the marked line of the diff, or change that comment"),
     ("S", "send your comments, each to the agent that wrote its line"),
+    ("v V", "mark this agent's turns and warnings as seen, or everybody's"),
     ("d", "open the diff in Git's pager"),
     ("u", "undo what is selected: the uncommitted changes, a turn, or a file"),
     ("U", "undo the selected turn and all later ones"),
@@ -65,7 +67,9 @@ def read(descriptor: int) -> str:
     return key
 
 
-def hints(worktrees: Sequence[Document], selected: Selected, unsent: int, width: int) -> Text:
+def hints(
+    worktrees: Sequence[Document], needs: Sequence[Document], selected: Selected, unsent: int, width: int
+) -> Text:
     """Those that do something now, as many as fit. ``unsent``: the number of comments."""
     row, part = selected.row, selected.part
     agent = row.agent if row else None
@@ -77,6 +81,8 @@ def hints(worktrees: Sequence[Document], selected: Selected, unsent: int, width:
         "m comment": bool(selected.spot),
         "a allow": any(one["asks"] for worktree in worktrees for one in worktree["agents"]),
         "l losses": any(worktree["losses"] for worktree in worktrees),
+        "v seen": any(item["marks"] for item in selected.own(needs)),
+        "V all seen": any(item["marks"] for item in needs),
         "Tab next list": bool(part),
         "u undo": bool(part and part.name != BRANCH),
         "c commit": has_lines,

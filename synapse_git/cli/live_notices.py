@@ -8,11 +8,17 @@ from collections.abc import Iterator, Sequence
 from rich.text import Text
 
 from synapse_git.base import texts
-from synapse_git.cli import worktree_table
 from synapse_git.cli.worktree_table import Document
-from synapse_git.views.reader import Reader
-from synapse_git.views.worktree_rows import Need
+from synapse_git.views.items import Kind
 
+_NEEDS = {
+    Kind.QUESTION: ("?", "bold yellow"),
+    Kind.ERROR: ("✕", "red"),
+    Kind.LOSS: ("✕", "red"),
+    Kind.FAILED_LANDING: ("✕", "red"),
+    Kind.CONFLICT: ("◆", "yellow"),
+    Kind.FINISHED: ("●", "cyan"),
+}
 _MARKS = {
     "refused": ("✕", "red"),
     "conflict": ("◆", "red"),
@@ -22,32 +28,44 @@ _MARKS = {
 }
 
 
-def title(worktrees: Sequence[Document]) -> Text:
+def title(worktrees: Sequence[Document], needs: Sequence[Document]) -> Text:
     agents = [agent for worktree in worktrees for agent in worktree["agents"]]
-    waiting = {agent["name"] for agent in agents if agent["waits"] or agent["asks"]}
+    waiting = {agent["name"] for agent in agents if agent["waits"] or agent["asking"]}
     free = [agent for agent in agents if agent["name"] not in waiting]
     busy = len(
         {agent["name"] for agent in free if agent["state"] == "working" or (agent["tasks"] and not agent["state"])}
     )
     idle = len({agent["name"] for agent in free if agent["state"] == "idle"})
-    needy = sum(worktree["need"] not in (Need.WORKING, Need.NOTHING) for worktree in worktrees)
     line = Text.assemble((f"{busy} at work" if busy else "Nobody is at work", "bold"), f", {idle} idle" * bool(idle))
     if waiting:
         line.append(f", {len(waiting)} wait{'s' * (len(waiting) == 1)}", "yellow")
-    if needy and len(worktrees) > 1:
-        line.append(f". {texts.count(needy, 'worktree')} need{'s' * (needy == 1)} you", "yellow")
+    if needs:
+        line.append(f". {texts.count(len(needs), 'thing')} need{'s' * (len(needs) == 1)} you:", "yellow")
     return line
 
 
+def needs_you(needs: Sequence[Document]) -> list[Text]:
+    """One line for each item. Its names come first, so a narrow terminal cuts the detail."""
+    lines = []
+    for item in needs:
+        mark, style = _NEEDS[item["kind"]]
+        line = Text.assemble((f"{mark} ", style), texts.said(item["text"], most=None))
+        if item["advice"] == "synapse-git allow":
+            line.append(". Press a", "bold")
+        elif item["kind"] == Kind.LOSS:
+            line.append(". Press l", "bold")
+        elif item["detail"]:
+            detail = texts.said(item["detail"], most=None)
+            line.append(f": “{detail}”" if item["kind"] == Kind.FINISHED else f": {detail}", "dim")
+        lines.append(line)
+    return lines
+
+
 def notices(worktrees: Sequence[Document]) -> list[Text]:
-    """The most urgent first."""
+    """What is worth knowing besides `needs_you`, the most urgent first."""
     agents = [agent for worktree in worktrees for agent in worktree["agents"]]
     lines = [
-        *((f"{agent['name']} needs your yes. Press a", "bold yellow") for agent in agents if agent["asks"]),
-        *((f"{loss}. Press l", "red") for loss in _losses(worktrees)),
         *((worktree["problem"], "red") for worktree in worktrees if worktree["problem"]),
-        *((what, "red") for what, _ in worktree_table.failed_landings(worktrees)),
-        *((conflict, "yellow") for conflict in _conflicts(worktrees)),
         *((wait, "yellow") for agent in agents for wait in _waits(agent)),
         *(
             (f"{texts.count(agent['messages'], 'unread message')} for {agent['name']}", "cyan")
@@ -68,18 +86,6 @@ def events(news: Sequence[Document], activity: Sequence[Document], ahead: float)
         prompt = f": “{texts.said(event['prompt'])}”" if event.get("prompt") else ""
         lines.append(Text.assemble((moment, "dim"), " ", mark, " ", (subject, "bold"), " ", event["text"], prompt))
     return lines
-
-
-def _losses(worktrees: Sequence[Document]) -> Iterator[str]:
-    for loss in (loss for worktree in worktrees for loss in worktree["losses"]):
-        yield f"{loss['by']} took away {Reader().work_of(loss['of'])} in {texts.few(loss['paths'], 1, loss['total'])}"
-
-
-def _conflicts(worktrees: Sequence[Document]) -> Iterator[str]:
-    for worktree in worktrees:
-        for conflict in worktree["conflicts"]:
-            pair = " and ".join(sorted((worktree["name"], conflict["name"])))
-            yield f"{pair} would conflict in {texts.few(conflict['paths'], 2)}"
 
 
 def _waits(agent: Document) -> Iterator[str]:

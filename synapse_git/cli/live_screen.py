@@ -1,4 +1,4 @@
-"""What ``status --watch`` draws: the worktrees above, and below them the selected changes beside their diff."""
+"""What ``status --watch`` draws: what needs the person, the worktrees, and the selected changes beside their diff."""
 
 from __future__ import annotations
 
@@ -19,9 +19,10 @@ from synapse_git.cli.worktree_table import Column, Document, Row
 from synapse_git.views.reader import Reader
 from synapse_git.views.worktree_rows import Need
 
-_STATES = {"working": "green", "ended": "dim", "asks you": "bold yellow", "waits": "yellow"}
+_STATES = {"working": "green", "ended": "dim", "asks you": "bold yellow", "failed": "red", "waits": "yellow"}
 _PROGRESS = {Need.FAILURE: "red", Need.CONFLICT: "yellow", Need.NOTHING: "dim"}
-_MAX_NOTICES = 3
+_MAX_NEEDS = 8
+_MAX_NOTICES = 2
 # In a narrower terminal the lists and the diff take turns.
 _SIDE_BY_SIDE = 72
 _DIVIDER = " │ "
@@ -42,6 +43,7 @@ class View(NamedTuple):
     news: Sequence[Document] = ()
     activity: Sequence[Document] = ()
     ahead: float = 0.0
+    needs: Sequence[Document] = ()
 
     def rows(self) -> list[Row]:
         return worktree_table.rows_of(self.worktrees)
@@ -69,12 +71,11 @@ class Screen:
     ) -> Frame:
         """All but the first and the last line of a terminal of this width and height."""
         width, height = size[0], max(size[1] - 2, 3)
-        top = _table(view.rows(), selected.row, focus, width, max(height // 3, 2))
-        notices = live_notices.notices(view.worktrees)
-        most = min(_MAX_NOTICES, height // 5)
-        if len(notices) > most > 1:
-            notices[most - 1 :] = [Text(f"and {len(notices) - most + 1} more. Press e", "yellow")]
-        top += [Text.assemble("  ", notice) for notice in notices[:most]]
+        top = [
+            *_first(live_notices.needs_you(view.needs), min(_MAX_NEEDS, height // 5), width),
+            *_table(view.rows(), selected.row, focus, width, max(height // 3, 2)),
+            *_first(live_notices.notices(view.worktrees), min(_MAX_NOTICES, height // 10), width),
+        ]
         room = max(height - len(top) - 1, 1)
         has_lists = page is Page.REVIEW and bool(selected.parts) and (width >= _SIDE_BY_SIDE or focus is not Pane.DIFF)
         left = 0 if not has_lists else min(max(width * 3 // 8, 28), 48) if width >= _SIDE_BY_SIDE else width
@@ -89,8 +90,7 @@ class Screen:
         if cursor is not None:
             body[cursor - scroll] = _under_cursor(text[cursor])
         if left:
-            whose = f"Changes by {texts.said(selected.row.name)}" if selected.row and selected.row.name else "Changes"
-            left_rule = _rule(whose, min(left + 1, width), has_focus=focus is Pane.CHANGES)
+            left_rule = _rule(_whose(selected, left), min(left + 1, width), has_focus=focus is Pane.CHANGES)
             rule = Text.assemble(left_rule, ("┬", "dim"), rule) if right > 0 else left_rule
             divider = (_DIVIDER if right > 0 else "", "dim")
             pairs = zip_longest(_lists(selected, focus, left, room), body, fillvalue=Text())
@@ -104,7 +104,8 @@ class Screen:
             return "Keys", [*map(Drawn, live_keys.help_lines())]
         if page is Page.EVENTS or not selected.part:
             events = live_notices.events(view.news, view.activity, view.ahead) or [Text("Nothing yet.", "dim")]
-            first = live_notices.notices(view.worktrees) if page is Page.EVENTS else _why_nothing(selected)
+            listed = [*live_notices.needs_you(view.needs), *live_notices.notices(view.worktrees)]
+            first = listed if page is Page.EVENTS else _why_nothing(selected)
             return "What happened today", [*map(Drawn, [*first, *[Text()] * bool(first), *events])]
         note = [Drawn(Text(line, "yellow")) for line in textwrap.wrap(selected.note, width)]
         if not selected.files:
@@ -115,6 +116,20 @@ class Screen:
             self._diff_of = selected.files, selected.file, width, self.remarks
             self._diff = live_diff.draw([selected.file] if selected.file else selected.files, width, self.remarks)
         return selected.part.label, [*note, *self._diff]
+
+
+def _first(lines: list[Text], most: int, width: int) -> list[Text]:
+    """At most so many lines, indented. The last says how many are hidden."""
+    if len(lines) > most > 1:
+        lines = [*lines[: most - 1], Text(f"and {len(lines) - most + 1} more. Press e", "dim")]
+    return [_item(line, width, is_selected=False, has_focus=False) for line in lines[:most]]
+
+
+def _whose(selected: Selected, width: int) -> str:
+    """The heading of the lists. If it is too long, the name is what stays."""
+    name = texts.said(selected.row.name) if selected.row else ""
+    heading = f"Changes by {name}" if name else "Changes"
+    return heading if columns.width_of(heading) + 3 <= width else name
 
 
 def _within(position: Position, rows: Sequence[Drawn], room: int, *, has_cursor: bool) -> Position:

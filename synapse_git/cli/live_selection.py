@@ -8,13 +8,13 @@ from enum import IntEnum
 from functools import partial
 from typing import Any, NamedTuple, TypeVar
 
-from synapse_git.base import repo_paths
+from synapse_git.base import repo_paths, texts
 from synapse_git.cli import live_diff
 from synapse_git.cli.live_diff import File, Spot
 from synapse_git.cli.live_loader import Loader
 from synapse_git.cli.worktree_table import Document, Row
 from synapse_git.views import review
-from synapse_git.views.review import BRANCH, UNCOMMITTED
+from synapse_git.views.review import BRANCH, NEW, UNCOMMITTED
 
 T = TypeVar("T")
 
@@ -29,16 +29,17 @@ class Pane(IntEnum):
 
 
 class Part(NamedTuple):
-    """Something to review. ``name``: as `review.patch` takes it."""
+    """Something to review. ``name``: as `review.patch` takes it. ``turns``: their numbers, for `NEW`."""
 
     name: str
     label: str
     added: int = 0
     removed: int = 0
+    turns: tuple[int, ...] = ()
 
     @property
     def is_turn(self) -> bool:
-        return self.name not in (UNCOMMITTED, BRANCH)
+        return self.name not in (UNCOMMITTED, BRANCH, NEW)
 
 
 class Selected(NamedTuple):
@@ -54,6 +55,13 @@ class Selected(NamedTuple):
     file: File | None = None
     note: str = ""
     spot: Spot | None = None
+
+    def own(self, needs: Sequence[Document]) -> list[Document]:
+        """The items that concern the selected agent, or no agent and its worktree."""
+        if self.row is None:
+            return []
+        there = [item for item in needs if item["root"] == self.row.worktree["root"]]
+        return [item for item in there if self.row.name in item["agents"] or not item["agents"]]
 
 
 class Position(NamedTuple):
@@ -100,14 +108,16 @@ class Selection:
         stamp = (
             worktree["head"],
             worktree["ahead"],
-            [(one["work"], one["state"]) for one in worktree["agents"]],
+            [(one["work"], one["state"], one["unseen"]) for one in worktree["agents"]],
             happened,
         )
         turns = self._turns.get((root, row.name), stamp, partial(review.turns_of, self._env, root, row.name))
-        parts = [*_parts_of(row), *map(_turn, turns.value or ())]
+        parts = [*_unseen(row, turns.value or ()), *_parts_of(row), *map(_turn, turns.value or ())]
         part = next((part for part in parts if part.name == self._part), None) or _default(parts)
         if part is None:
             return Selected(row, note=turns.problem)
+        if self.focus is not Pane.AGENTS:  # a turn that ends now must not replace what the person is reading
+            self._part = part.name
         loaded = self._patches.get((root, row.name, part.name), stamp, partial(self._load, root, row.name, part.name))
         files, note = loaded.value or ([] if loaded.problem else None, loaded.problem)
         return Selected(
@@ -144,6 +154,16 @@ class Selection:
         patch = review.patch(self._env, root, writer, part)
         notes = [patch.note, "Only the first part is shown. Press d for all of it." * patch.cut]
         return live_diff.parse(patch.text), " ".join(filter(None, notes))
+
+
+def _unseen(row: Row, turns: Sequence[Document]) -> list[Part]:
+    """The first choice for an agent that has unseen turns."""
+    if not row.agent or not (count := row.agent["unseen"]):
+        return []
+    unseen = [turn for turn in turns if turn["unseen"]]
+    added, removed = (sum(turn[key] for turn in unseen) for key in ("added", "removed"))
+    numbers = tuple(turn["number"] for turn in unseen)
+    return [Part(NEW, f"New, {texts.count(count, 'unseen turn')}", added, removed, numbers)]
 
 
 def _parts_of(row: Row) -> list[Part]:

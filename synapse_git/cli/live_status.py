@@ -78,6 +78,7 @@ class _LiveView:
 
     def _of_this_repository(self, overview: dict[str, Any], ahead: float) -> View:
         worktrees, news, activity = overview["worktrees"], overview["news"], overview["activity"]
+        needs = overview["needs_you"]
         if self._here:
             repository = os.fsencode(self._here.outer.common_dir).decode("utf-8", "replace")
             project = self._here.namespace() or None
@@ -85,7 +86,8 @@ class _LiveView:
             trees = {"", self._here.tree(), *(worktree["worktree"] for worktree in worktrees)}
             news = [event for event in news if event["worktree"] in trees]
             activity = [event for event in activity if event["repository"] == repository]
-        return View(worktrees, news, activity, ahead)
+            needs = [item for item in needs if item["repository"] == repository]
+        return View(worktrees, news, activity, ahead, needs)
 
     def run(self) -> None:
         threading.Thread(target=self._follow, daemon=True).start()
@@ -139,6 +141,9 @@ class _LiveView:
                         key = live_keys.read(sys.stdin.fileno())
                         if key in (*live_keys.ENDS, live_keys.SUSPEND) or actions.takes(key):
                             return key, view, selected
+                        if key in live_keys.SEEN:
+                            self._said = actions.mark_seen(view.needs, selected, everything=key == "V")
+                            continue
                         self._navigate(key, view, selected)
         finally:
             termios.tcsetattr(sys.stdin, termios.TCSADRAIN, before)
@@ -170,7 +175,7 @@ class _LiveView:
         frame = self._screen.draw(view, selected, selection.focus, self._page, selection.position, size)
         selection.position, self._page_size = frame.position, frame.page_size
         selected = selected._replace(spot=frame.spot)
-        hints = live_keys.hints(view.worktrees, selected, len(self._drafts), size.width)
+        hints = live_keys.hints(view.worktrees, view.needs, selected, len(self._drafts), size.width)
         foot = Text(self._said, "yellow") if self._said else hints
         lines = [self._title(view), *frame.lines, foot]
         for line in lines:
@@ -180,4 +185,4 @@ class _LiveView:
     def _title(self, view: View) -> Text:
         if not self._connected:
             return Text("The hub does not answer. This goes on when it runs again.", style="red")
-        return live_notices.title(view.worktrees) if self._view else Text("Looking …", style="dim")
+        return live_notices.title(view.worktrees, view.needs) if self._view else Text("Looking …", style="dim")

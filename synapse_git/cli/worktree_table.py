@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from enum import StrEnum
 from typing import Any, NamedTuple
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.cli.common import columns
-from synapse_git.landing import results
 from synapse_git.views.branch_states import OnRemote
 from synapse_git.views.reader import Reader
 from synapse_git.views.worktree_rows import is_uncertain
@@ -125,16 +123,6 @@ def _claimed(agent: Document) -> str:
 def operand(worktree: Document) -> str:
     """What commands call its branch: the name, or the worktree's path if it has none."""
     return str(worktree["branch"]) or repo_paths.from_wire(worktree["root"])
-
-
-def failed_landings(worktrees: Sequence[Document]) -> Iterator[tuple[str, str]]:
-    """What happened, and the command that tries again."""
-    for worktree in worktrees:
-        landing = worktree["landing"]
-        if landing and landing["current"] and not landing["landed"]:
-            ago = texts.span(time.time() - landing["at"])
-            what = f"{texts.said(worktree['branch']) or worktree['name']} did not land {ago} ago: {landing['detail']}."
-            yield what, results.retry_advice(operand(worktree), by_pr=bool(landing.get("by_pr")))
 
 
 def merged(worktrees: Sequence[Document]) -> list[str]:

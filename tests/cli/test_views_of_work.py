@@ -126,7 +126,7 @@ def test_the_live_view_undoes_commits_and_allows_only_after_a_yes(box):
     pending_calls.put(box.env, pending_calls.PendingCall("claude-1", "s1", str(box.cwd), "true\nrm -r docs"))
     assert "claude-1 waits for your yes" in as_person(box, "synapse-git status")
     with live_view(box) as type_until:
-        type_until("", "needs your yes")
+        type_until("", "waits for your yes. Press a")
         assert "rm -r docs" in type_until("a", "[y/N]")
         type_until("\n", "Not allowed")
         assert pending_calls.waiting(box.env)

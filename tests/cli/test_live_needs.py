@@ -1,0 +1,29 @@
+"""The list of what needs the person in the live view, and the keys that mark it as seen."""
+
+import json
+
+from tests.live_terminal import live_view
+from tests.waiting import until
+
+
+def test_what_needs_the_person_comes_first_and_unseen_turns_are_reviewed_until_they_are_marked(box, claude):
+    first, second = claude("first"), claude("second")
+    for agent, path, prompt in ((first, "old.py", "Begin"), (first, "new.py", "Go on"), (second, "other.py", "Help")):
+        agent.event("UserPromptSubmit", prompt=prompt)
+        agent.write(path, f"in {path}\n")
+        agent.event("Stop", last_assistant_message=f"I wrote {path}")
+
+    def unseen():
+        agents = json.loads(box.done("synapse-git", "status", "--json"))["agents"]
+        return {agent["name"]: agent["unseen"] for agent in agents}
+
+    with live_view(box, LINES="30") as type_until:
+        frame = type_until("", "+in new.py").rpartition("\x1b[H")[2]
+        assert frame.index("I wrote new.py") < frame.index("WORKTREE")
+        assert "New, 1 unseen turn" in frame and "old.py" not in frame
+        type_until("u", "Undo turn 2?")
+        type_until("\n", "Nothing was changed")
+        type_until("v", "+in old.py")
+        assert unseen() == {first.name: 0, second.name: 1}
+        type_until("V", "quit")
+        until(lambda: not any(unseen().values()))
