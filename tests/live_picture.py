@@ -20,11 +20,10 @@ def main() -> None:
         with live_view(box, COLUMNS="110", LINES="34", TERM="xterm-256color", NO_COLOR="") as type_until:
             type_until("", "Turn 1")
             type_until("j", "Turn 3")
-            type_until("\tjjjj", "1 file")
-            type_until("\t\t" + "j" * 16 + "m", "Comment for")
-            shown = type_until("Round once, when the invoice is printed\n", "send 1 comment") + type_until(
-                "", "\x1b[0m"
-            )
+            type_until("\tjjjj", "the total, 1–")
+            type_until("\t\t" + "j" * 15 + "m", "Comment for")
+            shown = type_until("Round once, when the invoice is printed\n", "send 1 comment")
+            shown += type_until("", " land")
     frame = shown.rpartition(_HOME)[2].replace("\r", "")
     PICTURE.write_text(recording.draw(frame), encoding="utf-8")
 

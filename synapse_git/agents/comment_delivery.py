@@ -45,12 +45,12 @@ class Delivery(NamedTuple):
 
     agent: str
     how: How
-    count: int
+    comments: int
     resume: str = ""
 
     def in_words(self) -> str:
         agent = texts.said(self.agent)
-        what = "your comment" if self.count == 1 else f"your {self.count} comments"
+        what = "your comment" if self.comments == 1 else f"your {self.comments} comments"
         match self.how:
             case How.WOKEN:
                 return f"Woke {agent} with {what}."

@@ -40,15 +40,17 @@ class UnreadComments:
 
     def begin_wait(self, agent: str) -> str:
         """The answer to the hook that is about to wait, '' if it cannot."""
+        answer = ""
         with _logged(agent):
-            return waiting_hooks.begin(Unread(self._env, agent))
-        return ""
+            answer = waiting_hooks.begin(Unread(self._env, agent))
+        return answer
 
     def end_wait(self, agent: str) -> str:
         """Returns the comment that has woken the agent, '' if none has."""
+        remark = ""
         with _logged(agent):
-            return waiting_hooks.end(Unread(self._env, agent))
-        return ""
+            remark = waiting_hooks.end(Unread(self._env, agent))
+        return remark
 
     def forget(self, agent: str) -> None:
         self.end_wait(agent)
