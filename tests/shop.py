@@ -67,7 +67,7 @@ def add_coupons(agent: SimulatedAgent) -> None:
     agent.event("Stop")
     agent.event("UserPromptSubmit", prompt="Now test it")
     agent.write(
-        "tests/test_cart.py", 'def test_coupon(cart):\n    cart.redeem("STAFF")\n    assert cart.total() == 3\n'
+        "tests/test_cart.py", 'def test_no_coupon(cart):\n    cart.add("tea")\n    assert cart.total() == 4.5\n'
     )
 
 

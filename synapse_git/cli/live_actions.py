@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import glob
+import json
 import os
 import subprocess
 import sys
@@ -134,12 +135,19 @@ class Actions:
 
     def _undo_turns(self, row: Row, words: Sequence[str], which: str) -> str:
         output.result(f"\nUndoing {which} of {texts.said(row.name)} would change this:")
-        # A dry run that would leave some places exits with 1, and lists them.
-        if self._preview(row, "undo", "--dry-run", row.name, *words) > EXIT_REFUSED:
+        dry_run = ("--dry-run", row.name, *words)
+        # It exits with 1 if it is refused, and also if it would only leave some places.
+        status = self._preview(row, "undo", *dry_run)
+        if status > EXIT_REFUSED or (status and not self._would_undo(row, dry_run)):
             _pause()
         elif _confirm(row, f"Undo {which}? Everybody else's changes stay as they are."):
             return self._run(row, "undo", row.name, *words)
         return _NOTHING_DONE
+
+    def _would_undo(self, row: Row, dry_run: Sequence[str]) -> bool:
+        command = _command(row, "undo", "--json", *dry_run)
+        ended = subprocess.run(command, env=dict(self._context.env), capture_output=True, check=False)
+        return bool(json.loads(ended.stdout or "{}").get("undone"))
 
     def _land(self, row: Row, _: Selected) -> str:
         branch = operand(row.worktree)

@@ -27,3 +27,15 @@ def test_what_needs_the_person_comes_first_and_unseen_turns_are_reviewed_until_t
         assert unseen() == {first.name: 0, second.name: 1}
         type_until("V", "quit")
         until(lambda: not any(unseen().values()))
+
+
+def test_an_undo_that_is_refused_is_not_offered(box, claude):
+    agent = claude("first")
+    for path, text in (("tax.py", "def rate():\n    return 1\n"), ("bill.py", "from tax import rate\n")):
+        agent.event("UserPromptSubmit", prompt=f"Write {path}")
+        agent.write(path, text)
+    with live_view(box, LINES="30") as type_until:
+        type_until("", "Turn 1")
+        type_until("\tjj", "▶ Turn 1")
+        shown = type_until("u", "Press Enter")
+    assert "Cannot undo" in shown and "[y/N]" not in shown
