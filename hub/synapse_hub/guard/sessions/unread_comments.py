@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Callable, Mapping
 
 from synapse_git.agents import comments, waiting_hooks
 from synapse_git.agents.comments import Unread
 from synapse_git.base.versioned_files import NewerFormat
 from synapse_hub.guard.sessions import tokens
+
+_FAILURES = (OSError, NewerFormat)
 
 log = logging.getLogger("synapse_hub")
 
@@ -23,43 +24,46 @@ class UnreadComments:
     def take(self, agent: str, room: int) -> list[str]:
         """The oldest that fit into ``room`` tokens, each only once. The later ones go on waiting."""
         unread = Unread(self._env, agent)
-        if unread.exists():
-            with _logged(agent), unread.locked():
+        if not unread.exists():
+            return []
+        try:
+            with unread.locked():
                 waiting = unread.read()
                 told = comments.fitting(waiting, tokens.in_bytes(room))
                 unread.write(waiting[len(told) :])
-                return [comments.as_notice(told)] if told else []
-        return []
+        except _FAILURES as error:
+            _log(agent, error)
+            return []
+        return [comments.as_notice(told)] if told else []
 
     def drop_those_in(self, agent: str, prompt: str) -> None:
         """The command that resumes a session has the comments in its prompt."""
         unread = Unread(self._env, agent)
-        if unread.exists():
-            with _logged(agent):
+        try:
+            if unread.exists():
                 unread.drop(lambda comment: comment.remark in prompt)
+        except _FAILURES as error:
+            _log(agent, error)
 
     def begin_wait(self, agent: str) -> str:
         """The answer to the hook that is about to wait, '' if it cannot."""
-        answer = ""
-        with _logged(agent):
-            answer = waiting_hooks.begin(Unread(self._env, agent))
-        return answer
+        return self._call(waiting_hooks.begin, agent)
 
     def end_wait(self, agent: str) -> str:
         """Returns the comment that has woken the agent, '' if none has."""
-        remark = ""
-        with _logged(agent):
-            remark = waiting_hooks.end(Unread(self._env, agent))
-        return remark
+        return self._call(waiting_hooks.end, agent)
 
     def forget(self, agent: str) -> None:
         self.end_wait(agent)
         Unread(self._env, agent).forget()
 
+    def _call(self, function: Callable[[Unread], str], agent: str) -> str:
+        try:
+            return function(Unread(self._env, agent))
+        except _FAILURES as error:
+            _log(agent, error)
+            return ""
 
-@contextmanager
-def _logged(agent: str) -> Iterator[None]:
-    try:
-        yield
-    except (OSError, NewerFormat) as error:
-        log.warning("the comments for %s cannot be read or changed: %s", agent, error)
+
+def _log(agent: str, error: Exception) -> None:
+    log.warning("the comments for %s cannot be read or changed: %s", agent, error)
