@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import glob
+import json
 import os
 import subprocess
 import sys
@@ -15,11 +16,13 @@ from synapse_git.base.errors import EXIT_REFUSED, SynapseError
 from synapse_git.cli.common import output
 from synapse_git.cli.common.confirmation import confirm
 from synapse_git.cli.common.context import Context
+from synapse_git.cli.live_comments import Drafts
 from synapse_git.cli.live_selection import Part, Selected, root_of
 from synapse_git.cli.worktree_table import Document, Row, operand
 from synapse_git.repo import git
+from synapse_git.views import needs_you
 from synapse_git.views.reader import Reader
-from synapse_git.views.review import BRANCH
+from synapse_git.views.review import BRANCH, NEW
 from synapse_git.views.worktree_rows import is_uncertain
 
 _PROGRAM = (sys.executable, "-I", "-m", "synapse_git")
@@ -29,8 +32,9 @@ _NOTHING_DONE = "Nothing was changed"
 class Actions:
     """Each action returns a line to show afterwards."""
 
-    def __init__(self, context: Context) -> None:
+    def __init__(self, context: Context, drafts: Drafts) -> None:
         self._context = context
+        self._drafts = drafts
         self._on_selected: dict[str, Callable[[Row, Selected], str]] = {
             "d": self._diff,
             "c": self._commit,
@@ -41,7 +45,7 @@ class Actions:
         self._on_agent = {"s": self._send, "h": self._hand_over, "r": self._release}
 
     def takes(self, key: str) -> bool:
-        return key in ("a", "l", *self._on_selected, *self._on_agent)
+        return key in ("a", "l", "m", "S", *self._on_selected, *self._on_agent)
 
     def press(self, key: str, worktrees: Sequence[Document], selected: Selected) -> str:
         """``worktrees`` and ``selected``: what the person saw when they pressed it."""
@@ -51,6 +55,10 @@ class Actions:
                 return self._allow(worktrees, row.agent if row else None)
             if key == "l":
                 return _losses(worktrees)
+            if key == "m":
+                return self._drafts.write(selected)
+            if key == "S":
+                return self._send_comments()
             if key in self._on_agent:
                 return self._on_agent[key](row.agent) if row and row.agent else ""
             return self._on_selected[key](row, selected) if row and row.worktree["root"] else ""
@@ -60,6 +68,17 @@ class Actions:
         except SynapseError as error:
             return texts.said(error, most=None)
 
+    def mark_seen(self, needs: Sequence[Document], selected: Selected, *, everything: bool) -> str:
+        """What has happened since the screen was drawn stays on the list. This asks nothing, so the view stays."""
+        items = [item for item in (needs if everything else selected.own(needs)) if item["marks"]]
+        if not items:
+            return "Nothing new" if everything else "Nothing new here. To mark all as seen, press V"
+        try:
+            needs_you.mark_seen(self._context.hub, items)
+        except SynapseError as error:
+            return texts.said(error, most=None)
+        return ""
+
     # ---- changes ----
 
     def _diff(self, row: Row, selected: Selected) -> str:
@@ -67,6 +86,8 @@ class Actions:
         env = dict(self._context.env) | {"LESS": "R"}  # else it would end at once where all fits on the screen
         if part and part.name == BRANCH:
             command = _command(row, "diff", "--branch", *_paths(selected))
+        elif part and part.name == NEW:
+            command = _command(row, "diff", row.name, "--new", *_paths(selected))
         elif part:
             command = _command(row, "diff", row.name, *_turn("--turn", part), *_paths(selected))
         elif agent and agent["tasks"] and not agent["state"]:
@@ -92,11 +113,13 @@ class Actions:
         return self._run(row, "commit", f"--of={row.name}", *([f"-m{message}"] if message else []), *paths)
 
     def _undo(self, row: Row, selected: Selected) -> str:
-        part, paths = selected.part, _paths(selected)
+        part, paths = _as_turn(selected.part), _paths(selected)
         if part is None:
             return _no_changes(row)
         if part.name == BRANCH:
             return "A whole branch is not undone here. Select a turn, or the uncommitted changes"
+        if part.name == NEW:
+            return "Select one of the turns: press Tab, then the arrows"
         if part.is_turn:
             return self._undo_turns(row, [*_turn("--turn", part), *paths], f"turn {part.name}")
         return (
@@ -104,19 +127,27 @@ class Actions:
         )
 
     def _undo_since(self, row: Row, selected: Selected) -> str:
-        if selected.part is None or not selected.part.is_turn:
+        part = _as_turn(selected.part)
+        if part is None or not part.is_turn:
             return "Select the first turn to undo: press Tab, then the arrows"
-        words = [*_turn("--since", selected.part), *_paths(selected)]
-        return self._undo_turns(row, words, f"turn {selected.part.name} and all later ones")
+        words = [*_turn("--since", part), *_paths(selected)]
+        return self._undo_turns(row, words, f"turn {part.name} and all later ones")
 
     def _undo_turns(self, row: Row, words: Sequence[str], which: str) -> str:
         output.result(f"\nUndoing {which} of {texts.said(row.name)} would change this:")
-        # A dry run that would leave some places exits with 1, and lists them.
-        if self._preview(row, "undo", "--dry-run", row.name, *words) > EXIT_REFUSED:
+        dry_run = ("--dry-run", row.name, *words)
+        # It exits with 1 if it is refused, and also if it would only leave some places.
+        status = self._preview(row, "undo", *dry_run)
+        if status > EXIT_REFUSED or (status and not self._would_undo(row, dry_run)):
             _pause()
         elif _confirm(row, f"Undo {which}? Everybody else's changes stay as they are."):
             return self._run(row, "undo", row.name, *words)
         return _NOTHING_DONE
+
+    def _would_undo(self, row: Row, dry_run: Sequence[str]) -> bool:
+        command = _command(row, "undo", "--json", *dry_run)
+        ended = subprocess.run(command, env=dict(self._context.env), capture_output=True, check=False)
+        return bool(json.loads(ended.stdout or "{}").get("undone"))
 
     def _land(self, row: Row, _: Selected) -> str:
         branch = operand(row.worktree)
@@ -173,7 +204,15 @@ class Actions:
         pending_calls.allow(self._context.hub, call)
         return f"Allowed. Tell {agent} to try again"
 
-    # ---- messages and claims ----
+    # ---- comments, messages and claims ----
+
+    def _send_comments(self) -> str:
+        said = self._drafts.send()
+        if len(said) <= 1:
+            return said[0] if said else "No comments to send. To write one, press m on a line of the diff"
+        output.result("\n".join(["", *said]))
+        _pause()
+        return ""
 
     def _send(self, agent: Document) -> str:
         name = agent["name"]
@@ -205,6 +244,11 @@ class Actions:
 
 def _command(row: Row, *words: str) -> list[str]:
     return [*_PROGRAM, "-C", root_of(row.worktree), *words]
+
+
+def _as_turn(part: Part | None) -> Part | None:
+    """If only one turn is unseen, what is new is that turn."""
+    return part._replace(name=str(part.turns[0])) if part and len(part.turns) == 1 else part
 
 
 def _turn(option: str, part: Part) -> list[str]:

@@ -1,4 +1,4 @@
-"""What ``status --watch`` draws: the worktrees above, and below them the selected changes beside their diff."""
+"""What ``status --watch`` draws: what needs the person, the worktrees, and the selected changes beside their diff."""
 
 from __future__ import annotations
 
@@ -13,14 +13,16 @@ from rich.text import Text
 from synapse_git.base import repo_paths, texts
 from synapse_git.cli import live_diff, live_keys, live_notices, worktree_table
 from synapse_git.cli.common import columns
-from synapse_git.cli.live_selection import Pane, Selected, key_of
+from synapse_git.cli.live_diff import Drawn, Remarks, Spot
+from synapse_git.cli.live_selection import Pane, Position, Selected, key_of
 from synapse_git.cli.worktree_table import Column, Document, Row
 from synapse_git.views.reader import Reader
 from synapse_git.views.worktree_rows import Need
 
-_STATES = {"working": "green", "ended": "dim", "asks you": "bold yellow", "waits": "yellow"}
+_STATES = {"working": "green", "ended": "dim", "asks you": "bold yellow", "failed": "red", "waits": "yellow"}
 _PROGRESS = {Need.FAILURE: "red", Need.CONFLICT: "yellow", Need.NOTHING: "dim"}
-_MAX_NOTICES = 3
+_MAX_NEEDS = 8
+_MAX_NOTICES = 2
 # In a narrower terminal the lists and the diff take turns.
 _SIDE_BY_SIDE = 72
 _DIVIDER = " │ "
@@ -41,75 +43,113 @@ class View(NamedTuple):
     news: Sequence[Document] = ()
     activity: Sequence[Document] = ()
     ahead: float = 0.0
+    needs: Sequence[Document] = ()
 
     def rows(self) -> list[Row]:
         return worktree_table.rows_of(self.worktrees)
 
 
 class Frame(NamedTuple):
-    """``scroll``: as far as the text allows it. ``page_size``: how many of its lines are visible."""
+    """``position``: as far as the text allows it. ``page_size``: how many of its rows are visible."""
 
     lines: list[Text]
-    scroll: int
+    position: Position
     page_size: int
+    spot: Spot | None
 
 
 class Screen:
-    """It keeps the lines of the last diff, since wrapping a long one takes a while."""
+    """It keeps the lines of the last diff, since wrapping a long one takes a while. ``remarks`` are drawn in it."""
 
     def __init__(self) -> None:
-        self._diff_of: tuple[object, object, int] = (None, None, 0)
-        self._diff: list[Text] = []
+        self.remarks: Remarks = {}
+        self._diff_of: tuple[object, object, int, Remarks] = (None, None, 0, {})
+        self._diff: list[Drawn] = []
 
     def draw(
-        self, view: View, selected: Selected, focus: Pane, page: Page, scroll: int, size: tuple[int, int]
+        self, view: View, selected: Selected, focus: Pane, page: Page, position: Position, size: tuple[int, int]
     ) -> Frame:
         """All but the first and the last line of a terminal of this width and height."""
         width, height = size[0], max(size[1] - 2, 3)
-        top = _table(view.rows(), selected.row, focus, width, max(height // 3, 2))
-        notices = live_notices.notices(view.worktrees)
-        most = min(_MAX_NOTICES, height // 5)
-        if len(notices) > most > 1:
-            notices[most - 1 :] = [Text(f"and {len(notices) - most + 1} more. Press e", "yellow")]
-        top += [Text.assemble("  ", notice) for notice in notices[:most]]
+        top = [
+            *_first(live_notices.needs_you(view.needs), min(_MAX_NEEDS, height // 5), width),
+            *_table(view.rows(), selected.row, focus, width, max(height // 3, 2)),
+            *_first(live_notices.notices(view.worktrees), min(_MAX_NOTICES, height // 10), width),
+        ]
         room = max(height - len(top) - 1, 1)
         has_lists = page is Page.REVIEW and bool(selected.parts) and (width >= _SIDE_BY_SIDE or focus is not Pane.DIFF)
         left = 0 if not has_lists else min(max(width * 3 // 8, 28), 48) if width >= _SIDE_BY_SIDE else width
         right = width - left - len(_DIVIDER) if left else width
         heading, text = self._text(view, selected, page, right) if right > 0 else ("", [])
-        scroll = max(0, min(scroll, len(text) - room))
+        has_cursor = focus is Pane.DIFF and page is Page.REVIEW and bool(selected.files)
+        scroll, cursor = position = _within(position, text, room, has_cursor=has_cursor)
         if len(text) > room:
             heading += f", {scroll + 1}–{scroll + room} of {len(text)}"
-        rule, body = (
-            _rule(heading, right + 1 if left else width, has_focus=focus is Pane.DIFF),
-            text[scroll : scroll + room],
-        )
+        rule = _rule(heading, right + 1 if left else width, has_focus=focus is Pane.DIFF)
+        body = [row.text for row in text[scroll : scroll + room]]
+        if cursor is not None:
+            body[cursor - scroll] = _under_cursor(text[cursor])
         if left:
-            whose = f"Changes by {texts.said(selected.row.name)}" if selected.row and selected.row.name else "Changes"
-            left_rule = _rule(whose, min(left + 1, width), has_focus=focus is Pane.CHANGES)
+            left_rule = _rule(_whose(selected, left), min(left + 1, width), has_focus=focus is Pane.CHANGES)
             rule = Text.assemble(left_rule, ("┬", "dim"), rule) if right > 0 else left_rule
             divider = (_DIVIDER if right > 0 else "", "dim")
             pairs = zip_longest(_lists(selected, focus, left, room), body, fillvalue=Text())
             body = [Text.assemble(listed, divider, line) for listed, line in pairs]
         lines = [*top, rule, *body, *[Text()] * (room - len(body))]
-        return Frame(lines[:height], scroll, room)
+        return Frame(lines[:height], position, room, None if cursor is None else text[cursor].spot)
 
-    def _text(self, view: View, selected: Selected, page: Page, width: int) -> tuple[str, list[Text]]:
+    def _text(self, view: View, selected: Selected, page: Page, width: int) -> tuple[str, list[Drawn]]:
         """The heading and the lines of the pane that scrolls."""
         if page is Page.HELP:
-            return "Keys", live_keys.help_lines()
+            return "Keys", [*map(Drawn, live_keys.help_lines())]
         if page is Page.EVENTS or not selected.part:
             events = live_notices.events(view.news, view.activity, view.ahead) or [Text("Nothing yet.", "dim")]
-            first = live_notices.notices(view.worktrees) if page is Page.EVENTS else _why_nothing(selected)
-            return "What happened today", [*first, *[Text()] * bool(first), *events]
-        note = [Text(line, "yellow") for line in textwrap.wrap(selected.note, width)]
+            listed = [*live_notices.needs_you(view.needs), *live_notices.notices(view.worktrees)]
+            first = listed if page is Page.EVENTS else _why_nothing(selected)
+            return "What happened today", [*map(Drawn, [*first, *[Text()] * bool(first), *events])]
+        note = [Drawn(Text(line, "yellow")) for line in textwrap.wrap(selected.note, width)]
         if not selected.files:
-            return selected.part.label, note or [Text("Loading …" if selected.files is None else "No changes.", "dim")]
-        files, file, drawn_width = self._diff_of
-        if files is not selected.files or file is not selected.file or drawn_width != width:
-            self._diff_of = selected.files, selected.file, width
-            self._diff = live_diff.draw([selected.file] if selected.file else selected.files, width)
+            nothing = Text("Loading …" if selected.files is None else "No changes.", "dim")
+            return selected.part.label, note or [Drawn(nothing)]
+        files, file, drawn_width, remarks = self._diff_of
+        if files is not selected.files or file is not selected.file or drawn_width != width or remarks != self.remarks:
+            self._diff_of = selected.files, selected.file, width, self.remarks
+            self._diff = live_diff.draw([selected.file] if selected.file else selected.files, width, self.remarks)
         return selected.part.label, [*note, *self._diff]
+
+
+def _first(lines: list[Text], most: int, width: int) -> list[Text]:
+    """At most so many lines, indented. The last says how many are hidden."""
+    if len(lines) > most > 1:
+        lines = [*lines[: most - 1], Text(f"and {len(lines) - most + 1} more. Press e", "dim")]
+    return [_item(line, width, is_selected=False, has_focus=False) for line in lines[:most]]
+
+
+def _whose(selected: Selected, width: int) -> str:
+    """The heading of the lists. If it is too long, the name is what stays."""
+    name = texts.said(selected.row.name) if selected.row else ""
+    heading = f"Changes by {name}" if name else "Changes"
+    return heading if columns.width_of(heading) + 3 <= width else name
+
+
+def _within(position: Position, rows: Sequence[Drawn], room: int, *, has_cursor: bool) -> Position:
+    """The cursor stays on a row, and the pane scrolls to show it."""
+    scroll = max(0, min(position.scroll, len(rows) - room))
+    if not has_cursor or not rows:
+        return Position(scroll)
+    cursor = position.cursor
+    if cursor is None:
+        visible = enumerate(rows[scroll : scroll + room], scroll)
+        cursor = next((at for at, row in visible if row.spot and row.spot.line.sign != " "), scroll)
+    cursor = max(0, min(cursor, len(rows) - 1))
+    return Position(min(max(scroll, cursor - room + 1), cursor), cursor)
+
+
+def _under_cursor(row: Drawn) -> Text:
+    """The mark shows without colours too. It takes the place of a blank, so that nothing moves."""
+    if row.text.plain[:1].strip():
+        return Text.assemble(row.text, style="reverse")
+    return Text.assemble(("▶", "blue"), row.text[1:], style="bold")
 
 
 def _why_nothing(selected: Selected) -> list[Text]:

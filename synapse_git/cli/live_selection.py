@@ -8,13 +8,13 @@ from enum import IntEnum
 from functools import partial
 from typing import Any, NamedTuple, TypeVar
 
-from synapse_git.base import repo_paths
+from synapse_git.base import repo_paths, texts
 from synapse_git.cli import live_diff
-from synapse_git.cli.live_diff import File
+from synapse_git.cli.live_diff import File, Spot
 from synapse_git.cli.live_loader import Loader
 from synapse_git.cli.worktree_table import Document, Row
 from synapse_git.views import review
-from synapse_git.views.review import BRANCH, UNCOMMITTED
+from synapse_git.views.review import BRANCH, NEW, UNCOMMITTED
 
 T = TypeVar("T")
 
@@ -29,20 +29,24 @@ class Pane(IntEnum):
 
 
 class Part(NamedTuple):
-    """Something to review. ``name``: as `review.patch` takes it."""
+    """Something to review. ``name``: as `review.patch` takes it. ``turns``: their numbers, for `NEW`."""
 
     name: str
     label: str
     added: int = 0
     removed: int = 0
+    turns: tuple[int, ...] = ()
 
     @property
     def is_turn(self) -> bool:
-        return self.name not in (UNCOMMITTED, BRANCH)
+        return self.name not in (UNCOMMITTED, BRANCH, NEW)
 
 
 class Selected(NamedTuple):
-    """What the person sees. ``files``: None while they are loaded. ``file``: None for all. ``note``: on the patch."""
+    """What the person sees. ``files``: None while they are loaded. ``file``: None for all. ``note``: on the patch.
+
+    ``spot``: the line under the cursor, while the diff has the focus.
+    """
 
     row: Row | None = None
     parts: Sequence[Part] = ()
@@ -50,6 +54,24 @@ class Selected(NamedTuple):
     files: Sequence[File] | None = None
     file: File | None = None
     note: str = ""
+    spot: Spot | None = None
+
+    def own(self, needs: Sequence[Document]) -> list[Document]:
+        """The items that concern the selected agent, or no agent and its worktree."""
+        if self.row is None:
+            return []
+        there = [item for item in needs if item["root"] == self.row.worktree["root"]]
+        return [item for item in there if self.row.name in item["agents"] or not item["agents"]]
+
+
+class Position(NamedTuple):
+    """In the right pane. ``scroll``: its first visible row. ``cursor``: the marked row, None for the first change."""
+
+    scroll: int = 0
+    cursor: int | None = None
+
+    def scrolled(self, rows: int) -> Position:
+        return Position(self.scroll + rows, None if self.cursor is None else self.cursor + rows)
 
 
 def root_of(worktree: Document) -> str:
@@ -63,7 +85,7 @@ def key_of(row: Row) -> tuple[str, str]:
 class Selection:
     """It follows names, not positions, so that a key never acts on something that slid into the selected place.
 
-    ``scroll``: the first line of the right pane. ``wake``: is called when something has been loaded.
+    ``wake``: is called when something has been loaded.
     """
 
     def __init__(self, env: Mapping[str, str], wake: Callable[[], object]) -> None:
@@ -74,7 +96,7 @@ class Selection:
         self._part = ""
         self._file = ""
         self.focus = Pane.AGENTS
-        self.scroll = 0
+        self.position = Position()
 
     def resolve(self, rows: Sequence[Row], activity: Sequence[Document]) -> Selected:
         """What is selected among these rows. It starts to load what is missing or outdated."""
@@ -86,14 +108,16 @@ class Selection:
         stamp = (
             worktree["head"],
             worktree["ahead"],
-            [(one["work"], one["state"]) for one in worktree["agents"]],
+            [(one["work"], one["state"], one["unseen"]) for one in worktree["agents"]],
             happened,
         )
         turns = self._turns.get((root, row.name), stamp, partial(review.turns_of, self._env, root, row.name))
-        parts = [*_parts_of(row), *map(_turn, turns.value or ())]
+        parts = [*_unseen(row, turns.value or ()), *_parts_of(row), *map(_turn, turns.value or ())]
         part = next((part for part in parts if part.name == self._part), None) or _default(parts)
         if part is None:
             return Selected(row, note=turns.problem)
+        if self.focus is not Pane.AGENTS:  # a turn that ends now must not replace what the person is reading
+            self._part = part.name
         loaded = self._patches.get((root, row.name, part.name), stamp, partial(self._load, root, row.name, part.name))
         files, note = loaded.value or ([] if loaded.problem else None, loaded.problem)
         return Selected(
@@ -103,10 +127,11 @@ class Selection:
     def move(self, step: int, rows: Sequence[Row], selected: Selected) -> None:
         """In the pane that has the focus."""
         if self.focus is Pane.DIFF:
-            self.scroll += step
+            self.position = self.position._replace(cursor=(self.position.cursor or 0) + step)
         elif self.focus is Pane.FILES:
             paths = ["", *(file.path for file in selected.files or ())]
-            self._file, self.scroll = _beside(paths, selected.file.path if selected.file else "", step), 0
+            self._file = _beside(paths, selected.file.path if selected.file else "", step)
+            self.position = Position()
         elif self.focus is Pane.CHANGES and selected.part:
             self._choose(self._row, _beside(selected.parts, selected.part, step).name)
         elif self.focus is Pane.AGENTS and selected.row:
@@ -123,12 +148,22 @@ class Selection:
         return row
 
     def _choose(self, row: tuple[str, str] | None, part: str) -> None:
-        self._row, self._part, self._file, self.scroll = row, part, "", 0
+        self._row, self._part, self._file, self.position = row, part, "", Position()
 
     def _load(self, root: str, writer: str, part: str) -> tuple[list[File], str]:
         patch = review.patch(self._env, root, writer, part)
         notes = [patch.note, "Only the first part is shown. Press d for all of it." * patch.cut]
         return live_diff.parse(patch.text), " ".join(filter(None, notes))
+
+
+def _unseen(row: Row, turns: Sequence[Document]) -> list[Part]:
+    """The first choice for an agent that has unseen turns."""
+    if not row.agent or not (count := row.agent["unseen"]):
+        return []
+    unseen = [turn for turn in turns if turn["unseen"]]
+    added, removed = (sum(turn[key] for turn in unseen) for key in ("added", "removed"))
+    numbers = tuple(turn["number"] for turn in unseen)
+    return [Part(NEW, f"New, {texts.count(count, 'unseen turn')}", added, removed, numbers)]
 
 
 def _parts_of(row: Row) -> list[Part]:
