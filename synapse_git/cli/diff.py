@@ -1,4 +1,4 @@
-"""``diff``: each writer's uncommitted changes. See also `diff_turn` and `diff_branch`."""
+"""``diff``: each writer's uncommitted changes. See also `diff_turn`, `diff_new` and `diff_branch`."""
 
 from __future__ import annotations
 
@@ -23,11 +23,19 @@ _SHOWN_TIES = 3
 @click.argument("writer", required=False, type=text, shell_complete=work_access.complete_writers)
 @click.argument("paths", nargs=-1, metavar="[-- PATH...]", shell_complete=complete_files)
 @click.option("--stat", is_flag=True, help="Only list the files, with the numbers of changed lines.")
+@click.option("--new", is_flag=True, help="The finished turns that you have not seen; see `seen`.")
 @click.option("--last", is_flag=True, help="What the agent changed in its last turn, committed or not.")
 @click.option("--turn", metavar="N", type=turn_access.NUMBER, help="The same for turn N; see `turns`.")
 @click.option("--branch", is_flag=True, help="All that the agent's branch has and main lacks, committed or not.")
 def diff(
-    context: Context, writer: str | None, paths: tuple[str, ...], stat: bool, last: bool, turn: int | None, branch: bool
+    context: Context,
+    writer: str | None,
+    paths: tuple[str, ...],
+    stat: bool,
+    new: bool,
+    last: bool,
+    turn: int | None,
+    branch: bool,
 ) -> None:
     """Show one writer's uncommitted changes, or everybody's, grouped.
 
@@ -36,11 +44,12 @@ def diff(
 
     \b
       synapse-git diff --stat             # who has changed what
+      synapse-git diff --new              # what is new to you, by any agent
       synapse-git diff claude-1 -- src    # one agent's changes in src
       synapse-git diff claude-1 --last    # those since your last prompt
       synapse-git diff claude-1 --branch  # all that would land
     """
-    turn_access.check_choice(writer, {"--last": last, "--turn": turn, "--branch": branch})
+    turn_access.check_choice(writer, {"--new": new, "--last": last, "--turn": turn, "--branch": branch})
     with work_access.open_work(context, up_to_date=not (last or turn)) as work:
         if writer and not branch and _is_path(context, work, writer):
             paths = (writer, *paths)
@@ -49,6 +58,10 @@ def diff(
             from synapse_git.cli import diff_branch  # slow to load
 
             diff_branch.show_branch(context, work, writer, paths, stat=stat)
+        elif new:
+            from synapse_git.cli import diff_new  # slow to load
+
+            diff_new.show_new(context, work, writer, paths, stat=stat)
         elif last or turn:
             from synapse_git.cli import diff_turn  # slow to load
 

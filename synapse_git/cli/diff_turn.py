@@ -34,11 +34,11 @@ def show_turn(
         if context.json:
             show_prompt = guard_settings.read(context.checkout).policy.show_task
             document = summary.document(show_prompt=show_prompt) | wanted.document()
-            patch = {} if stat else work_access.patch_document(_text(work, review, summary, patches.TO_APPLY))
+            patch = {} if stat else work_access.patch_document(text(work, review, summary, patches.TO_APPLY))
             output.structure(document | patch)
             return
         options = pager.patch_options(work.tree.root, context.env, stat=stat)
-        pager.show(_text(work, review, summary, options), work.tree.root, context.env)
+        pager.show(text(work, review, summary, options), work.tree.root, context.env)
     _explain(work, agent, summary, in_paths=bool(paths))
     work_access.mention_unreadable(wanted.unreadable)
 
@@ -52,7 +52,8 @@ def _only_agent(context: Context, work: Work) -> str:
     return agents[0]
 
 
-def _text(work: Work, review: TurnReview, summary: TurnSummary, options: Sequence[str]) -> bytes:
+def text(work: Work, review: TurnReview, summary: TurnSummary, options: Sequence[str]) -> bytes:
+    """The turn's patch, with a heading for each checkout if there are several."""
     parts = [part for part in summary.parts if part.sides]
     if len(parts) == 1:
         return review.patch(parts[0], options)
@@ -71,6 +72,10 @@ def _explain(work: Work, agent: str, summary: TurnSummary, *, in_paths: bool) ->
             output.message(f"The last turn before it that has some: {turn_access.typed('diff', agent, earlier.number)}")
     elif len(summary.parts) == 1 and summary.parts[0].root != work.tree.root:
         output.message(f"These changes were made in {work_access.typed_path(summary.parts[0].root)}.")
+    mention_left_out(agent, summary)
+
+
+def mention_left_out(agent: str, summary: TurnSummary) -> None:
     for part in summary.parts:
         for paths, why in (
             (part.not_kept, "the history has no copy, or it is too large"),
@@ -80,4 +85,5 @@ def _explain(work: Work, agent: str, summary: TurnSummary, *, in_paths: bool) ->
             if paths:
                 output.message(f"Not shown, since {why}: {output.listed(paths)}")
     if not summary.is_complete:
+        name = turn_access.called(agent, summary.turn.number)
         output.message(f"The history may have dropped some of the changes of {name}.")

@@ -56,6 +56,10 @@ def test_a_finished_turn_is_new_until_it_is_seen_or_answered(box, agent):
     agent.append("c.txt")
     agent.event("Stop")
     assert unseen(box) == [("claude-1", [2, 3])]
+    new = box.synapse("diff", "--new", "--json").json()["turns"]
+    assert [[file["path"] for file in shown["files"]] for shown in new] == [["b.txt"], ["c.txt"]]
+    text = box.synapse("diff", "claude-1", "--new", "--", "c.txt").out
+    assert text.startswith('# turn 3 of claude-1: "and c, typed meanwhile"\ndiff --git a/c.txt') and "b.txt" not in text
 
     assert "only a person" in agent.shell("synapse-git seen").err
     assert "no agent is called claude-7" in as_person(box, "synapse-git seen claude-7")
