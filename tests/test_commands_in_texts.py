@@ -57,7 +57,8 @@ def _wrong(line: str) -> str:
             found = found.get_command(ctx, name)
         if found is None:
             return f"no command {name}"
-    known = {name for param in (*EVERYWHERE, *(found or program).params) for name in param.opts} | {"--help", "-h"}
+    params = (*EVERYWHERE, *(found or program).params)
+    known = {name for param in params for name in (*param.opts, *param.secondary_opts)} | {"--help", "-h"}
     return ", ".join(f"no option {option}" for option in options if option not in known)
 
 

@@ -41,6 +41,8 @@ _OPERATIONS = {
 _NO_MAINTENANCE = ("-c", "maintenance.auto=false", "-c", "gc.auto=0", "-c", "gc.pruneExpire=never")
 # Inherited by accident, these would lead Git to another repository.
 _REDIRECTS = ("GIT_DIR", "GIT_WORK_TREE", "GIT_COMMON_DIR", "GIT_OBJECT_DIRECTORY", "GIT_PREFIX")
+# Shown before Git reports a problem with the editor; see `_run_git`.
+_STOPPED = "synapse-git: a hook has staged other writers' lines, so the commit stops. Your editor is not at fault."
 
 
 class Overtaken(CheckoutError):
@@ -219,9 +221,10 @@ def _write_check(script: str, private: Index, guarded: _Guarded, env: Mapping[st
     """A shell command that fails if a partial file is staged as the worktree has it, or a foreign one at all."""
     diff = [git.program(env), "-C", private.tree.root, "--literal-pathspecs", "diff", "--quiet", "--no-ext-diff"]
     diff += ["--no-textconv"]
-    lines = [f"{shlex.join([*diff, '--', index.argument(path)])} && exit 1" for path in guarded.partial]
+    lines = [f"stop() {{ echo {shlex.quote(_STOPPED)} >&2; exit 1; }}"]
+    lines += [f"{shlex.join([*diff, '--', index.argument(path)])} && stop" for path in guarded.partial]
     for paths in index.batches(guarded.foreign):
-        lines.append(f"{shlex.join([*diff, '--cached', '--', *map(index.argument, paths)])} || exit 1")
+        lines.append(f"{shlex.join([*diff, '--cached', '--', *map(index.argument, paths)])} || stop")
     with open(script, "wb") as file:
         file.write(os.fsencode("\n".join([*lines, "exit 0\n"])))
     return f"sh {shlex.quote(script)}"

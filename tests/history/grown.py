@@ -4,8 +4,7 @@ import time
 
 from synapse_git.history.lines.line_owners import Undone
 from synapse_git.history.lines.writers import Writer
-from synapse_git.history.recording import handover
-from synapse_git.history.storage import turns
+from synapse_git.history.storage import makers, turns
 from synapse_git.history.storage.records import Copy, Entry
 from synapse_git.history.storage.store import Status
 
@@ -29,7 +28,7 @@ def grow(store, worktree, entries, busy_path):
             if is_loss:
                 store.set_status([store.newest_entry_id()], Status.REPORTED)
             if number % 10 == 0:
-                handover.set_author(store, "commit", f"{number:040x}", "earlier", "session")
+                makers.record(store, "commit", f"{number:040x}", makers.Maker("earlier", "session"))
             if number % 100 == 0:
                 store.begin_period(worktree, at)
                 turns.record(store, f"earlier-{number // 1000}", at)

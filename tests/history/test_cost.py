@@ -11,7 +11,7 @@ from synapse_git.history.recording import handover
 from synapse_git.history.recording.calls import Calls
 from synapse_git.history.recovery import losses
 from synapse_git.history.recovery.recover import Archive
-from synapse_git.history.storage import turns, upkeep
+from synapse_git.history.storage import makers, turns, upkeep
 from synapse_git.history.storage.records import Entry
 from synapse_git.history.storage.store import Store
 from tests.history.grown import grow
@@ -130,9 +130,9 @@ def test_later_changes_neither_hide_a_removal_nor_make_it_costly_to_find(tmp_pat
 def test_a_subagents_commits_go_to_its_session(tmp_path):
     with closing(Store(str(tmp_path / "history"))) as store:
         for kind, key, agent in (("commit", "1", "ana/1"), ("commit", "2", "ana/10"), ("stash", "3", "ana/1")):
-            handover.set_author(store, kind, key, agent, "session")
+            makers.record(store, kind, key, makers.Maker(agent, "session"))
         handover.rename_author(store, ("commit",), ["ana/1"], "ana")
-        authors = [handover.author(store, *fact)[0] for fact in (("commit", "1"), ("commit", "2"), ("stash", "3"))]
+        authors = [makers.of(store, *fact).agent for fact in (("commit", "1"), ("commit", "2"), ("stash", "3"))]
     assert authors == ["ana", "ana/10", "ana/1"]
 
 

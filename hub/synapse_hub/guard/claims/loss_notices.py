@@ -9,7 +9,6 @@ from synapse_git.history.recovery.losses import Loss
 from synapse_git.history.storage.store import Store
 from synapse_hub.guard.sessions.registry import Sessions
 
-_SAVED_OVER = "recover restores the whole file. If that has other changes by now, repeat your edit instead. "
 _PUT_BACK = "It was put back at once"
 
 
@@ -43,8 +42,7 @@ class LossNotices:
 
         def text(loss: Loss) -> str:
             how = f" ({loss.reason})" if loss.reason else ""
-            caution = _SAVED_OVER if _was_saved_over(loss) else ""
-            way = _PUT_BACK if restored else caution + loss.way_back()
+            way = _PUT_BACK if restored else loss.way_back()
             return f"{self._by} has taken away your uncommitted work in {loss.files()}{how}. {way}"
 
         self._tell(self._listeners, text, is_final=restored)
@@ -71,8 +69,3 @@ class LossNotices:
         for agent in map(self._sessions.listener, agents):
             self._sessions.notices.mark_loss_reported(agent, self._loss.paths)
             self._sessions.notices.add_checked(agent, notice)
-
-
-def _was_saved_over(loss: Loss) -> bool:
-    """Was other content written in its place, as by a formatter or an editor with a stale buffer?"""
-    return any(one.entry.after.size and not one.entry.clean for one in loss.entries)

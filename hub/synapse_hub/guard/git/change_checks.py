@@ -109,13 +109,14 @@ class ChangeChecks:
         verdict = decide([Finding(f"git {operation.name}", staged.work)])
         may_ask = isinstance(verdict, Ask) and not problem
         if not (may_ask and approval.has_yes()):
-            text = refusal_text.text(problem, _refused(hook, change, staged, operation, verdict, others))
+            refused = _refused(hook, change, staged, operation, verdict, others)
+            text = refusal_text.text(problem, refused)
             if not change.author.person:
                 text = holders.with_states(text, self._guard.sessions)
             if problem:
                 raise Objection(text, is_logged=True)
             if may_ask and isinstance(verdict, Ask):
-                approval.ask(verdict.question, text)
+                approval.ask(refusal_text.question(verdict.question, refused), text)
             else:
                 raise Objection(holders.with_code(text))
         return remarks

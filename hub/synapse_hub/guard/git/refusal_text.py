@@ -10,7 +10,7 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
 from synapse_hub.checkouts.changed_paths import Paths
-from synapse_hub.guard.rules.advice import COMMIT_OWN_LINES, message
+from synapse_hub.guard.rules.advice import COMMIT_LINES, COMMIT_OWN_LINES, message
 from synapse_hub.guard.work.git_operation import Operation
 
 OVERRIDE = "SYNAPSE_OVERRIDE"
@@ -114,16 +114,30 @@ def _way_on(others: Sequence[str], held: Collection[str], change: Refused) -> li
     return [f"If you were asked to commit it too, name it:  {every}"] if change.nameable else []
 
 
+def question(at_stake: str, change: Refused) -> str:
+    """What the person is asked about a commit: what is at stake, and how the agent's part can go in without it."""
+    if change.operation.way_out:
+        return at_stake
+    way = COMMIT_LINES if COMMIT_OWN_LINES in change.objection else _commit_without(change.others, change)
+    return f"{at_stake}\nIf you decline, the agent can still commit its part:  {way}" if way else at_stake
+
+
 def _only_own(left_out: Sequence[str], change: Refused) -> list[str]:
     """How an agent commits what is its own, if there is any."""
-    own = [path for path in change.listed if path not in left_out]
-    if not own or COMMIT_OWN_LINES in change.objection:  # that command also takes its lines in shared files
+    if COMMIT_OWN_LINES in change.objection:  # that command also takes its lines in shared files
         return []
+    way = _commit_without(left_out, change)
+    return [f"Commit only your own:  {way}"] if way else []
+
+
+def _commit_without(left_out: Sequence[str], change: Refused) -> str:
+    """The command that commits all other files of the change; '' if there are none."""
+    own = [path for path in change.listed if path not in left_out]
     if len(own) > _MOST >= len(left_out):
         rest = "-- :/ " + typed([f":(top,exclude,literal){path}" for path in left_out])
         new = [path for path in own if path in change.new]
-        return [f"Commit only your own:  {f'git add {rest} && ' if new else ''}git commit {rest}"]
-    return [f"Commit only your own:  {_commit(own, change)}"]
+        return f"{f'git add {rest} && ' if new else ''}git commit {rest}"
+    return _commit(own, change) if own else ""
 
 
 def _commit(paths: Sequence[str], change: Refused) -> str:

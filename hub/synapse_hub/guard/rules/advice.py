@@ -22,7 +22,8 @@ from synapse_hub.guard.rules.facts import (
 from synapse_hub.guard.shell.effects import Cleans, Discards, GivesUp, Removes, Writes
 
 WORKTREE = "Work in a worktree of your own:  git worktree add ../NAME -b BRANCH"
-COMMIT_OWN_LINES = "Commit only your own lines:  synapse-git commit -m MESSAGE"
+COMMIT_LINES = "synapse-git commit -m MESSAGE"
+COMMIT_OWN_LINES = f"Commit only your own lines:  {COMMIT_LINES}"
 OTHER_DIRECTORY = "If this was to run in another directory, which the guard is not told, name it:  git -C DIR …"
 
 _MAX_PATHS = 100

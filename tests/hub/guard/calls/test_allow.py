@@ -242,3 +242,4 @@ def test_a_question_has_one_reader(box, repo, attended):
     asked = agent.dry_run("git add -A && git commit -m all").reason
     assert ("src/b.py (your edit)" in asked, "None of this call ran" in asked) == (attended == "1", True)
     assert ("only your own" in asked, "name it" in asked) == (attended == "0",) * 2
+    assert "git commit -- src/a.py" in asked
