@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import inspect
-import textwrap
-from collections.abc import Iterable, Iterator
+from collections import Counter
+from collections.abc import Collection, Iterable, Iterator
 from pathlib import Path
 
 import click
@@ -16,8 +16,8 @@ PAGE = Path(__file__).resolve().parent.parent / "docs/reference/cli.md"
 
 _HEAD = """# Command line
 
-`synapse-git COMMAND …`, or `git synapse COMMAND …`, which is the same program. `synapse-git help COMMAND` says what
-stands here. Without a command it shows the [status](#status).
+`synapse-git COMMAND …`, or `git synapse COMMAND …`, which is the same program. `synapse-git help COMMAND` says the
+same as this page, with examples. Without a command it shows the status.
 
 Results go to standard output, messages to standard error. With `--json` every command prints one JSON document on
 standard output, and a refusal is its [problem document](routes.md#refusals).
@@ -40,11 +40,13 @@ Before the command or after it:
 
 def render() -> str:
     """The whole page."""
-    parts = [_HEAD, _table(EVERYWHERE), ""]
+    shared = _shared_options()
+    parts = [_HEAD, *map(_item, EVERYWHERE), "", "These mean the same in each command that lists them:", ""]
+    parts += [*shared, ""]
     for heading, names in SECTIONS.items():
         parts += [f"## {heading}", ""]
-        for one in _commands(names):
-            parts += _described(*one)
+        for name, command in _commands(names):
+            parts += _described(name, command, shared)
     parts += ["## Earlier names", "", "They go on working:", "", "| command | meaning |", "|---|---|"]
     parts += [f"| `{name}` | {_help(command).partition(chr(10))[0]} |" for name, command in _commands(HIDDEN)]
     return "\n".join(parts).rstrip() + "\n"
@@ -60,17 +62,28 @@ def _help(command: click.Command) -> str:
     return inspect.cleandoc(command.help or "")
 
 
-def _described(name: str, command: click.Command) -> Iterator[str]:
-    options = [one for one in command.params if isinstance(one, click.Option) and one not in EVERYWHERE]
-    arguments = [_typed(one) for one in command.params if isinstance(one, click.Argument)]
-    yield f"### `{name}`\n"
-    yield f"    synapse-git {' '.join([name, *['[OPTION…]'] * bool(options), *arguments])}\n"
-    about, _, examples = _help(command).partition("\b\n")
-    yield f"{about.rstrip()}\n"
-    if options:
-        yield _table(options) + "\n"
-    if examples:
-        yield f"```sh\n{textwrap.dedent(examples).rstrip()}\n```\n"
+def _options(command: click.Command) -> list[click.Option]:
+    return [param for param in command.params if isinstance(param, click.Option) and param not in EVERYWHERE]
+
+
+def _shared_options() -> list[str]:
+    """The list items of the options that three or more commands have, so that the page explains them once."""
+    uses = Counter[str]()
+    for names in SECTIONS.values():
+        for _, command in _commands(names):
+            uses.update(map(_item, _options(command)))
+    return [item for item, count in uses.items() if count >= 3]
+
+
+def _described(name: str, command: click.Command, shared: Collection[str]) -> Iterator[str]:
+    """The heading is the synopsis, with the shared options. The command's own follow its description."""
+    options = _options(command)
+    words = [name, *(f"[{_spellings(option)[0]}]" for option in options if _item(option) in shared)]
+    words += [_typed(param) for param in command.params if isinstance(param, click.Argument)]
+    yield f"### `{' '.join(words)}`\n"
+    yield _help(command).partition("\b\n")[0].rstrip() + "\n"
+    if own := [item for item in map(_item, options) if item not in shared]:
+        yield "\n".join(own) + "\n"
 
 
 def _typed(argument: click.Argument) -> str:
@@ -78,13 +91,14 @@ def _typed(argument: click.Argument) -> str:
     return name if argument.metavar or argument.required else f"[{name}]"
 
 
-def _table(options: Iterable[click.Option]) -> str:
-    rows = ["| option | meaning |", "|---|---|"]
-    for option in options:
-        value = "" if option.is_flag else f" {option.metavar or '|'.join(getattr(option.type, 'choices', ()))}"
-        spelled = ", ".join(f"`{name}{value}`".replace("|", "\\|") for name in option.opts)
-        rows.append(f"| {spelled} | {option.help} |")
-    return "\n".join(rows)
+def _spellings(option: click.Option) -> list[str]:
+    value = "" if option.is_flag else f" {option.metavar or '|'.join(getattr(option.type, 'choices', ()))}"
+    return [name + value for name in option.opts]
+
+
+def _item(option: click.Option) -> str:
+    spelled = ", ".join(f"`{spelling}`" for spelling in _spellings(option))
+    return f"- {spelled}: {option.help}"
 
 
 if __name__ == "__main__":
