@@ -98,7 +98,8 @@ def _spellings(option: click.Option) -> list[str]:
 
 def _item(option: click.Option) -> str:
     spelled = ", ".join(f"`{spelling}`" for spelling in _spellings(option))
-    return f"- {spelled}: {option.help}"
+    opposite = "".join(f" `{name}` turns that off." for name in option.secondary_opts)
+    return f"- {spelled}: {option.help}{opposite}"
 
 
 if __name__ == "__main__":
