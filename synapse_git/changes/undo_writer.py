@@ -17,7 +17,7 @@ from synapse_git.history.storage.file_owners import Owned
 
 
 def stripper(request: Request, *, inherited: bool) -> Strip:
-    """Takes the request's writer out of a set of owners. ``inherited``: also from what an ended session left to it."""
+    """Takes the request's writer out of a set of owners. ``inherited``: also from the lines that it has adopted."""
     name, chosen = request.writer, by(request.writer)
 
     def strip(owners: Writers) -> Writers:

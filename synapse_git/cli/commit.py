@@ -62,8 +62,8 @@ def commit(
     """Commit one writer's changes, and leave the others' lines uncommitted.
 
     It runs `git commit`, so hooks, signing and filters work as usual. New files are included, whatever is staged. What
-    others have staged stays staged. An agent may commit only its own changes, and those of an idle agent in a file
-    where one of the two has rewritten lines of the other.
+    others have staged stays staged. An agent may commit its own changes, what an ended session has left, and the
+    changes of an idle agent in a file where one of the two has rewritten lines of the other.
 
     \b
       synapse-git commit -m "Add login"                         # your own

@@ -95,5 +95,5 @@ def _hint(items: Sequence[Item], *, everywhere: bool) -> str:
     if any(item.kind is Kind.FINISHED for item in items):
         hints.append(f"To review{', in each repository' * everywhere}: synapse-git diff --new")
     if any(item.marks for item in items):
-        hints.append(f"To dismiss: synapse-git seen{' --all' * everywhere}")
+        hints.append("To dismiss: synapse-git seen" + (" --all" if everywhere else ""))
     return "    ".join(hints)

@@ -29,7 +29,7 @@ def test_help_starts_with_the_setup_and_lists_the_daily_commands(box: Box) -> No
     story = [out.index(part) for part in ("synapse-git setup  ", "help claim", "Set up:")]
     assert story == sorted(story)
     listed = re.findall(r"^  ([a-z]+)  ", out.partition("Set up:")[2], re.MULTILINE)
-    daily = "setup doctor uninstall status diff turns log web commit undo recover adopt allow"
+    daily = "setup doctor uninstall status diff turns seen log web comment commit undo recover adopt allow"
     daily += " alone split prepare port land tidy conflicts"
     assert listed == [*daily.split(), "install", "agents"]
     assert box.synapse("-h").out == out

@@ -147,7 +147,7 @@ def test_the_status_on_a_terminal_goes_on_and_takes_keys(day: Box) -> None:
     os.write(terminal, b"js")
     read_until("Tell claude-2")
     os.write(terminal, b"lunch?\n")
-    read_until("unread")
+    read_until("to claude-2: “lunch?”")
     os.write(terminal, b"q")
     read_until("\x1b[?1049l")
     assert os.waitpid(child, 0)[1] == 0

@@ -74,15 +74,15 @@ def test_results_that_cannot_be_read_are_none_and_newer_ones_stay(box, stored):
 
 
 def test_whoever_needs_the_person_comes_first():
-    def row(name, branch=None, state="idle", asks=(), files=0, conflicts=(), losses=False):
-        agents = [{"state": state, "asks": asks, "work": {"files": files}}]
+    def row(name, branch=None, state="idle", asking=False, files=0, conflicts=(), losses=False):
+        agents = [{"state": state, "asking": asking, "error": "", "work": {"files": files}}]
         return {"name": name} | worktree_rows.summary(
             branch or BranchState(), agents, conflicts=conflicts, losses=losses
         )
 
     failed = BranchState("b", "tip", ahead=1, landing=results.Result("b", "main", "tip", 0.0, "the tests fail"))
     rows = [
-        row("asks", asks=["id"]),
+        row("asks", asking=True),
         row("lost work", losses=True),
         row("failed", failed),
         row("conflicts", conflicts=["main"]),

@@ -50,7 +50,7 @@ _FIRST = _MARK + b"2"
 _BEFORE = b" before "
 _READ = 16384
 _MAX_BYTES = 16 << 20
-# The last line of our script, and how it ended before release 0.4.4.
+# The last line of our script, and how it ended before release 0.5.0.
 _ENDS = (re.compile(rb"\n# End of synapse-git's hook.*\n"), re.compile(rb'\n\tpush_to_checkout "\$@"\nfi\n'))
 
 

@@ -33,7 +33,7 @@ from synapse_hub.guard.shell.git_command import git_step
 from synapse_hub.guard.transport.hook_call import HookCall
 from synapse_hub.guard.work import git_operation
 
-_UPLOADS_LFS_SINCE = "0.4.4"
+_UPLOADS_LFS_SINCE = "0.5.0"
 
 
 class GitHooks:
