@@ -163,8 +163,11 @@ def test_a_watcher_knows_what_is_held_on_other_hosts(team: tuple[Host, Host]) ->
     until(lambda: foreign_edits(b) == {"src/a.py": ""}, PROMPTLY_S)
     (seen,) = b.synapse("status", "--json").json()["worktrees"]
     assert [edit["holders"][0]["owner"] for edit in seen["foreign_edits"]] == ["a/ana"]
-    assert "somebody unknown changed src/a.py, held by a/ana (task login)" in b.synapse("log").out
-    until(lambda: "somebody unknown changed src/a.py, which you hold for task login" in inbox(a, "ana"), PROMPTLY_S)
+    assert "outside of any agent, somebody changed src/a.py, held by a/ana (task login)" in b.synapse("log").out
+    until(
+        lambda: "src/a.py, which you hold for task login, was changed outside of any agent" in inbox(a, "ana"),
+        PROMPTLY_S,
+    )
 
 
 def test_inv_cr_4_two_that_own_the_same_find_out_by_following_each_other(team: tuple[Host, Host]) -> None:
