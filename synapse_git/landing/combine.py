@@ -19,10 +19,12 @@ from synapse_git.landing import branches, state, uncommitted_files
 from synapse_git.landing.branches import Branch
 from synapse_git.landing.outcome import NotLanded, Reason
 from synapse_git.landing.steps import Steps
+from synapse_git.merging import merged_branches
 from synapse_git.repo import checkout, git, refs
 from synapse_git.repo.checkout import Checkout
 
 _TEMPORARY = "synapse-git-land-"
+_MAX_LATER_COMMITS = 20
 _LIST_CONFLICTS = "git diff-files -z --name-only --diff-filter=U"
 # An abort resets every file, so what somebody has saved during the rebase is taken along as a patch.
 _REBASE = f"""
@@ -138,13 +140,26 @@ def in_its_worktree(here: Checkout, branch: Branch, command: str) -> str:
 
 def _conflict(here: Checkout, branch: Branch, main: Branch, method: Method, paths: Sequence[str]) -> NotLanded:
     verb = "rebase" if method is Method.REBASE else "merge"
-    command = in_its_worktree(here, branch, f"git {verb} {texts.shell_operand(main.name)}")
+    what, command = "Resolve that on the branch", f"git {verb} {texts.shell_operand(main.name)}"
+    if merged := _last_merged_commit(here, branch, main):
+        what = f"Its commits up to {merged[:10]} are merged already. Keep only the later ones"
+        command = f"git rebase --onto {texts.shell_operand(main.name)} {merged[:10]}"
     return NotLanded(
         Reason.CONFLICT,
         f"it conflicts with {main.shown} in {texts.few([*map(repo_paths.show, paths)], 10)}",
-        f"Resolve that on the branch, then land again: {command}",
+        f"{what}, then land again: {in_its_worktree(here, branch, command)}",
         paths=paths,
     )
+
+
+def _last_merged_commit(here: Checkout, branch: Branch, main: Branch) -> str:
+    """Where ``branch`` was when ``main`` got it by a squash, if work on it went on afterwards. Otherwise ''."""
+    options = ("--first-parent", "--skip=1", f"--max-count={_MAX_LATER_COMMITS}")
+    earlier = git.output(here.common_dir, "rev-list", *options, f"{main.commit}..{branch.commit}", "--").split()
+    for commit in earlier:
+        if merged_branches.has_changes_of(here.common_dir, main.commit, commit):
+            return commit
+    return ""
 
 
 def put_back(steps: Steps, branch: Branch, combined: str) -> bool:

@@ -48,6 +48,17 @@ def test_nothing_is_pushed_if_the_tests_fail_and_the_advice_keeps_to_pull_reques
     assert "synapse-git land --pr one" in project.box.done("synapse-git", "status", cwd=project.root)
 
 
+def test_work_that_went_on_after_a_squash_merge_is_told_how_to_leave_the_merged_commits_out(project, remote):
+    one = project.branch("one")
+    project.sh("echo second >>one.txt; git commit -qam second", one)
+    remote.land("one")
+    remote.colleague("git merge -q --squash origin/one; git push -q origin :one")
+    project.sh("echo third >>one.txt; git commit -qam third", one)
+    project.sh(remote.land("one")["fix"].partition("land again: ")[2])
+    assert remote.land("one")["status"] == "pushed"
+    assert remote.sh("git log --format=%s main..one") == "third"
+
+
 def test_a_colleague_s_commit_is_neither_overwritten_nor_rewritten(project, remote):
     one = project.branch("one")
     remote.land("one")
