@@ -22,6 +22,10 @@ PRIVATE_INDEX = "synapse-index-"
 # Scopes. Spec: INV-ME-2, INV-ME-5
 DEFAULT_WORKTREE = ""
 NAMES_TREE = "names"
+LANDING_QUEUE = "land"
+"""The name for which landings queue."""
+WATCHER_STARTING = "the watcher is about to start"
+"""The reason why a worktree has no watcher in the first moments of a hub."""
 MAX_SLOTS = 100
 MAX_DECLARED_PATHS = 512
 MAX_PATH_BYTES = 4096

@@ -9,7 +9,7 @@ from typing import Any
 
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
-from synapse_git.base.constants import AUTOMATIC, COMMAND, HUB_AGENT, LANDING
+from synapse_git.base.constants import AUTOMATIC, COMMAND, HUB_AGENT, LANDING, LANDING_QUEUE
 from synapse_git.cli.common import output, path_display
 from synapse_git.views import refusals
 from synapse_git.views.reader import Reader
@@ -79,6 +79,14 @@ def _revoked(event: Event) -> str:
     if event["by"] == HUB_AGENT:
         return f"{texts.task(event['task_id'])} was taken away from {event['owner']}, since {reason}"
     return f'{event["by"]} took task {event["task_id"]} away from {event["owner"]}: "{reason}"'
+
+
+def _claim_denied(event: Event) -> str:
+    if not refusals.is_wait(event.get("worktree", ""), event["task_id"]):
+        return f"{_was(event)} refused {_changed(event)} ({event['reason']}){_owners(event)}"
+    if event["paths"] == [LANDING_QUEUE]:
+        return f"{event['agent']} waited for another landing to end"
+    return f"{event['agent']} waited for {_changed(event)}{_owners(event)}"
 
 
 def _guard_denied(event: Event) -> str:
@@ -160,7 +168,7 @@ WORDS: dict[str, Callable[[Event], str]] = {
     ),
     "checkpoint_saved": lambda e: f"a checkpoint of {texts.task(e['task_id'])} was saved",
     "lease_expired": lambda e: f"the claim of {e['owner']} on {texts.task(e['task_id'])} expired",
-    "claim_denial": lambda e: f"{_was(e)} refused {_changed(e)} ({e['reason']}){_owners(e)}",
+    "claim_denial": _claim_denied,
     "guard_denial": _guard_denied,
     "guard_override": _overridden,
     "foreign_edit": _foreign_edit,

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
-from synapse_git.base.constants import AUTOMATIC, COMMAND, HUB_AGENT, LANDING, NAMES_TREE
+from synapse_git.base.constants import AUTOMATIC, COMMAND, HUB_AGENT, LANDING, LANDING_QUEUE, NAMES_TREE
 from synapse_git.cli import log_lines
 from synapse_git.cli.log_lines import UNNAMED, Event
 from synapse_git.views import refusals
@@ -132,5 +132,5 @@ class Narrator:
 
 def _is_internal(claim: Event) -> bool:
     """Is it one that `land` or `doctor` takes for itself?"""
-    is_queue = claim.get("worktree") == NAMES_TREE and claim.get("paths") == ["land"]
+    is_queue = claim.get("worktree") == NAMES_TREE and claim.get("paths") == [LANDING_QUEUE]
     return is_queue or claim["task_id"].startswith(LANDING) or claim["owner"].startswith(agent_names.PROOF)

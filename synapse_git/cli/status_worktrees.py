@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
+from synapse_git.base.constants import WATCHER_STARTING
 from synapse_git.base.errors import CheckoutError
 from synapse_git.cli.common import agent_setup, worktree_setup
 from synapse_git.cli.common.context import Context
@@ -174,7 +175,7 @@ def _checked_by(listed: Listed) -> str:
 
 def _watcher_problem(listed: Listed) -> str:
     watch = listed["watch"]
-    if not watch["reason"]:
+    if not watch["reason"] or watch["reason"] == WATCHER_STARTING:
         return ""
     if WATCHER in listed["layers"]:
         return f"watcher ({watch['state']}: {watch['reason']})"

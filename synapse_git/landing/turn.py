@@ -6,6 +6,7 @@ import os
 from collections.abc import Sequence
 
 from synapse_git.base import repo_paths, texts
+from synapse_git.base.constants import LANDING_QUEUE
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.interruptions import interruptible
 from synapse_git.client import claiming
@@ -17,18 +18,22 @@ from synapse_git.landing.lander import Lander
 from synapse_git.landing.outcome import Outcome, Status
 from synapse_git.landing.people import people_in
 
-_QUEUE = "land"
+_WAITING = "another landing is under way. This one goes on by itself afterwards, so leave it running"
 
 
 def land_all(
     invocation: Invocation, chosen: Sequence[str], destination: Destination, method: Method, *, remove: bool
 ) -> list[Outcome]:
     """``chosen``: empty for every finished worktree. Those are looked for when the turn has come."""
-    say = invocation.reporter.message
+
+    def say(waiting: str) -> None:
+        invocation.reporter.message(_WAITING)
+        invocation.reporter.message(waiting)
+
     note = " ".join(["land", *map(repo_paths.show, chosen)])
     with (
         interruptible(),
-        claiming.name_held(invocation.caller, _QUEUE, os.getpid(), note, say),
+        claiming.name_held(invocation.caller, LANDING_QUEUE, os.getpid(), note, say),
         state.locked(invocation.checkout, lambda: say("waiting for the last landing to end …")) as lock,
     ):
         lander = Lander(invocation, lock, method, destination)

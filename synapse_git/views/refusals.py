@@ -4,10 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from synapse_git.base.constants import COMMAND, NAMES_TREE
+
 DECLINED = "declined"
 """The ``action`` of a refusal that is no more than a question which got no yes."""
 
 _SAME_CALL_S = 1.0
+
+
+def is_wait(worktree: str, task_id: str) -> bool:
+    """Is a refused claim only that of a command, such as `land`, which then waits in the queue for a name?"""
+    return worktree == NAMES_TREE and task_id.startswith(COMMAND)
 
 
 def is_same_call(seconds_later: float, holders: Iterable[str], reason: str) -> bool:

@@ -57,6 +57,11 @@ def test_the_person_is_you_and_to_an_agent_the_user(is_agent, name):
     ]
 
 
+def test_a_wait_in_the_landing_queue_is_no_refusal():
+    queued = {"kind": "claim_denial", "task_id": "with:1", "worktree": "names", "reason": "SCOPE_CONFLICT"}
+    assert told(refused(0, "claude-2") | queued | {"paths": ["land"]}) == ["claude-2 waited for another landing to end"]
+
+
 def test_each_refusal_is_told_once():
     why = "git reset would take away a (claude-1), b (the user's edit)"
     call = [refused(0, "claude-2"), refused(0.1, "claude-2", why)]

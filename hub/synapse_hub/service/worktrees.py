@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from typing import Any
 
-from synapse_git.base.constants import FOREIGN_EDIT_SHOWN_SECONDS
+from synapse_git.base.constants import FOREIGN_EDIT_SHOWN_SECONDS, WATCHER_STARTING
 from synapse_git.base.repo_paths import paths_to_wire
 from synapse_hub.core.claim import TaskKey
 from synapse_hub.core.commands import (
@@ -78,7 +78,7 @@ def _why_off(services: Services, entry: WorktreeRegistered, watched: str) -> str
         return ""
     if GUARD not in entry.layers:
         return "the guard is not installed"
-    return "the watcher is about to start" if in_use(services, entry) else "nobody is at work there"
+    return WATCHER_STARTING if in_use(services, entry) else "nobody is at work there"
 
 
 def _still_foreign(services: Services, worktree: str, now: float) -> list[ForeignEditSeen]:

@@ -51,6 +51,8 @@ def news(event: Event, reader: Reader) -> News | None:
             kind, text = "refused", f"asked you, and was declined: “{reader.quote(event.reason_text)}”"
         case GuardDenied() if event.reason_text:
             kind, text = "refused", f"{was} refused: “{reader.quote(event.reason_text)}”"
+        case ClaimDenied() if refusals.is_wait(event.worktree, event.task_id):
+            return None
         case ClaimDenied() | GuardDenied(moved=False):
             kind, text = "refused", f"{was} refused {_what(event)}: {_holders(event, reader, 'is')} working on it"
         case GuardOverridden(action="allowed"):
