@@ -156,7 +156,7 @@ def read(here: Checkout) -> Settings:
             )
         elif name.startswith("synapse.") and name not in map(str.lower, _OTHER_KEYS):
             (errors if name.startswith("synapse.guard.") else unknown).append(_unknown(typed))
-    return Settings(Policy(values, _from_file(f"{here.outer.root}/{FILE}", errors)), errors, unknown)
+    return Settings(Policy(values, _from_file(f"{here.outer.root}/{FILE}", errors, unknown)), errors, unknown)
 
 
 def _word(key: Key, given: str) -> str:
@@ -178,8 +178,8 @@ def _unknown(typed: str) -> str:
     )
 
 
-def _from_file(path: str, errors: list[str]) -> dict[str, str]:
-    """The valid policies in the tracked file, by name. What is wrong with it is added to ``errors``."""
+def _from_file(path: str, errors: list[str], unknown: list[str]) -> dict[str, str]:
+    """The valid policies in the tracked file, by name. What is wrong with it is added to ``errors`` or ``unknown``."""
     try:
         document = _load(path)
     except (OSError, ValueError, RecursionError) as error:
@@ -188,6 +188,12 @@ def _from_file(path: str, errors: list[str]) -> dict[str, str]:
     known = {key.git.removeprefix("synapse."): key for key in KEYS}
     found = {}
     for table, entries in document.items():
+        if table.lower() == "prepare":
+            unknown.append(
+                f"{path}: [prepare] is ignored, since no command is taken from a tracked file. "
+                "Take it out, and set: git config synapse.prepare.run COMMAND"
+            )
+            continue
         if table.lower() not in ("guard", "watch", "land") or not isinstance(entries, dict):
             errors.append(f"{path}: {texts.said(table)} is no table of it. There are [guard], [watch], [land]. Mend it")
             continue

@@ -58,6 +58,13 @@ def test_a_wrong_value_in_the_tracked_file_is_reported(box):
     assert "guard.share is neither false nor a list of patterns" in error
 
 
+def test_a_command_in_the_tracked_file_is_ignored_with_a_warning(box):
+    box.done("git", "init", "-q")
+    box.write(".synapse.toml", '[prepare]\nrun = "make"\n')
+    settings = guard_settings.read(checkout.find(str(box.cwd), box.env))
+    assert not settings.errors and "git config synapse.prepare.run" in settings.unknown[0]
+
+
 @pytest.mark.parametrize("path", ["changelog.py", "history/storage/store.py", "src/news.ts", "package.json.in"])
 def test_the_default_covers_no_source_file(path):
     assert not sharing.Rule(None).applies_to(path)
