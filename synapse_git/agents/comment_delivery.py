@@ -109,7 +109,7 @@ def _alert(
     if waiting_hooks.wake(unread):
         return How.WOKEN
     task = agent_tasks.of(env, name)
-    if task and task.working:
+    if (task and task.working) or waiting_hooks.has_woken(unread):
         return How.NEXT_CALL
     if session and name.startswith("codex-") and _queue_in_codex(env, session, sent):
         unread.drop(lambda comment: comment in sent)

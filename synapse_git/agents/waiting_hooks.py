@@ -56,6 +56,11 @@ def wake(unread: Unread) -> bool:
         return False
 
 
+def has_woken(unread: Unread) -> bool:
+    """Has a comment woken the agent, without a hook of its new turn having come yet?"""
+    return _WOKEN in _names(unread)
+
+
 def end(unread: Unread) -> str:
     """The agent goes on or has ended, so no hook need wait. Returns the comment that has woken it, '' if none has."""
     names = _names(unread)

@@ -80,6 +80,16 @@ def test_a_comment_wakes_only_the_writer_across_a_restart_of_the_hub_and_begins_
     assert first_hook.outcome() == (0, "")
 
 
+def test_a_comment_right_after_the_one_that_woke_the_agent_needs_no_prompt(box, claude):
+    agent = after_a_turn(claude("first"), "line 5", "five")
+    WaitingHook(box, agent)
+    assert "Woke" in comment(box, "long.txt:5", "first")
+    assert "is working" in comment(box, "long.txt:5", "second")
+    assert "second" in agent.edit("long.txt", "five", "5").told
+    turns = json.loads(box.done("synapse-git", "turns", agent.name, "--json"))["turns"]
+    assert sorted(turn["prompt"] for turn in turns) == ["Work", "long.txt:5: first"]
+
+
 def test_a_hook_waits_only_where_a_person_attends_and_until_its_session_ends(box, claude):
     agent = after_a_turn(claude("first"), "line 5", "five")
     assert WaitingHook(box, agent, attended="0").outcome() == (0, "")

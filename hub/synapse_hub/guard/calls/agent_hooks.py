@@ -119,9 +119,8 @@ class AgentHooks:
         if event.subagent or event.moment not in (Moment.PROMPT, Moment.BEFORE):
             return run
         woken_by = self._comments.end_wait(run.agent)
-        if event.moment is Moment.BEFORE:
-            return run
-        self._comments.drop_those_in(run.agent, event.prompt)
+        if event.moment is Moment.PROMPT:
+            self._comments.drop_those_in(run.agent, event.prompt)
         return run._replace(event=event._replace(prompt=event.prompt or woken_by))
 
     def _answer(self, run: HookRun, dialect: Dialect, event_name: str) -> dict[str, Any]:

@@ -38,7 +38,7 @@ class AgentTurns:
         known = agent_tasks.of(self._env, agent)
         if not known or not known.working:
             # Codex skips the hook for prompts until its user has trusted it.
-            prompt = _last_prompt(event.transcript) if event.harness == "codex" else ""
+            prompt = _last_prompt(event.transcript) if event.harness == "codex" else event.prompt
             self._work(agent, event, prompt, home, is_turn=True)
 
     def answered(self, agent: str, event: AgentEvent, home: Checkout | None) -> None:
