@@ -103,7 +103,7 @@ class Hooks:
         self.after_undo = AfterUndo(sessions, work, claim_ends)
         self.after_split = AfterSplit(sessions, self.after_undo)
         self._claimed_worktrees = ClaimedWorktrees(services, checkouts, after_commit)
-        self._after_adoption = AfterAdoption(sessions, work, claims, claim_ends)
+        self._after_adoption = AfterAdoption(sessions, work, claims, claim_ends, presence)
         self._guard = guard = Guard(services, checkouts, sessions, work, authorship, presence, claims)
 
         change_checks, shared_files, briefing = (

@@ -16,6 +16,7 @@ from synapse_git.history.storage.store import FileSet, Stored
 from synapse_git.repo import guard_settings
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.changed_files import ChangedFiles
+from synapse_hub.guard.claims import loss_notices, rejections
 from synapse_hub.guard.rules.scene import Guard
 from synapse_hub.guard.sessions.registry import top
 from synapse_hub.guard.work.work_owners import changed_lately
@@ -90,7 +91,10 @@ class Neighbours:
             for other in self._prompted(agent, here, besides=reader.introduced):
                 newcomers.setdefault(other, [])
             introduction = self._introduce(agent, reader, recorder, newcomers)
-            return [*introduction, *reader.changed_files.news(recorder, unread)]
+            lines = [*introduction, *reader.changed_files.news(recorder, unread)]
+            if rewound := rejections.rewound(here.root, agent, unread):
+                lines.append(f"synapse-git: {loss_notices.rejection(_few(rewound))}")
+            return lines
 
     def _prompted(self, agent: str, here: Checkout, besides: Collection[str]) -> Iterator[str]:
         """The other sessions in ``here`` that are working on a prompt, and so may write at any moment."""
@@ -139,6 +143,8 @@ class Neighbours:
         known = agent_tasks.of(self._sessions.env, other) if top(other) != top(agent) and not is_known else None
         task = f' (its task: "{known.shown}")' if known and known.task else ""
         state = f"has uncommitted changes in {_few(paths)}" if paths else "has no uncommitted changes yet"
+        if paths and top(other) != top(agent) and not self._sessions.is_live(top(other)):
+            state = f"has ended, and left uncommitted changes in {_few(paths)}"
         return f"{texts.said(other)}{task} {state}"
 
 

@@ -35,6 +35,8 @@ from synapse_hub.guard.claims.claim_passing import ClaimPassing
 from synapse_hub.guard.claims.line_claims import certain_agents
 from synapse_hub.guard.dialects.agent_event import AgentEvent
 from synapse_hub.guard.objection import Objection
+from synapse_hub.guard.rules import advice
+from synapse_hub.guard.rules.facts import Place, owner_of
 from synapse_hub.guard.rules.scene import Guard
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.shell.command import Command
@@ -120,6 +122,9 @@ class SharedFiles:
         if lines is None or edit is None:
             why = f"{others[0]} has uncommitted changes in {repo_paths.show(file.path)}, and this call may replace them"
             way = ["Use an edit that quotes the text which it replaces."] if lines else []
+            recorder = self._work.checkout(file.here).recorder
+            state = recorder.store.file(recorder.id, file.path)
+            way += self._corrections(agent, file, state.ownership.owners if state else ())
             raise self._objection(agent, file, others, why, way)
         content = edit_preview.result(lines, edit)
         touched = self._touched(agent, file, lines, content, dict)
@@ -188,14 +193,24 @@ class SharedFiles:
             way += f", and build on those with an edit tool once {' and '.join(owners)} is idle."
         else:
             way += "."
-        raise self._objection(agent, file, owners, why, [*(_quoted(foreign).splitlines() if quote else ()), way])
+        quoted = _quoted(foreign).splitlines() if quote else []
+        corrections = self._corrections(agent, file, {writer for line in foreign for writer in line.owners})
+        raise self._objection(agent, file, owners, why, [*quoted, way, *corrections])
+
+    def _corrections(self, agent: str, file: SharedFile, writers: Iterable[Writer]) -> list[str]:
+        """The `adopt` command for each of ``writers`` that is only a guess."""
+        place = Place(file.here.root, is_current=False)
+        ways = []
+        for writer in sorted(writers):
+            ways += advice.correct_guesses(place, {file.path: owner_of(writer, agent, self._sessions)})
+        return list(dict.fromkeys(ways))
 
     def _objection(self, agent: str, file: SharedFile, owners: Sequence[str], why: str, ways: list[str]) -> Objection:
         """If one of ``owners`` holds the file, its claim is logged as the cause, which tells the holder."""
         is_held = any(claim.owner in owners for claim in self._claims.lines.claims_on(file.here, file.path))
         is_logged = is_held and bool(self._claims.judge_edit(agent, file.here, [file.here.spell(file.path)]))
-        advice = holders.advice(self._sessions.env, owners[0], wait_for=texts.shell_path(file.full))
-        return Objection("\n".join([holders.with_code(why), *ways, advice]), is_logged=is_logged)
+        wait = holders.advice(self._sessions.env, owners[0], wait_for=texts.shell_path(file.full))
+        return Objection("\n".join([holders.with_code(why), *ways, wait]), is_logged=is_logged)
 
     def _reserve(self, agent: str, files: Collection[SharedFile]) -> tuple[SharedFile, str] | None:
         """Reserve all of ``files``, or return one that is busy and who writes it."""

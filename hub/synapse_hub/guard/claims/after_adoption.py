@@ -15,12 +15,16 @@ from synapse_hub.checkouts.changed_paths import in_tree
 from synapse_hub.guard.claims.checks import ClaimChecks
 from synapse_hub.guard.claims.claim_ends import ClaimEnds
 from synapse_hub.guard.claims.finished import Ending, Occasion
+from synapse_hub.guard.claims.presence import Presence
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.work.work_owners import WorkOwners
 
 
 class AfterAdoption:
-    def __init__(self, sessions: Sessions, work: WorkOwners, claims: ClaimChecks, claim_ends: ClaimEnds) -> None:
+    def __init__(
+        self, sessions: Sessions, work: WorkOwners, claims: ClaimChecks, claim_ends: ClaimEnds, presence: Presence
+    ) -> None:
+        self._presence = presence
         self._sessions = sessions
         self._work = work
         self._claims = claims
@@ -39,7 +43,8 @@ class AfterAdoption:
         with lines.claiming(here):
             claimable = [path for path in states if rules.of(here, path) is not Shared.FILE]
             free = [here.spell(path) for path in claimable if not lines.claims_on(here, path)]
-            self._claims.judge_edit(receiver, here, free, claims=True, tells_holder=False)
+            if not self._claims.judge_edit(receiver, here, free, claims=True, tells_holder=False):
+                self._presence.wrote(receiver, here, free)  # or the claim would wait for an edit that never comes
         if not request.actor:
             self._tell(here, receiver, paths)
 

@@ -12,6 +12,13 @@ from synapse_hub.guard.sessions.registry import Sessions
 _PUT_BACK = "It was put back at once"
 
 
+def rejection(files: str) -> str:
+    return (
+        f"Your uncommitted changes in {files} are gone: the user has probably rejected them. "
+        "Do not redo them unless you are asked to."
+    )
+
+
 class LossNotices:
     """For one ``loss`` in the history ``store``. ``listeners``: the live agents whose work it was."""
 
@@ -29,13 +36,7 @@ class LossNotices:
         self._tell(self._listeners, text)
 
     def rejected(self) -> None:
-        def text(loss: Loss) -> str:
-            return (
-                f"Your uncommitted changes in {loss.files()} are gone: the user has probably rejected them. "
-                "Do not redo them unless you are asked to."
-            )
-
-        self._tell(self._listeners, text)
+        self._tell(self._listeners, lambda loss: rejection(loss.files()))
 
     def taken(self, *, restored: bool) -> None:
         """``restored``: the hub has put it all back."""

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from synapse_git.agents import agent_tasks
 from synapse_git.base import repo_paths
+from synapse_git.history.recording.rewinds import REWIND
 from synapse_git.history.recovery.losses import Loss
 from synapse_git.history.storage.records import STASH_DROP
 from synapse_git.history.storage.store import Stored
@@ -28,8 +29,22 @@ def rejected(history: RepositoryHistory, sessions: Sessions, loss: Loss, listene
             return []
     if history.calls.open(lambda call: call.began <= began and not call.follow_up):
         return []
-    staged = _staged_blobs(loss.root, [stored.path for stored in loss.entries if not stored.entry.clean])
-    return [stored for stored in loss.entries if stored.entry.clean or (stored.path, stored.entry.after.blob) in staged]
+    return _put_back(loss.root, loss.entries)
+
+
+def rewound(root: str, agent: str, entries: Sequence[Stored]) -> list[str]:
+    """The files whose last change among ``entries`` is a rewind of ``agent``'s work exactly to HEAD or the index.
+
+    That is no loss, but a discard by hand looks the same, and the agent still remembers its changes then.
+    """
+    latest = {stored.path: stored for stored in entries}.values()
+    rewinds = [stored for stored in latest if stored.entry.reason == REWIND and stored.entry.writer.agents == (agent,)]
+    return sorted(stored.path for stored in _put_back(root, rewinds))
+
+
+def _put_back(root: str, entries: Sequence[Stored]) -> list[Stored]:
+    staged = _staged_blobs(root, [stored.path for stored in entries if not stored.entry.clean])
+    return [stored for stored in entries if stored.entry.clean or (stored.path, stored.entry.after.blob) in staged]
 
 
 def _staged_blobs(root: str, paths: Sequence[str]) -> set[tuple[str, str]]:

@@ -133,6 +133,9 @@ def _judge(command: str, fact: Fact) -> Verdict:  # noqa: C901 - one case for ea
         case UsedWorktree(root, agents):
             why = f"{_are(agents)} at work in {root}, which {command} would take away. Leave it there."
             return Deny(_lines(why, advice.message(agents[0]))) if agents else Allow()
+        case ForeignWorktree(root=root, home=home) if command == "synapse-git prepare":
+            why = f"{command} would write into {root}, where somebody else works."
+            return Deny(_lines(why, f"You work in {home}. If that is a linked worktree:  synapse-git prepare"))
         case ForeignWorktree(path, root, home, same):
             return Deny(
                 f"{path} is in another worktree. You work in {home}: edit {same} instead. "
@@ -199,7 +202,7 @@ def _against_committing(file: StagedFile, commit: Commit) -> Owner | None:
         return agent
     meant = commit.persons_index or file.touched_up or (file.named and not file.shared)
     if PERSON in file.owners and not meant:
-        return PERSON
+        return _first(file.owners, "person")
     if commit.persons_index or file.named:
         return None
     is_swept_in = commit.has_own_work and not file.shared
@@ -215,6 +218,10 @@ def _stash(command: str, stash: Stash) -> Verdict:
     if stash.by_mistake:
         why = "git stash has nothing to put aside now, so this would bring back older work. Leave both out."
         return Deny(_lines(why, "To see what is there:  git stash list")) if others else Allow()
+    hurt = {file.path: owner for file in stash.files if (owner := _first(file.owners, "inherited", "sibling"))}
+    if hurt and not others:
+        why = f"{command} would take away unfinished work: {_with_owners(hurt, stash.files)}"
+        return _by_owners(hurt.values(), why, "To bring it back instead:  git stash pop")
     if not others or stash.effect.verb == "apply":
         return Allow()
     whose = f"{_names(others) or 'the user'}'s"
@@ -353,6 +360,8 @@ def _with_owners(in_the_way: dict[str, Owner], files: Iterable[File | StagedFile
 
 def _origin(owner: Owner) -> str:
     match owner.kind:
+        case "person" if owner.ended:
+            return f"left by {texts.said(owner.ended)}, which has ended"
         case "person":
             return "the user's edit"
         case "inherited":

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from typing import Any, Literal, NamedTuple, TypeAlias
 
 from synapse_git.agents import agent_names
@@ -22,7 +22,8 @@ from synapse_hub.guard.shell.effects import (
 )
 
 
-class Owner(NamedTuple):
+@dataclass(frozen=True, order=True)
+class Owner:
     """Whose something is, seen from the agent that acts.
 
     ``inherited``: a session left it that had ended when this one began. ``sibling``: the agent is a subagent, and an
@@ -31,11 +32,13 @@ class Owner(NamedTuple):
     or that of a session which ran beside this one and has ended. ``agent``: it belongs to the live agent ``name``.
 
     ``guess``: if the writer is only a guess that this agent may correct, its name for `adopt`.
+    ``ended``: the ended session whose work counts as the person's. It only changes the words of a verdict.
     """
 
     kind: Literal["own", "inherited", "sibling", "background", "either", "git", "person", "agent"]
     name: str = ""
     guess: str = ""
+    ended: str = field(default="", compare=False)
 
 
 OWN = Owner("own")
@@ -45,7 +48,7 @@ INHERITED = Owner("inherited")
 
 def owner_of(writer: Writer, agent: str, sessions: Sessions) -> Owner:
     if writer.adopted_from and writer.may_be(agent):
-        return owner_of(Writer(writer.adopted_from, "probably"), agent, sessions)._replace(guess="")
+        return replace(owner_of(Writer(writer.adopted_from, "probably"), agent, sessions), guess="")
     others = [name for name in writer.agents if not agent_names.related(name, agent)]
     guess = " or ".join(sessions_of(writer.agents)) if others and (writer.is_guess or writer.is_uncertain) else ""
     if writer.how == "git":
@@ -53,7 +56,8 @@ def owner_of(writer: Writer, agent: str, sessions: Sessions) -> Owner:
     if not writer.may_be(agent):
         if sessions.is_left_over(writer.agents, agent):
             return Owner("inherited", " or ".join(sessions_of(writer.agents)))
-        return next((Owner("agent", name, guess) for name in others if sessions.is_live(name)), PERSON)
+        persons = Owner("person", ended=" or ".join(sessions_of(writer.agents)))
+        return next((Owner("agent", name, guess) for name in others if sessions.is_live(name)), persons)
     if others or writer.seen:
         return Owner("either", guess=guess)
     if writer.inherited:
@@ -203,6 +207,7 @@ class Stash:
     ``title``: the message of the entry, if one is taken.
     ``by_mistake``: it is meant for the entry of a push on the same line. That finds nothing to put aside, or, with
     ``push_may_fail``, the line goes on even if it fails.
+    ``files``: the uncommitted work that the agent has put into the entries, if they are deleted without being applied.
     """
 
     effect: TakesStash
@@ -211,6 +216,7 @@ class Stash:
     title: str = ""
     by_mistake: bool = False
     push_may_fail: bool = False
+    files: tuple[File, ...] = ()
 
 
 @dataclass(frozen=True)

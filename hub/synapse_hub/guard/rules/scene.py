@@ -141,7 +141,8 @@ class Scene:
 
     def owners(self, writers: Iterable[Writer], here: Checkout | None = None) -> frozenset[Owner]:
         """``here``: the checkout of their lines. What is left over where the agent does not work is the person's."""
-        owners = frozenset(owner_of(writer, self.agent, self.sessions) for writer in writers)
+        # The person sorts first, and so is the one who stays among equal owners.
+        owners = frozenset(owner_of(writer, self.agent, self.sessions) for writer in sorted(writers))
         left_over = {owner for owner in owners if owner.kind == "inherited" and owner.name}
         if left_over and here and not self.sessions.may_work(self.agent, here.outer.root):
             return owners - left_over | {PERSON}

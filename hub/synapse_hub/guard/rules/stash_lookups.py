@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
 from synapse_git.repo import git, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules import file_lookups
-from synapse_hub.guard.rules.facts import INHERITED, OWN, PERSON, Fact, Stash
+from synapse_hub.guard.rules.facts import INHERITED, OWN, PERSON, Fact, File, Stash
 from synapse_hub.guard.rules.scene import Scene, listed_paths
 from synapse_hub.guard.shell.effects import UNKNOWN_PATHSPEC, Discards, Step, TakesStash, Writes
 
@@ -21,6 +21,14 @@ def taken(scene: Scene, here: Checkout, effect: TakesStash) -> Iterator[Fact]:
     certain = [step for step in real if scene.has_succeeded(step)]
     name = effect.entry
     numbered = _NUMBERED.fullmatch(name) if effect.verb != "clear" else None
+    deletes = effect.verb in ("drop", "clear") and not _has_applied(scene, here)
+    if deletes:
+        # The last push of the line is the top entry.
+        newest_first = [(step, push) for step, push in reversed(pushes) if step in real]
+        for number, (step, push) in enumerate(newest_first):
+            if effect.verb == "clear" or name == f"stash@{{{number}}}":
+                states = file_lookups.doomed(scene, here, step.directory, push)
+                yield Stash(effect, frozenset(), files=file_lookups.at_stake(scene, here, states))
     if numbered:
         if int(numbered[1]) < len(certain):
             return  # the line has made that entry itself
@@ -36,6 +44,7 @@ def taken(scene: Scene, here: Checkout, effect: TakesStash) -> Iterator[Fact]:
         _title(here, chosen[0]) if len(chosen) == 1 else "",
         by_mistake=numbered is not None and int(numbered[1]) < len(pushes),
         push_may_fail=len(certain) < len(real),
+        files=_work_in(scene, here, [entry for entry in chosen if deletes and owners.get(entry) == OWN]),
     )
     for entry in chosen:
         paths = stashed_files(here, entry)
@@ -53,6 +62,24 @@ def stashed_files(here: Checkout, entry: str) -> list[str]:
     if commit not in refs.stash(here.common_dir):
         return []
     return listed_paths(here.root, "stash", "show", "--include-untracked", "--name-only", "-z", commit)
+
+
+def _has_applied(scene: Scene, here: Checkout) -> bool:
+    effects = (effect for _, effect in scene.earlier_effects(here))
+    return any(isinstance(effect, TakesStash) and effect.verb == "apply" for effect in effects)
+
+
+def _work_in(scene: Scene, here: Checkout, entries: Collection[str]) -> tuple[File, ...]:
+    """What went from ``here`` into these stash entries, and has not come back."""
+    if not entries:
+        return ()
+    recorder = scene.work.checkout(here).recorder
+    files = []
+    for stored in recorder.store.stashed_removals(recorder.id):
+        if stored.entry.stash in entries:
+            writers = {writer for hunk in stored.entry.stashed for writer in hunk.owners}
+            files.append(File(stored.path, scene.owners(writers)))
+    return tuple(files)
 
 
 def _title(here: Checkout, entry: str) -> str:

@@ -142,3 +142,16 @@ def test_your_commit_says_that_an_agent_was_working_only_if_it_was(box, repo, cl
     if is_idle:
         agent.event("Stop")
     assert ("was still working" in box.git("commit", "-qam", "mine").text) != is_idle
+
+
+def test_a_later_turn_that_is_put_back_to_head_or_the_index_was_rejected(box, repo, claude):
+    agent = claude("one")
+    for paths in (["src/a.py"], ["src/a.py", "src/new.py"]):
+        box.done("git", "add", "src")
+        agent.event("UserPromptSubmit", prompt="go on")
+        for path in paths:
+            agent.append(path)
+        agent.event("Stop")
+    box.done("sh", "-c", "git restore src/a.py && rm src/new.py")
+    heard = agent.event("UserPromptSubmit", prompt="go on").text
+    assert "changes in src/a.py, src/new.py are gone: the user has probably rejected them" in heard

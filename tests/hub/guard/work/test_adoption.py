@@ -50,7 +50,21 @@ def test_the_person_gives_lines_to_anybody_and_the_claims_follow(box, repo, pair
     log = box.synapse("log").out
     assert "gave claude-1's changes in src/a.py to claude-2" in log
     assert "adopted claude-1's changes in src/b.py" in log
-    two.run("git restore src/a.py")
+    assert two.dry_run("git restore src/a.py").decision == "allow"
+    box.done("synapse-git", "adopt", "claude-2")
+    assert claims(box) == set()
+
+
+def test_a_refused_edit_of_a_guessed_line_names_adopt(box, pair):
+    one, two = pair
+    one.edit("src/a.py", "a = 1", "a = 2")  # this claims the file, and so protects the guess too
+    call = one.begin_command("make generate")
+    box.write("src/a.py", "a = 2\ngenerated = True\n")
+    one.end(call)
+    one.event("Stop")
+    assert "adopt" not in two.edit("src/a.py", "a = 2\n", "", check=False).refusal
+    two.run(advice_to_adopt(two.edit("src/a.py", "generated = True\n", "", check=False)))
+    two.edit("src/a.py", "generated = True\n", "")
 
 
 def test_an_agent_adopts_uncertain_lines_to_commit_them_but_not_to_discard_them(box, pair):

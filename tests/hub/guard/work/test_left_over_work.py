@@ -38,6 +38,14 @@ def test_it_is_discarded_by_name_but_not_wholesale(morning):
     assert "took away" not in morning.run("rm src/scratch.py && git restore src/a.py").text
 
 
+def test_it_is_not_discarded_by_way_of_the_stash(morning):
+    for command in ("git stash -q && git stash drop", "git stash -q; git stash clear"):
+        assert "src/a.py (left by an earlier session" in morning.dry_run(command).reason
+    morning.run("git stash -q")
+    assert "src/a.py" in morning.run("git stash drop", check=False).question
+    morning.run("git stash apply -q && git stash drop -q")
+
+
 def test_a_session_without_work_of_its_own_commits_it_and_says_whose_it_was(box, morning):
     morning.run("git stash -q && git stash pop -q")
     morning.run("git stash pop -q")
@@ -73,7 +81,8 @@ def test_for_a_session_that_ran_beside_it_it_is_the_persons(box, repo, claude):
     ended, running = claude("ended"), claude("running")
     ended.append("src/a.py")
     ended.exit()
-    assert "src/a.py" in running.run("git restore src/a.py", check=False).question
+    assert "has ended, and left uncommitted changes in src/a.py" in running.run("true").told
+    assert "src/a.py (left by claude-1, which has ended)" in running.run("git restore src/a.py", check=False).question
     assert "NOT_OWNER" in running.run("synapse-git adopt claude-1", check=False).text
     assert "src/a.py" in running.run(COMMIT_ALL, check=False).question
 
