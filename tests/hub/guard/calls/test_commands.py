@@ -512,7 +512,7 @@ def test_a_session_that_goes_on_finds_its_work_its_own(box: Box, repo: Path) -> 
     agent, other = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     assert other.dry_run("true").reason == FREE and agent.write("src/b.py").ok and agent.run("echo 1 >generated").ok
     agent.end_session()
-    assert "src/b.py (your edit)" in other.dry_run("git stash -u").reason
+    assert "which has ended)" in other.dry_run("git stash -u").question
     assert agent.run("git add -A && git commit -qm 'gone on'").ok
 
 
