@@ -51,9 +51,7 @@ def news(event: Event, reader: Reader) -> News | None:
             kind, text = "refused", f"asked you, and was declined: “{reader.quote(event.reason_text)}”"
         case GuardDenied() if event.reason_text:
             kind, text = "refused", f"{was} refused: “{reader.quote(event.reason_text)}”"
-        case ClaimDenied() if refusals.is_wait(event.worktree, event.task_id):
-            return None
-        case ClaimDenied() | GuardDenied(moved=False):
+        case ClaimDenied() | GuardDenied(moved=False) if not _is_wait(event):
             kind, text = "refused", f"{was} refused {_what(event)}: {_holders(event, reader, 'is')} working on it"
         case GuardOverridden(action="allowed"):
             kind, text = "override", f"was allowed by you: “{reader.quote(texts.said(event.reason_text))}”"
@@ -81,6 +79,10 @@ def news(event: Event, reader: Reader) -> News | None:
         case _:
             return None
     return News(event.at, kind, reader.name(event.agent or "somebody"), text, event.worktree)
+
+
+def _is_wait(event: Event) -> bool:
+    return isinstance(event, ClaimDenied) and refusals.is_wait(event.worktree, event.task_id)
 
 
 def _what(event: ClaimDenied | GuardDenied | GuardOverridden | ForeignEditSeen) -> str:
