@@ -69,8 +69,10 @@ class Installation:
 
     def upgrade(self):
         """Replace the packages by this checkout's. A running hub, hooks and agents' settings stay as they are."""
+        old = Path(tempfile.mkdtemp(dir=self._site.parent))
         for package in self._installed:
-            shutil.rmtree(package)
+            package.rename(old / package.name)  # a running hub may be writing bytecode there
+        shutil.rmtree(old, ignore_errors=True)
         self._install(_CHECKOUT)
 
     def _install(self, source):

@@ -26,7 +26,7 @@ def _texts() -> Iterator[tuple[str, str]]:
     """Each text with the file that it is in."""
     for name in SOURCES:
         for path in (ROOT / name).rglob("*") if (ROOT / name).is_dir() else [ROOT / name]:
-            if path.suffix == ".py":
+            if path.suffix == ".py" and re.search("synapse-git|git synapse", path.read_text()):
                 for text in _strings(ast.parse(path.read_text())):
                     yield str(path.relative_to(ROOT)), text
             elif path.suffix in (".md", ".sh", ".js"):

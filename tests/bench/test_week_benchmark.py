@@ -6,6 +6,7 @@ from tests.bench.week import episodes, project
 from tests.bench.week.oracle import Oracle
 from tests.bench.week.play import play_turn
 from tests.bench.week.stage import Stage
+from tests.faults.scale import long_only
 
 
 def played(box, guard, *tasks):
@@ -17,6 +18,7 @@ def played(box, guard, *tasks):
     return stage.tally
 
 
+@long_only
 def test_the_guard_stops_only_what_hurts_and_reports_what_it_misses(box):
     tally = played(box, "synapse-git", episodes.clear, episodes.mishap)
     assert (tally.needless, tally.unreported) == ([], [])

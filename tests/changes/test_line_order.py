@@ -10,7 +10,7 @@ from itertools import combinations
 import pytest
 
 from tests.changes.recorded import Recorded
-from tests.faults.scale import times
+from tests.faults.scale import times, variants
 
 WRITERS = ("ana", "bob", "you")
 SEEDS = range(times(1, 40))
@@ -141,7 +141,7 @@ def check_commits(checkout, model):
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("kind", variants(KINDS, short=["lf", "crlf"]))
 def test_undo_and_commit_keep_the_order_of_lines(box, kind, seed):
     checkout = Checkout(box, kind, seed)
     files = checkout.repo.picture()

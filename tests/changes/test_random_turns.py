@@ -10,7 +10,7 @@ import pytest
 from tests.changes.recorded import Recorded
 from tests.faults.scale import LONG
 
-SEEDS = range(40 if LONG else 2)
+SEEDS = range(40 if LONG else 1)
 TURNS = 4
 STEPS_IN_A_TURN = 4
 BASE = "base"

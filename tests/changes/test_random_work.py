@@ -5,9 +5,10 @@ import random
 import pytest
 
 from tests.changes.recorded import Recorded
+from tests.faults.scale import times
 
 WRITERS = ("ana", "bob", "you")
-SEEDS = range(3)
+SEEDS = range(times(1, 10))
 
 
 class Day:

@@ -9,6 +9,7 @@ import pytest
 
 from tests.box import PROGRAMS
 from tests.changes.recorded import numbered
+from tests.faults.scale import variants
 from tests.hooking import script
 from tests.simulated_agent.agent import SimulatedAgent
 
@@ -145,7 +146,7 @@ def test_an_agent_commits_its_rename_of_a_file_with_a_line_of_yours(box, repo, o
     assert "-line 2\n+by hand\n" in box.done("synapse-git", "diff", "you")
 
 
-@pytest.mark.parametrize("line", ["undo claude-1", "commit -m work", "split cart"])
+@pytest.mark.parametrize("line", variants(["undo claude-1", "commit -m work", "split cart"], short=["undo claude-1"]))
 def test_a_new_hard_link_to_a_changed_file_stops_nothing(box, repo, one, line):
     box.done("synapse-git", "diff")
     (box.home / "link").hardlink_to(repo / "long.txt")

@@ -22,6 +22,7 @@ from synapse_hub.service.services import Services
 from synapse_hub.writer import Hub
 from tests import browser, busy_day
 from tests.box import PROGRAMS, Box
+from tests.faults.scale import long_only
 from tests.hub.services import running
 from tests.waiting import until
 
@@ -179,6 +180,7 @@ def test_a_status_line_starts_no_hub(box: Box) -> None:
 # ---- notifications ----
 
 
+@long_only
 def test_the_desktop_tells_of_a_refusal_if_that_is_wanted(repo: Path, box: Box) -> None:
     """Once, and not by default."""
     said = box.home / "said"

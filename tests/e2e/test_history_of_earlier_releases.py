@@ -10,7 +10,7 @@ from tests.simulated_agent.routes import InstalledHooks
 WITH_A_HISTORY = RELEASES[RELEASES.index("5cc1299") :]
 
 
-@pytest.mark.parametrize("release", variants(WITH_A_HISTORY, short=["5cc1299", "23e5e1a"]))
+@pytest.mark.parametrize("release", variants(WITH_A_HISTORY, short=["23e5e1a"]))
 def test_owners_turns_and_copies_are_there_after_the_upgrade(box, tmp_path, release):
     program = Installation(tmp_path / "program", release)
     program.activate(box)

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from tests.box import PROGRAMS, Box
-from tests.faults.scale import variants
+from tests.faults.scale import long_only, variants
 from tests.waiting import until
 
 ROOT = Path(__file__).resolve().parent.parent.parent
@@ -140,6 +140,7 @@ def test_a_program_of_that_name_is_left_alone(newcomer: Box) -> None:
     assert program.read_text() == "mine\n"
 
 
+@long_only
 def test_an_index_out_of_reach_is_explained(newcomer: Box) -> None:
     """A failing download ends in pip's own words, what to do, and no half environment."""
     newcomer.env |= {"PIP_INDEX_URL": "http://127.0.0.1:9/", "PIP_RETRIES": "0", "PIP_NO_CACHE_DIR": "1"}

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from tests.box import Box
-from tests.faults.scale import LONG
+from tests.faults.scale import LONG, variants
 from tests.hooking import act, log, picture, script
 
 # Quick runs take a step here and there, the long form every one.
@@ -59,7 +59,7 @@ def _theirs_runs_once(box: Box) -> None:
     assert log(box) == ["theirs"]
 
 
-@pytest.mark.parametrize("mode", ["beside", "include"])
+@pytest.mark.parametrize("mode", variants(["beside", "include"], short=["beside"]))
 def test_killed_between_any_two_steps_it_is_completed(box: Box, mode: str) -> None:
     """Their hook runs once at every instant; installed again all is as it should be, uninstalled as it was."""
     box.cwd = box.init()

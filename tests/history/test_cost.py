@@ -14,6 +14,7 @@ from synapse_git.history.recovery.recover import Archive
 from synapse_git.history.storage import makers, turns, upkeep
 from synapse_git.history.storage.records import Entry
 from synapse_git.history.storage.store import Store
+from tests.faults.scale import variants
 from tests.history.grown import grow
 from tests.history.in_process import store_of
 
@@ -100,7 +101,7 @@ def actions(box, store, worktree):
     }
 
 
-@pytest.mark.parametrize("as_last_release", [False, True])
+@pytest.mark.parametrize("as_last_release", variants([False, True], short=[False]))
 def test_nothing_reads_more_of_a_larger_history(box, monkeypatch, as_last_release):
     for name, value in box.env.items():
         monkeypatch.setenv(name, value)

@@ -27,7 +27,8 @@ def test_the_model_agrees_with_the_watcher_on_off_and_failing(box, seed):
     run_in_process(box, ("on", "off", "failing")[seed % 3], seed)
 
 
-@pytest.mark.parametrize("seed", range(times(1, 20)))
+@pytest.mark.parametrize("seed", range(20))
+@long_only
 def test_the_model_agrees_with_a_hub_that_overflows_and_is_killed(box, seed):
     root = box.cwd / "repo"
     work = Work(box, root, seed)

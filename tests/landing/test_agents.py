@@ -93,7 +93,12 @@ def test_the_guard_asks_before_an_agent_lands_and_one_yes_is_enough(project):
     assert project.at("main") == project.at("one")
 
 
-@pytest.mark.parametrize("line", ["synapse-git land", "sh ship.sh", "cd ../repo && synapse-git land $(cat ../name)"])
+@pytest.mark.parametrize(
+    "line",
+    variants(
+        ["synapse-git land", "sh ship.sh", "cd ../repo && synapse-git land $(cat ../name)"], short=["synapse-git land"]
+    ),
+)
 def test_an_agent_lands_its_own_tested_branch_without_a_yes(project, line):
     one = project.branch("one", "echo 'synapse-git land' >ship.sh; echo one >../name")
     project.tests("true")

@@ -28,8 +28,10 @@ CHANGING = re.compile(r" rebase --quiet| merge --quiet|^version| checkout --quie
     [
         ("kill", True),
         ("ctrl-c", False),
-        ("hub", True),
-        *(pytest.param(*case, marks=long_only) for case in [("kill", False), ("ctrl-c", True), ("hub", False)]),
+        *(
+            pytest.param(*case, marks=long_only)
+            for case in [("hub", True), ("kill", False), ("ctrl-c", True), ("hub", False)]
+        ),
     ],
 )
 def test_main_is_old_or_tested_no_work_is_lost_and_the_next_landing_goes_through(project, tmp_path, fault, passing):

@@ -8,10 +8,11 @@ import pytest
 
 from synapse_git.base import processes
 from synapse_git.landing import network
+from tests.faults.scale import variants
 from tests.waiting import until
 
 
-@pytest.mark.parametrize("program", ["gh", "glab"])
+@pytest.mark.parametrize("program", variants(["gh", "glab"], short=["gh"]))
 def test_the_tested_commit_is_pushed_and_a_second_run_updates_the_same_pull_request(project, remote, program):
     remote.forge(program)
     one = project.branch("one")

@@ -22,7 +22,7 @@ def tidy(project, *options):
 MERGES = ["merge -q --squash origin/one", "merge -q --no-ff --no-edit origin/one", "cherry-pick ..origin/one"]
 
 
-@pytest.mark.parametrize("merge", variants(MERGES, short=MERGES[:2]))
+@pytest.mark.parametrize("merge", variants(MERGES, short=MERGES[:1]))
 def test_a_branch_is_followed_until_it_is_merged_and_then_removed(project, remote, merge):
     one = project.branch("one")
     project.branch("open")

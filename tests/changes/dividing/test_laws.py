@@ -11,7 +11,7 @@ from tests.faults.scale import times
 WRITERS = ("ana", "bob", "cy")
 needs_node = pytest.mark.skipif(not shutil.which("node"), reason="Node.js is the parser")
 pytestmark = [
-    pytest.mark.parametrize("seed", range(times(2, 60))),
+    pytest.mark.parametrize("seed", range(times(1, 60))),
     pytest.mark.parametrize("language", ["py", pytest.param("js", marks=needs_node), "json"]),
 ]
 

@@ -3,10 +3,17 @@
 import pytest
 
 from tests.changes.recorded import Recorded, numbered
+from tests.faults.scale import variants
 
 
 @pytest.mark.parametrize("end", ["\n", "\r\n"])
-@pytest.mark.parametrize("loss", ["undo", "git checkout -q a", "rm a; git checkout -q a", "sed -i /cart/d a"])
+@pytest.mark.parametrize(
+    "loss",
+    variants(
+        ["undo", "git checkout -q a", "rm a; git checkout -q a", "sed -i /cart/d a"],
+        short=["undo", "git checkout -q a"],
+    ),
+)
 def test_lost_lines_are_merged_with_later_work_and_keep_their_writer(box, loss, end):
     repo = Recorded(box, {"a": numbered().replace("\n", end)})
     repo.edit("ana", "a", "line 3", f"cart{end}cart again{end}line 3")

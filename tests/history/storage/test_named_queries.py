@@ -27,7 +27,7 @@ def is_database_access(node):
         case ast.Constant(value=str(text)):
             return bool(SQL.search(text))
         case ast.Attribute(attr=name):
-            return name in CONNECTION or ast.unparse(node) == "sqlite3.connect"
+            return name in CONNECTION or (name == "connect" and ast.unparse(node) == "sqlite3.connect")
     return False
 
 

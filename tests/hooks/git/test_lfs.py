@@ -6,6 +6,7 @@ import shutil
 import pytest
 
 from tests.box import Box
+from tests.faults.scale import variants
 from tests.hooking import act, hooks_dir, log, script
 from tests.releases import Installation
 from tests.waiting import until
@@ -34,7 +35,12 @@ def push(box):
     return box.git("push", "-q", "origin", "HEAD")
 
 
-@pytest.mark.parametrize("setting", [(), ("core.hooksPath", ".githooks"), ("lfs.storage", "elsewhere")])
+@pytest.mark.parametrize(
+    "setting",
+    variants(
+        [(), ("core.hooksPath", ".githooks"), ("lfs.storage", "elsewhere")], short=[("core.hooksPath", ".githooks")]
+    ),
+)
 def test_lfs_after_the_guard_uploads_from_a_linked_worktree(box, bare, setting):
     if setting:
         box.done("git", "config", *setting)

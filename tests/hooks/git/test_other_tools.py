@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from tests.box import PROGRAMS, Box
+from tests.faults.scale import long_only
 from tests.hooking import act, allowed, claim, log, picture, refused, script
 
 FETCH_S = 90
@@ -158,6 +159,7 @@ def _lefthook(box: Box, fetch: Fetch, verb: str = "install") -> None:
     box.done(program, verb)
 
 
+@long_only
 def test_lefthook_before_us(box: Box, bare: Path, fetch: Fetch) -> None:
     """Both run; uninstalling ours puts its hooks back byte for byte."""
     _lefthook(box, fetch)
@@ -185,6 +187,7 @@ def test_lefthook_after_us(box: Box, bare: Path, fetch: Fetch) -> None:
     _judged_and_run(box)
 
 
+@long_only
 def test_lefthook_installs_again_where_it_has_moved_a_hook_aside(box: Box, bare: Path, fetch: Fetch) -> None:
     """It has only one name for that, and fails if it takes ours for a second stranger."""
     program = fetch("lefthook") / "node_modules/.bin/lefthook"
@@ -217,6 +220,7 @@ def _pre_commit(box: Box, config: str = CONFIG) -> Path:
     return program
 
 
+@long_only
 def test_pre_commit_before_us(box: Box, bare: Path) -> None:
     """Both run; uninstalling ours puts its hook back byte for byte."""
     _pre_commit(box)
@@ -244,6 +248,7 @@ def test_pre_commit_after_us(box: Box, bare: Path) -> None:
     _judged_and_run(box)
 
 
+@long_only
 def test_pre_commit_installed_again_keeps_the_hook_that_it_had_moved_aside(box: Box, bare: Path) -> None:
     """It would move ours over that one."""
     script(bare / ".git/hooks/commit-msg", "echo by-hand >>$HOME/log")

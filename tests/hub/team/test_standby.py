@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from synapse_git.base import hub_process
+from tests.faults.scale import long_only
 from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, free_port, join
 from tests.waiting import until
 
@@ -26,6 +27,7 @@ def stand_by(host: Host, database: str) -> str:
     return host.synapse("team", "standby", "--listen", f"127.0.0.1:{free_port()}", "--journal", database).text
 
 
+@long_only
 def test_doctor_says_whether_another_hub_would_take_over(tmp_path: Path, leader: Host, database: str) -> None:
     """And what a standby is, which commands on its machine are told as well."""
     assert "no other hub would take over" in leader.synapse("doctor").text

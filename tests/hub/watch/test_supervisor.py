@@ -7,6 +7,7 @@ import time
 import psutil
 
 from synapse_git.history.storage import location
+from tests.faults.scale import long_only
 from tests.history.in_process import copies
 from tests.hooking import claim
 from tests.hub.watch.watching import conflict_finders, foreign_edits, is_live, worktree
@@ -52,6 +53,7 @@ def test_where_no_copies_can_be_kept_doctor_says_so(box, repo):
     assert f"unfinished work in {repo} could not be recovered if it were lost: the edit history in" in told
 
 
+@long_only
 def test_the_search_for_conflicts_comes_again_when_killed_and_ends_with_its_hub(box, repo):
     """Also where the hub had no time to say so. Recording does not depend on it."""
     claim(box, "ana", "src", task="t1")

@@ -190,14 +190,14 @@ def combined(inner):
     )
 
 
-@settings(max_examples=scale.times(60, 1500), derandomize=True)
+@settings(max_examples=scale.times(30, 1500), derandomize=True)
 @given(line=simple)
 def test_the_effects_of_one_command_cover_what_it_destroys(template, line):
     kinds = check(template, line)
     assert effects.Unknown not in kinds or any(word in line for word in ("apply", "find", "rsync", "cp -")), line
 
 
-@settings(max_examples=scale.times(60, 1500), derandomize=True)
+@settings(max_examples=scale.times(30, 1500), derandomize=True)
 @given(line=st.recursive(simple, combined, max_leaves=4))
 @example(line="ln -f new a; echo x > a")
 @example(line="git commit -qam x; git checkout topic")
@@ -213,7 +213,7 @@ TOKENS = (
 soup = st.lists(st.tuples(st.sampled_from(TOKENS.split(" ")), st.sampled_from([" ", " ", " ", "", "\n"])), max_size=14)
 
 
-@settings(max_examples=scale.times(400, 10_000), derandomize=True)
+@settings(max_examples=scale.times(200, 10_000), derandomize=True)
 @given(line=soup.map(lambda pairs: "".join(map("".join, pairs))) | st.text(max_size=30))
 @example(line="cd " + "a" * 5000 + "; rm ../*; rm " + "../" * 5000)
 def test_no_text_makes_the_parser_or_the_table_raise(template, line):

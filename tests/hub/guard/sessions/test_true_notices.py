@@ -88,7 +88,7 @@ class Day:
         return any(line in self.git("show", f"HEAD:{path}") for line in self.written[path])
 
 
-@pytest.mark.parametrize("seed", range(times(3, 60)))
+@pytest.mark.parametrize("seed", range(times(1, 60)))
 def test_each_notice_holds_when_it_is_delivered(box, repo, claude, seed):
     box.done("git", "branch", "side")
     day = Day(box, repo, claude("one"), seed)

@@ -176,7 +176,7 @@ def _combined(inner: st.SearchStrategy[str]) -> st.SearchStrategy[str]:
 
 
 @pytest.mark.skipif(not BASH, reason="the shell that is read like")
-@settings(max_examples=scale.times(150, 5000), deadline=None)
+@settings(max_examples=scale.times(75, 5000), deadline=None)
 @given(st.recursive(simple, _combined, max_leaves=6))
 def test_whatever_is_combined_is_read_like_bash(command: str) -> None:
     """Quoting, directories, groups, scripts in scripts."""
