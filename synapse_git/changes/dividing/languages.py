@@ -25,6 +25,8 @@ _LANGUAGES = {
 }
 # Files of one family can use each other's names.
 _FAMILIES = {"TypeScript": "JavaScript", "TSX": "JavaScript", "JSON": "", "TOML": ""}
+# JavaScript imports these too, so each of them is a name there.
+_ASSETS = (".css", ".scss", ".sass", ".less", ".svg", ".vue", ".svelte")
 # A file with such a name stands for its directory.
 _PACKAGE_FILES = ("__init__", "index", "mod")
 
@@ -36,6 +38,8 @@ def language(path: str) -> str:
 
 def family(path: str) -> str:
     """'' for a file without names."""
+    if path.lower().endswith(_ASSETS):
+        return "JavaScript"
     return _FAMILIES.get(language(path), language(path))
 
 

@@ -82,8 +82,7 @@ class _Family:
             case Role.REACHES if not _COMMON_MEMBERS.fullmatch(use.name):
                 return self._lost_member(use.name)
             case Role.IMPORTS:
-                modules = [other for other in self._cuts if use.module in _module_names(other) and other is not cut]
-                return self._lost_in(modules, use.name, _DEFINING)
+                return self._lost_import(cut, use)
             case Role.LOADS:
                 return self._lost_module(use.name)
         return None
@@ -97,6 +96,15 @@ class _Family:
         if lost and not self._is_offered(name):
             return lost
         return self._lost_member(name)
+
+    def _lost_import(self, cut: Cut, use: Mention) -> _Lost | None:
+        """A package may pass on the names of all its files."""
+        others = [other for other in self._cuts if other is not cut]
+        modules = [other for other in others if use.module in _module_names(other)]
+        if lost := self._lost_in(modules, use.name, _DEFINING) or self._lost_in(modules, use.name, (Role.EXPORTS,)):
+            return lost
+        inside = [other for other in others if use.module in other.path.split("/")[:-1]]
+        return self._lost_in([*modules, *inside], use.name, (Role.OFFERS,))
 
     def _lost_member(self, name: str) -> _Lost | None:
         lost = self._lost_in(self._cuts, name, (Role.OFFERS,))
@@ -132,7 +140,7 @@ class _Family:
         return any(self._may_define(cut.result, name, (Role.OFFERS,)) for cut in self._cuts)
 
     def _may_define(self, version: Version, name: str, roles: Sequence[Role]) -> bool:
-        if not _has_word(version, name):
+        if not languages.language(version.path) or not _has_word(version, name):
             return False
         return bool(self._defines(version, name, roles)) or not version.source.is_valid
 

@@ -11,6 +11,7 @@ from synapse_git.changes.dividing.source import Anchor, Mention
 from synapse_git.history.lines.line_matching import indentation
 
 _PROSE = ("", ".md", ".markdown", ".mdx", ".rst", ".txt", ".adoc")
+_YAML = (".yml", ".yaml")
 _MARKED_HEADING = re.compile(rb"(#+|=+)[ \t]+\S")
 _UNDERLINE = re.compile(rb"([=~^*+#-])\1{2,}\s*")
 _FENCE = b"```"
@@ -24,7 +25,9 @@ _DECORATOR = re.compile(rb"@\w|#\[|\[[A-Z].*\]$")
 class PlainText:
     def __init__(self, path: str, content: bytes) -> None:
         self.content = content
-        self._is_prose = posixpath.splitext(path)[1].lower() in _PROSE
+        self._extension = posixpath.splitext(path)[1].lower()
+        is_script = content.startswith(b"#!") or path.endswith("file")  # such as Makefile and Jenkinsfile
+        self._is_prose = self._extension in _PROSE and not is_script
 
     @cached_property
     def is_valid(self) -> bool:
@@ -43,6 +46,8 @@ class PlainText:
     @cached_property
     def _anchors(self) -> dict[int, Anchor]:
         lines = self.content.split(b"\n") if self._is_prose else self.code_lines()
+        if self._extension in _YAML:  # a list may be as deep as its key
+            lines = [b" " + line if line.lstrip().startswith(b"- ") else line for line in lines]
         outline = _Outline(lines, is_prose=self._is_prose)
         for row in range(len(lines)):
             outline.read(row)
@@ -113,8 +118,7 @@ class _Outline:
         while self._parents and self._depth(self._parents[-1]) >= self._depth(row):
             sibling = self._parents.pop()
         if self._is_prose:
-            self.anchors[row] = Anchor(self._enclosing())
-            self._parents.append(row)
+            self._read_prose(row, text, sibling)
             return
         opener = row
         if sibling is not None and _CONTINUES.match(text):
@@ -131,7 +135,18 @@ class _Outline:
         self._previous = text
         self._follow_brackets(text, opener)
 
+    def _read_prose(self, row: int, text: bytes, sibling: int | None) -> None:
+        """The rows of a table belong to its first one."""
+        if sibling is not None and text.startswith(b"|") and self._lines[row - 1].lstrip().startswith(b"|"):
+            self.anchors[row] = Anchor(sibling, "table")
+            self._parents.append(sibling)
+        else:
+            self.anchors[row] = Anchor(self._enclosing())
+            self._parents.append(row)
+
     def _entry(self) -> Anchor:
+        if self._previous.endswith(b"\\"):
+            return Anchor(self._enclosing(), "continued")
         if not self._brackets:
             return Anchor(self._enclosing())
         follows_comma = None if self._previous[-1:] in b"([{" else self._previous.endswith(b",")

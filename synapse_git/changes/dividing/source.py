@@ -31,12 +31,14 @@ class Role(Enum):
     """What a name does at one place.
 
     ``BINDS``: it gets a meaning in this file. ``OFFERS``: other files can import it, or reach it as a member.
+    ``EXPORTS``: in JavaScript, it is made public, which may be a change of its own.
     ``USES``: a plain use. ``REACHES``: a use as a member, as in ``cart.total``.
     ``IMPORTS``: it is taken from the file `Mention.module`. ``LOADS``: it is the name of a module that is imported.
     """
 
     BINDS = auto()
     OFFERS = auto()
+    EXPORTS = auto()
     USES = auto()
     REACHES = auto()
     IMPORTS = auto()

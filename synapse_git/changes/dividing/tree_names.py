@@ -35,6 +35,8 @@ _MEMBER_FIELDS = {
     **dict.fromkeys(("scoped_identifier", "scoped_type_identifier", "qualified_type", "method_invocation"), "name"),
 }
 _IMPORTS = frozenset({"import_statement", "import_declaration", "use_declaration"})
+# An import that begins like this names a file of the project, by a relative path or by a usual alias of its root.
+_PROJECT_PATHS = (".", "@/", "~/", "#", "$lib/")
 _LOCAL_SCOPE = re.compile(r"block|statement_block|constructor_body|.*parameters|parameter_list")
 
 
@@ -49,6 +51,8 @@ def mentions_at(node: Node, module_name: Callable[[str], str]) -> Iterator[Menti
             yield from _imported(node, node.parent, module_name(imported_from))
         else:
             yield from (Mention(text, role, row) for role in _roles(node, node.parent))
+        if _is_exported(node, node.parent):
+            yield Mention(text, Role.EXPORTS, row)
 
 
 def _roles(node: Node, parent: Node) -> list[Role]:
@@ -65,7 +69,23 @@ def _roles(node: Node, parent: Node) -> list[Role]:
         return [Role.USES] if _is_local(node) else [Role.USES, Role.OFFERS]
     if node.type in _MEMBERS or _is_field(node, parent, _MEMBER_FIELDS.get(parent.type, "")):
         return _member_roles(node, parent)
+    if parent.type == "token_tree" and node.prev_sibling and node.prev_sibling.type in (".", "::"):  # in a macro
+        return [Role.REACHES]
     return [Role.USES]
+
+
+def _is_exported(node: Node, parent: Node) -> bool:
+    """Is it a name that ``export`` or an assignment to ``exports`` makes public?"""
+    if parent.type == "export_specifier":
+        return node.next_named_sibling is None
+    if _is_local(node):
+        return False
+    for ancestor in _ancestors(node):
+        if ancestor.type == "export_statement":
+            return _is_field(node, parent, "name")
+        if ancestor.type == "assignment_expression":
+            return _text(ancestor).startswith(("module.exports", "exports."))
+    return False
 
 
 def _defining_roles(node: Node, declaration: Node) -> list[Role]:
@@ -130,7 +150,7 @@ def _in_string(node: Node, name: str, row: int) -> Iterator[Mention]:
         if ancestor.type == "import_spec" and ancestor.child_by_field_name("name") is None:  # a package of Go
             yield Mention(name, Role.BINDS, row)
         is_import = ancestor.child_by_field_name("source") or _text(ancestor).startswith(("require(", "import("))
-        if is_import and _text(node).startswith("."):
+        if is_import and _text(node).startswith(_PROJECT_PATHS):
             yield Mention(name, Role.LOADS, row)
 
 

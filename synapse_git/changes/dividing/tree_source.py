@@ -87,10 +87,10 @@ class TreeSource:
         return self._root.descendant_for_point_range((row, column), (row, column + 1))
 
     def _is_decorator(self, row: int) -> bool:
-        """Has the line nothing but a decorator, or its beginning?"""
+        """Has the line nothing but a decorator, or its beginning? A ``case`` that falls through at once is like one."""
         node = self._first_token(row)
         while node and node.start_point[0] == row:
-            if node.type in _DECORATORS:
+            if node.type in _DECORATORS or (node.type == "switch_case" and not node.child_by_field_name("body")):
                 return node.end_point >= (row, len(self._lines[row].rstrip()))
             node = node.parent
         return False

@@ -55,6 +55,10 @@ TIED = {
     "Annotation.java": "class A {|B+  @PermitAll|A+  void health() {}|  void remove() {}|}",
     "attribute.rs": "fn a() {}|B+#[test]|A+fn b() {}|fn c() {}",
     "case.go": "package a|func f() {|\tswitch x {|\tcase 1:|\t\tone()|A+\tcase 2:|A+\t\ttwo()|B+\t\tthree()|\t}|}",
+    "label.js": "switch (a) {|B+  case 1:|A+  case 2:|A+    return two();|  default:|    fail();|}",
+    "flat_list.yaml": "allow:|- a|A+deny:|A+- b|B+- c",
+    "script": "#!/bin/sh|one|A+if a; then|A+  two|B+else|B+  three|A+fi",
+    "continued.sh": "cc \\|A-  a.c|A+  a.c \\|B+  b.c \\|A+  c.c|strip a",
     "section.toml": "[a]|x = 1|A+[b]|A+y = 1|B+z = 1",
     "section.ini": "[a]|x = 1|A+|A+[b]|B+z = 1",
     "parent.yaml": "web:|  port: 1|A+db:|A+  port: 2|B+  public: true",
@@ -128,6 +132,21 @@ def test_each_can_append_an_object_to_json(box):
         ),
         ("gross", {"a.js": "let x;|A+exports.gross = () => 1;", "b.js": "B+const { gross } = require('./a');|let y;"}),
         ("my-tools", {"my-tools.js": "A+module.exports = 1;", "b.js": "B+const t = require('./my-tools');|let y;"}),
+        (
+            "gross",
+            {"a.ts": "A-function gross() {}|A+export function gross() {}", "b.ts": "B+import { gross } from './a';|y;"},
+        ),
+        (
+            "gross",
+            {
+                "a.js": "function gross() {}|A+module.exports = { gross };",
+                "b.js": "B+const { gross } = require('./a');|y;",
+            },
+        ),
+        ("gross", {"lib/a.ts": "x;|A+export function gross() {}", "b.ts": "B+import { gross } from './lib';|y;"}),
+        ("Card", {"ui/Card.tsx": "A+export default 1;", "b.tsx": "B+import C from '@/ui/Card';|let y;"}),
+        ("b.css", {"b.css": "A+a {}", "b.js": "B+import './b.css';|let y;"}),
+        ("gross", {"a.rs": "impl A {|A+fn gross() {}|}", "b.rs": "fn y() {|B+assert!(a.gross());|}"}),
         ("fs", {"a.js": "A+import fs from 'fs';|let x;|let y;|B+fs.sync();"}),
         ("gross", {"a.go": "package a|A+func gross() {}", "b.go": "package a|B+var y = gross()"}),
         ("fmt", {"a.go": 'package a|A+import "fmt"|var x = 1|B+var y = fmt.Sprint(x)'}),
@@ -167,6 +186,16 @@ def test_a_refusal_names_the_place_and_commands_that_work(box):
     assert refused.code == 1 and "c.py:1: it uses gross" in refused.err
     repo.synapse(*refused.err.rpartition("synapse-git ")[2].split(), "-m", "x")
     assert repo.status() == []
+
+
+def test_a_row_stays_with_its_table(box):
+    repo = Recorded(box, {"a.md": "| old |\n|---|\n"})
+    repo.write("ana", "a.md", repo.read("a.md") + "\n| new |\n|---|\n| one |\n")
+    repo.write("bob", "a.md", repo.read("a.md") + "| two |\n")
+    assert [tie.reason for tie in plan(repo, "bob").ties] == ["touch"]
+    repo.synapse("commit", "-m", "table", "--of", "ana")
+    repo.write("cy", "a.md", repo.read("a.md") + "| three |\n")
+    assert plan(repo, "cy").ties == []
 
 
 def test_force_overrides_a_name_but_no_syntax_error(box):
