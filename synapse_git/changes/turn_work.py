@@ -2,21 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Sequence
 
 from msgspec.structs import replace
 
-from synapse_git.base import repo_paths, texts
-from synapse_git.base.errors import CheckoutError
 from synapse_git.changes import file_versions, turn_review
 from synapse_git.changes.file_versions import Change, FileVersions, Version, Write
-from synapse_git.changes.work import FileWork, Work, by
+from synapse_git.changes.work import Blob, FileWork, Work, by
 from synapse_git.history.lines import line_owners, new_head
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import PERSON, Writer, Writers
 from synapse_git.history.storage import turns
 from synapse_git.history.storage.file_owners import Owned, Ownership
-from synapse_git.history.storage.records import FileState
+from synapse_git.history.storage.records import Entry, FileState
 from synapse_git.history.storage.store import Stored
 
 _PREFIX = "turn "
@@ -43,10 +41,21 @@ class TurnWork(Work):
             turn_review.find(work.store, agent, number)
         self._whole = work
         self._agent = agent
-        self._numbers = numbers
+        self.numbers = numbers
         self._turns = turns.of(work.store, agent)
         self._versions = FileVersions(work.store, work.tree)
         self._known: dict[tuple[str, str, str], Ownership] = {}
+
+    def replay(self, path: str) -> list[Line] | None:
+        """The lines of an uncommitted text file by turn, with the line ends of the worktree. None if they are unknown."""
+        file, entries = self._whole.file(path), self._uncommitted_entries(path)
+        if file is None or not entries:
+            return None
+        first, writes = self._writes(file, entries)
+        lines = None if first is None else self._replayed(file, first, writes)
+        if lines is not None and file.state.stored:
+            return [line._replace(text=line.text.replace(b"\n", b"\r\n")) for line in lines]
+        return lines
 
     def _relabelled(self, path: str, state: FileState) -> FileState:
         key = (path, state.base, state.copy.blob)
@@ -56,21 +65,46 @@ class TurnWork(Work):
         return replace(state, ownership=self._known[key])
 
     def _by_turn(self, file: FileWork) -> Ownership:
+        ownership = file.state.ownership
         entries = self._uncommitted_entries(file.path)
-        own = frozenset(self._writer(stored) for stored in entries if turn_review.is_by(self._agent, stored.entry))
-        chosen = Writer((self._agent,))
-        if own == {chosen}:
-            return file.state.ownership
-        if chosen not in own:
-            latest = max(own, key=lambda writer: turn_number(writer.name), default=_NO_TURN)
-            return file.state.ownership.relabelled(lambda writer: latest if by(self._agent)(writer) else writer)
-        lines = self._replayed(file, entries)
-        if lines is None or not self._agrees(file, lines, own):
-            raise CheckoutError(
-                f"several turns have written {repo_paths.show(file.path)}, and it cannot be divided between them. "
-                f"Nothing was committed. Give --turn for each of them: synapse-git turns {texts.shell(self._agent)}"
-            )
-        return Ownership.of(Owned(lines, file.state.ownership.whole))
+        own = self._turns_among(map(self._writer, entries))
+        if len(own) > 1:
+            first, writes = self._writes(file, entries)
+            own = self._turns_among(write.writer for write in writes) or own
+            if len(own) > 1:
+                return self._shared(file, first, writes, own)
+        return self._given_to(ownership, next(iter(own), _NO_TURN))
+
+    def _shared(self, file: FileWork, first: Blob | None, writes: Sequence[Write], own: Writers) -> Ownership:
+        """For a file that the turns ``own`` have written. It is one piece if their lines cannot be told apart."""
+        ownership = file.state.ownership
+        if not file.mode and not self._is_renamed(file) and writes[-1].writer in own:
+            return self._given_to(ownership, writes[-1].writer)  # a deletion is its writer's alone
+        if first is not None and (lines := self._replayed(file, first, writes)) is not None:
+            whole = self._given_to(ownership, _last_to_set_mode(first, writes)).whole
+            return Ownership.of(Owned(lines, whole))
+        return Ownership(None, own | file.others(by(self._agent)))
+
+    def _replayed(self, file: FileWork, first: Blob, writes: Sequence[Write]) -> list[Line] | None:
+        """Against the present HEAD. None for a file that is one piece, or if a version was not kept."""
+        lines = None if file.divisible_lines is None else file_versions.replayed(first, writes)
+        if lines is None:
+            return None
+        lines = new_head.rebase(lines, self.lines_in_head(file))
+        return lines if self._agrees(file, lines, self._turns_among(write.writer for write in writes)) else None
+
+    def _given_to(self, ownership: Ownership, turn: Writer) -> Ownership:
+        is_agents = by(self._agent)
+        return ownership.relabelled(lambda writer: turn if is_agents(writer) else writer)
+
+    def _turns_among(self, writers: Iterable[Writer]) -> Writers:
+        """Those that stand for the agent."""
+        own = (Writer((self._agent,)), _NO_TURN)
+        return frozenset(writer for writer in writers if writer in own or turn_number(writer.name))
+
+    def _is_renamed(self, deleted: FileWork) -> bool:
+        origins = (file.renamed_from for file in self._whole.files())
+        return any(origin and origin.file.path == deleted.path for origin in origins)
 
     def _uncommitted_entries(self, path: str) -> list[Stored]:
         """Oldest first, since the file was last as in HEAD. The time in a stash does not count as that."""
@@ -88,23 +122,31 @@ class TurnWork(Work):
             return stored.entry.writer
         for turn in self._turns:
             if turn.start <= stored.entry.at < turn.end:
-                return Writer((self._agent if turn.number in self._numbers else f"{_PREFIX}{turn.number}",))
+                return self._of_turn(turn.number)
         return _NO_TURN
 
-    def _replayed(self, file: FileWork, entries: Sequence[Stored]) -> list[Line] | None:
-        """Against the present HEAD. None for a file that is one piece, or if a version was not kept."""
+    def _of_turn(self, number: int) -> Writer:
+        return Writer((self._agent if number in self.numbers else f"{_PREFIX}{number}",))
+
+    def _writes(self, file: FileWork, entries: Sequence[Stored]) -> tuple[Blob | None, list[Write]]:
+        """The version before ``entries``, and the writes that have led from it to the file, with Git's line ends."""
         versions = self._versions
+
+        def load(version: Version) -> Blob | None:
+            blob = versions.load(version)
+            if blob and blob.content and file.state.stored:
+                return blob._replace(content=blob.content.replace(b"\r\n", b"\n"))
+            return blob
+
         now = Version.of_copy(file.path, file.state.copy)
         changes = versions.without_gaps([*map(versions.change, entries), Change(now, now)])[:-1]
-        first = versions.load(changes[0].before)
-        if first is None or file.divisible_lines is None:
-            return None
+        first = load(changes[0].before)
         writes = []
         for change in changes:
-            places = change.stored.entry.places if change.stored else ()
-            writes.append(Write(self._writer(change.stored), versions.load(change.after), places))
-        lines = file_versions.replayed(first, file_versions.without_detours(first, writes))
-        return None if lines is None else new_head.rebase(lines, self.lines_in_head(file))
+            entry = change.stored.entry if change.stored else Entry(at=0.0)
+            undoes = frozenset(self._of_turn(number) for agent, number in entry.undone_turns if agent == self._agent)
+            writes.append(Write(self._writer(change.stored), load(change.after), entry.places, undoes))
+        return first, writes if first is None else file_versions.without_detours(first, writes)
 
     def _agrees(self, file: FileWork, lines: Sequence[Line], own: Writers) -> bool:
         """Do the turns together have the very changes that are on record as the agent's?"""
@@ -113,3 +155,11 @@ class TurnWork(Work):
         if not is_explained or line_owners.current(lines) != line_owners.current(recorded):
             return False
         return line_owners.with_only(lines, own.__contains__) == line_owners.with_only(recorded, by(self._agent))
+
+
+def _last_to_set_mode(first: Blob, writes: Sequence[Write]) -> Writer:
+    writer, mode = _NO_TURN, first.mode
+    for write in writes:
+        if write.result and write.result.mode != mode:
+            writer, mode = write.writer, write.result.mode
+    return writer

@@ -11,6 +11,7 @@ from synapse_git.changes.adopted_entries import AdoptedEntries
 from synapse_git.changes.dividing.cuts import Cut, Paths
 from synapse_git.changes.file_versions import MISSING, Change, FileVersions, Version, Write
 from synapse_git.changes.lineages import MAX_ENTRIES, Lineage, Lineages
+from synapse_git.changes.turn_work import TurnWork
 from synapse_git.changes.undo_request import Left, Request
 from synapse_git.changes.undo_steps import ONE_PIECE, Proposal, Span, Step
 from synapse_git.changes.work import Blob, Work, is_called, matches, names_of
@@ -38,6 +39,7 @@ class ChosenTurns:
         self.start, self.end = first.start, self.turns[-1].end
         # Did another session have the name then?
         self.is_inherited = bool(later) and later[-1].session != first.session
+        self.by_turn = TurnWork(work, request.writer, ())
         self._request = request
         self._adopted = AdoptedEntries(work, request.writer)
         self._by_writer = {Writer((f"turn {turn.number}",)): turn for turn in every}
@@ -179,6 +181,8 @@ class _File:
         self._undone = undone
         self._is_filtered = is_filtered
         self._is_undone = False
+        # Is it known that HEAD has none of the replayed changes of the turns?
+        self._is_uncommitted = False
         self._state = state = work.store.file(work.worktree, self.path)
         self._changes = lineage.changes
         head = refs.head(work.tree.git_dir)
@@ -212,7 +216,8 @@ class _File:
             proposal.obstacles.append(self._chosen.built_on(self.path, renamers, detail="the file was renamed again"))
         elif changes := self._uncommitted_changes():
             self._propose(proposal, changes, force=force)
-        if self._head_has_moved and self._is_in(self._head, since=self._head_then):
+            self._is_uncommitted &= self._own_changes(changes) == self._own_changes(self._changes)
+        if self._head_has_moved and not self._is_uncommitted and self._is_in(self._head, since=self._head_then):
             proposal.left.append(Left(self.path, "committed"))
         is_explained = self._is_undone or known != (len(proposal.steps), len(proposal.obstacles), len(proposal.left))
         if not is_explained and self._state and self._is_in(self._now, since=self._changes[0].before):
@@ -273,7 +278,8 @@ class _File:
         now = self._versions.load(self._now) or MISSING
         others = self._chosen.strip(frozenset(write.writer for write in writes))
         if lines is not None and self._head_has_moved:
-            lines = self._uncommitted(lines)
+            replayed, lines = lines, self._since_clean(lines) or self._uncommitted(lines)
+            self._is_uncommitted = lines is not None and self._own_lines(lines) == self._own_lines(replayed)
         if lines is None or not now.mode or (not first.mode and self._needs_its_creation(others, force=force)):
             return False
         lines = [*self._without_undone(lines)]
@@ -347,7 +353,7 @@ class _File:
 
     def _is_in(self, version: Version, *, since: Version) -> bool:
         """Has ``version`` gained or lost, against ``since``, any line that the turns added or removed?"""
-        own = [change for change in self._changes if self._chosen.includes(change.stored)]
+        own = self._own_changes(self._changes)
         is_same = self._versions.is_same
         if is_same(version, since) or is_same(own[0].before, own[-1].after):
             return False
@@ -360,9 +366,33 @@ class _File:
         old, new = self._lines(since), self._lines(version)
         return is_same(version, own[-1].after) or bool((new - old) & +net or (old - new) & -net)
 
+    def _own_changes(self, changes: Sequence[Change]) -> list[Change]:
+        return [change for change in changes if self._chosen.includes(change.stored)]
+
+    def _own_lines(self, lines: Sequence[Line]) -> Counter[tuple[bytes, bool]]:
+        """The text of each line that the turns have added or removed, and whether they have added it."""
+        own = Counter[tuple[bytes, bool]]()
+        for line in lines:
+            is_added, is_removed = (self._chosen.strip(owners) != owners for owners in (line.added_by, line.removed_by))
+            if is_added != is_removed:
+                own[line.text, is_added] += 1
+        return own
+
     def _lines(self, version: Version) -> Counter[bytes]:
         content = (self._versions.load(version) or MISSING).content or b""
         return Counter(filter(line_matching.is_significant, content.splitlines()))
+
+    def _since_clean(self, lines: Sequence[Line]) -> list[Line] | None:
+        """``lines`` against the present HEAD, by a replay that has the earlier turns too. None if the two disagree.
+
+        Among equal lines, only that replay tells which ones a commit of some turns has had.
+        """
+        if _UNDO in line_owners.owners(lines):
+            return None
+        exact = self._chosen.by_turn.replay(self.path)
+        if exact is None or line_owners.current(exact) != line_owners.current(lines):
+            return None
+        return exact if self._own_lines(exact) <= self._own_lines(lines) else None
 
     def _uncommitted(self, lines: Sequence[Line]) -> list[Line] | None:
         """``lines`` without the marks of changes that HEAD has by now."""

@@ -83,9 +83,10 @@ def commit(
         if work is not here:
             committing.check_writable(work.tree.git_dir, work.tree.common_dir)
         pathspecs = work_access.pathspecs(context, work, paths)
-        writers = commit_left_overs.adopt_named(context, work, writers, pathspecs)
+        if not turns:  # adopted lines are in none of the adopter's turns
+            writers = commit_left_overs.adopt_named(context, work, writers, pathspecs)
         for writer in writers:
-            if not _is_joined(context, work, writer, writers, pathspecs):
+            if turns or not _is_joined(context, work, writer, writers, pathspecs):
                 work_access.check_own(context, writer, "commit")
         names = [*writers] or [own_writer(context, work)]
         if turns:
@@ -150,7 +151,8 @@ def _plan(context: Context, work: Work, names: Sequence[str], pathspecs: Sequenc
         detail = f"{output.listed(sorted(unreadable))} cannot be read here. Nothing was committed"
         raise CheckoutError(f"{detail}. Run it outside the sandbox, or name the other files: -- PATH")
     # The person may commit a file that is one piece with all that the others did to it.
-    asked = commit_plan.Request(names, pathspecs, force=force, takes_whole_files=not work_access.acting_agent(context))
+    takes_whole_files = not work_access.acting_agent(context) and not isinstance(work, TurnWork)
+    asked = commit_plan.Request(names, pathspecs, force=force, takes_whole_files=takes_whole_files)
     plan = commit_plan.plan(work, asked)
     if not plan.parts:
         work_access.mention_uncertain(work, names, pathspecs, f"{typed_command(names)} -m TEXT")

@@ -7,8 +7,9 @@ from collections.abc import Sequence
 from synapse_git.agents import agent_states
 from synapse_git.base import texts
 from synapse_git.base.errors import Refused
-from synapse_git.changes import commit_plan, moves, turn_work
+from synapse_git.changes import commit_plan, moves
 from synapse_git.changes.commit_plan import Plan, Request
+from synapse_git.changes.turn_work import TurnWork, turn_number
 from synapse_git.changes.work import Work, by, matches, names_of
 from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.context import Context
@@ -21,6 +22,8 @@ _OTHER_FILES = "synapse-git commit -m TEXT -- PATH…"
 def refusal(context: Context, work: Work, request: Request, plan: Plan) -> Refused:
     """For a ``plan`` with ties. Raises: CheckoutError."""
     own = " and ".join(map(texts.said, request.writers))
+    if isinstance(work, TurnWork):
+        own = " and ".join(f"turn {number}" for number in sorted(work.numbers))
     others = " and ".join(work_access.called(context, name) for name in names_of(plan.others))
     places = [f"{tie.place}: {tie.detail}" for tie in plan.ties[:_SHOWN]]
     if len(plan.ties) > _SHOWN:
@@ -28,9 +31,8 @@ def refusal(context: Context, work: Work, request: Request, plan: Plan) -> Refus
     is_later = any(tie.reason != "outdated" for tie in plan.ties)
     relation = "build on uncommitted ones of" if is_later else "were rewritten by"
     detail = f"the changes of {own} {relation} {others}. {'; '.join(places)}. Nothing was committed"
-    if numbers := sorted(filter(None, map(turn_work.turn_number, names_of(plan.others)))):
-        options = " ".join(f"--turn {number}" for number in numbers)
-        fix = f"Add {options} to commit them together, or name only the other files"
+    if isinstance(work, TurnWork):
+        fix = _for_turns(work, request, plan)
     elif agent := work_access.acting_agent(context):
         fix = _for_agent(context, work, request, plan, agent)
     else:
@@ -42,6 +44,15 @@ def refusal(context: Context, work: Work, request: Request, plan: Plan) -> Refus
 
 def typed_command(writers: Sequence[str]) -> str:
     return " ".join(["synapse-git commit", *(f"--of {texts.shell(name)}" for name in writers)])
+
+
+def _for_turns(work: Work, request: Request, plan: Plan) -> str:
+    needed = [name for name in commit_plan.with_all_needed(work, request, plan) if name not in request.writers]
+    numbers = sorted(map(turn_number, needed))
+    if not all(numbers):
+        return "Commit those first, or name only the other files"
+    options = " ".join(f"--turn {number}" for number in numbers)
+    return f"Add {options} to commit them together, or name only the other files"
 
 
 def _for_person(work: Work, request: Request, plan: Plan) -> str:

@@ -413,6 +413,52 @@ def test_a_turn_is_not_committed_without_a_name_that_an_earlier_one_defines(repo
     assert (refused.code, "--turn 4" in refused.err) == (1, True), refused
 
 
+def a_test(name):
+    return f"\n\ndef test_{name}():\n    app = start()\n    assert app.{name}()\n    app.stop()\n"
+
+
+@pytest.mark.parametrize("end", ["\n", "\r\n"])
+def test_turns_with_equal_lines_are_committed_and_undone_in_any_order(box, end):
+    repo = Recorded(box, {"t.py": "import shop\n"})
+    repo.git("config", "core.autocrlf", str(end != "\n"))
+    names = []
+    for name in "edcba":
+        names.insert(0, name)
+        repo.begin_turn("ana")
+        repo.write("ana", "t.py", ("import shop\n" + "".join(map(a_test, names))).replace("\n", end))
+    repo.synapse("commit", "-m", "x", "--of", "ana", "--turn", "2", "--turn", "4")
+    assert repo.git("show", "HEAD:t.py") == "import shop\n" + a_test("b") + a_test("d")
+    assert repo.undo("ana", turn=3).left == []
+    assert repo.read("t.py") == ("import shop\n" + "".join(map(a_test, "abde"))).replace("\n", end)
+
+
+def test_a_mode_and_a_deletion_are_committed_with_the_turn_that_made_them(box):
+    repo = Recorded(box, {"run": "one\n", "old": "two\n"})
+    repo.begin_turn("ana")
+    repo.run("ana", "echo more >>run; echo more >>old")
+    repo.begin_turn("ana")
+    repo.run("ana", "chmod +x run; rm old")
+    repo.synapse("commit", "-m", "x", "--of", "ana", "--turn", "2")
+    assert repo.git("show", "--format=", "--summary").split("\n")[:2] == [
+        " delete mode 100644 old",
+        " mode change 100644 => 100755 run",
+    ]
+    assert repo.git("show", "HEAD:run") == "one\n"
+
+
+def test_a_binary_file_of_two_turns_stops_only_a_commit_that_asks_for_it(box):
+    repo = Recorded(box, {"a": "one\n"})
+    repo.begin_turn("ana")
+    repo.run("ana", r"echo more >>a; printf 'a\0' >image")
+    repo.begin_turn("ana")
+    repo.run("ana", r"printf 'b\0' >image")
+    words = ["commit", "-m", "x", "--of", "ana", "--turn", "1"]
+    refused = box.synapse(*words)
+    assert (refused.code, "Add --turn 2 " in refused.err) == (1, True), refused
+    repo.synapse(*words, "--", "a")
+    assert repo.status() == ["?? image"]
+
+
 def test_the_last_turn_is_undone_without_a_name_only_where_one_agent_has_turns(repo):
     repo.box.done("synapse-git", "install")
     repo.synapse("undo", "--last")

@@ -5,6 +5,7 @@ A new diff may align equal or moved lines in another way than their writers did.
 
 from __future__ import annotations
 
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from itertools import combinations
 
@@ -12,13 +13,13 @@ from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_owners import FRESH, Line
 from synapse_git.history.lines.writers import NOBODY, Writers
 
-# With more writers in a file than this, only the commit of a single one is recognized.
+# With more writers in a file than this, not all of their combinations are tried.
 _MAX_COMBINED_WRITERS = 4
 
 
 def rebase(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line]:
     """The same file once HEAD has ``head``. What still differs keeps its owners and its order."""
-    for committed in _groups(line_owners.owners(lines)):
+    for committed in _groups(lines, head):
         if line_owners.with_only(lines, committed.__contains__) == head:
             result = _after_commit(lines, committed)
             if _head_of(result) == head:  # not if the last line has got a line end
@@ -29,13 +30,37 @@ def rebase(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line]:
     return min(by_diff, _by_regions(lines, head), key=_unowned)
 
 
-def _groups(owners: Writers) -> Iterator[Writers]:
+def _groups(lines: Sequence[Line], head: Sequence[bytes]) -> Iterator[Writers]:
     """The sets of writers whose changes a commit may have had."""
+    owners = line_owners.owners(lines)
     sessions = {frozenset(other for other in owners if other.overlaps(owner)) for owner in owners}
     most = len(sessions) if len(sessions) <= _MAX_COMBINED_WRITERS else 1
     for size in range(1, most + 1):
         for group in combinations(sorted(sessions, key=sorted), size):
             yield NOBODY.union(*group)
+    if most < len(sessions):
+        yield from _closer_groups(lines, head)
+
+
+def _closer_groups(lines: Sequence[Line], head: Sequence[bytes]) -> Iterator[Writers]:
+    """Each has one writer more than the last: the one whose changes explain most of the new HEAD."""
+    unexplained = Counter(head)
+    unexplained.subtract(_head_of(lines))
+    changes = defaultdict[Writers, Counter[bytes]](Counter)
+    for line in filter(line_owners.is_changed, lines):
+        changes[line.added_by][line.text] += 1
+        changes[line.removed_by][line.text] -= 1
+    changes.pop(NOBODY, None)
+
+    def gain(writers: Writers) -> int:
+        return sum(abs(unexplained[text]) - abs(unexplained[text] - count) for text, count in changes[writers].items())
+
+    group = NOBODY
+    while changes and gain(best := max(changes, key=gain)) >= 0:
+        unexplained.subtract(changes.pop(best))
+        group |= best
+        if not any(unexplained.values()):
+            yield group
 
 
 def _after_commit(lines: Sequence[Line], committed: Writers) -> list[Line]:
