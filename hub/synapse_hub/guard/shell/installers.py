@@ -13,13 +13,13 @@ _VERBS = {
     **dict.fromkeys(("pip", "pip3"), _PIP),
     **dict.fromkeys(("poetry", "pdm", "pipenv", "pixi"), "install add remove uninstall lock sync update"),
     **dict.fromkeys(("conda", "mamba", "micromamba"), "install remove update"),
-    "uv": "sync add remove lock pip+install pip+uninstall pip+sync",
+    "uv": "sync add remove lock venv pip+install pip+uninstall pip+sync",
     "cargo": "add remove fetch update",
     "go": "get mod+download mod+tidy",
     "bundle": "install add remove update lock",
     "composer": "install require remove update",
     **dict.fromkeys(("apt", "apt-get", "brew", "gem"), "install"),
-    "dotnet": "restore",
+    "dotnet": "restore add+package remove+package",
     "mix": "deps.get deps.update",
     **dict.fromkeys(("flutter", "dart"), "pub+get pub+add pub+remove pub+upgrade"),
 }
@@ -30,6 +30,8 @@ def is_install(command: Command) -> bool:
     program, words = command.program, command.words[1:]
     if program.startswith("python") and words[:2] == ["-m", "pip"]:
         program, words = "pip", words[2:]
+    if program.startswith("python") and words[:2] == ["-m", "venv"]:
+        return True
     if program not in _VERBS:
         return False
     operands = [word or "?" for word in arguments(words, _VALUED, leading=True).operands[:2]]
