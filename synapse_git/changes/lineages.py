@@ -26,6 +26,7 @@ class Rename(NamedTuple):
     old: str
     new: str
     stored: Stored
+    is_committed: bool = False
 
 
 class Lineage(NamedTuple):
@@ -36,14 +37,21 @@ class Lineage(NamedTuple):
 
     @property
     def lasting_renames(self) -> list[Rename]:
-        """Without those that the next one has reversed."""
+        """Without the committed ones, and those that the next one has reversed."""
         lasting: list[Rename] = []
         for rename in self.renames:
-            if lasting and lasting[-1].old == rename.new:
+            if rename.is_committed:
+                lasting.clear()
+            elif lasting and lasting[-1].old == rename.new:
                 lasting.pop()
             else:
                 lasting.append(rename)
         return lasting
+
+    @property
+    def path_in_head(self) -> str:
+        committed = [rename.new for rename in self.renames if rename.is_committed]
+        return committed[-1] if committed else self.paths[0]
 
     @property
     def paths(self) -> list[str]:
@@ -67,7 +75,7 @@ class Lineages:
         self._followed: dict[int, int] = {}
 
     def of(self, path: str, first_id: int) -> Lineage:
-        """From the entry with that id on. A rename is followed only if nothing about it is committed."""
+        """From the entry with that id on. A rename is followed if all or nothing of it is committed."""
         changes: list[Change] = []
         found: list[Rename] = []
         waiting = deque(self._changes(path, first_id))
@@ -78,7 +86,7 @@ class Lineages:
             creation = self._successor(changes, change) if is_last else None
             if creation and change.stored and creation.id > (found[-1].stored.id if found else 0):
                 self._followed[creation.id] = change.stored.id
-                found.append(Rename(change.before.path, creation.path, creation))
+                found.append(Rename(change.before.path, creation.path, creation, self._is_committed(creation)))
                 waiting = deque(self._changes(creation.path, creation.id))
                 change = Change(change.before, waiting.popleft().after, creation)
             changes.append(change)
@@ -96,12 +104,19 @@ class Lineages:
         deletion, old = change.stored, change.before
         if deletion is None or change.after.mode or not old.mode:
             return None
-        if not all(self.has_same_head(one.stored) for one in (*earlier, change) if one.stored):
+        is_committed = not all(self.has_same_head(one.stored) for one in (*earlier, change) if one.stored)
+        if is_committed and self._is_in_head(deletion.path):
             return None
-        exact = [stored for stored in self._creations_by_blob.get(old.blob, ()) if self._may_follow(stored, deletion)]
+
+        def may_follow(creation: Stored) -> bool:
+            if not self._may_follow(creation, deletion):
+                return False
+            return self._is_in_head(creation.path) if is_committed else self.has_same_head(creation)
+
+        exact = [*filter(may_follow, self._creations_by_blob.get(old.blob, ()))]
         if exact:
             return min(exact, key=lambda stored: abs(stored.id - deletion.id))
-        candidates = [stored for stored in self._creations if self._may_follow(stored, deletion)]
+        candidates = [*filter(may_follow, self._creations)]
         name = deletion.path.rpartition("/")[2]
         candidates.sort(key=lambda stored: (stored.path.rpartition("/")[2] != name, abs(stored.id - deletion.id)))
         old_texts = self._texts(old)
@@ -119,9 +134,13 @@ class Lineages:
             is_same_moment = creation.entry.call == deletion.entry.call
         else:
             is_same_moment = abs(creation.entry.at - deletion.entry.at) <= _SAME_RENAME_S
-        if not is_same_moment or creation.path == deletion.path:
-            return False
-        return self.has_same_head(creation)
+        return is_same_moment and creation.path != deletion.path
+
+    def _is_committed(self, creation: Stored) -> bool:
+        return self._is_in_head(creation.path) and not (creation.entry.before and self.has_same_head(creation))
+
+    def _is_in_head(self, path: str) -> bool:
+        return self._work.tree.objects.entry(self._head, path) is not None
 
     def has_same_head(self, stored: Stored) -> bool:
         """Has HEAD the same version of this path as when the change was made?"""

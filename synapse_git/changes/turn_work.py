@@ -19,7 +19,7 @@ from synapse_git.history.storage.store import Stored
 
 _PREFIX = "turn "
 # The agent's lines that none of its recorded turns has written, such as adopted ones.
-_NO_TURN = Writer(("no turn",))
+_NO_TURN = Writer(("an earlier writer",))
 
 
 def turn_number(name: str) -> int:
@@ -65,24 +65,23 @@ class TurnWork(Work):
         return replace(state, ownership=self._known[key])
 
     def _by_turn(self, file: FileWork) -> Ownership:
+        """A file of several turns is one piece if their lines cannot be told apart."""
         ownership = file.state.ownership
         entries = self._uncommitted_entries(file.path)
         own = self._turns_among(map(self._writer, entries))
-        if len(own) > 1:
-            first, writes = self._writes(file, entries)
-            own = self._turns_among(write.writer for write in writes) or own
-            if len(own) > 1:
-                return self._shared(file, first, writes, own)
-        return self._given_to(ownership, next(iter(own), _NO_TURN))
-
-    def _shared(self, file: FileWork, first: Blob | None, writes: Sequence[Write], own: Writers) -> Ownership:
-        """For a file that the turns ``own`` have written. It is one piece if their lines cannot be told apart."""
-        ownership = file.state.ownership
-        if not file.mode and not self._is_renamed(file) and writes[-1].writer in own:
-            return self._given_to(ownership, writes[-1].writer)  # a deletion is its writer's alone
+        if not own or len({*map(self._writer, entries)}) == 1:
+            return self._given_to(ownership, next(iter(own), _NO_TURN))
+        first, writes = self._writes(file, entries)
+        own = self._turns_among(write.writer for write in writes) or own
         if first is not None and (lines := self._replayed(file, first, writes)) is not None:
-            whole = self._given_to(ownership, _last_to_set_mode(first, writes)).whole
-            return Ownership.of(Owned(lines, whole))
+            is_divided = len(self._turns_among(line_owners.owners(lines)) | own) > 1
+            if is_divided:
+                whole = self._given_to(ownership, _last_to_set_mode(first, writes)).whole
+                return Ownership.of(Owned(lines, whole))
+        if len(own) == 1:
+            return self._given_to(ownership, next(iter(own)))
+        if not file.mode and not self._is_renamed(file) and writes and writes[-1].writer in own:
+            return self._given_to(ownership, writes[-1].writer)  # a deletion is its writer's alone
         return Ownership(None, own | file.others(by(self._agent)))
 
     def _replayed(self, file: FileWork, first: Blob, writes: Sequence[Write]) -> list[Line] | None:
@@ -90,8 +89,18 @@ class TurnWork(Work):
         lines = None if file.divisible_lines is None else file_versions.replayed(first, writes)
         if lines is None:
             return None
-        lines = new_head.rebase(lines, self.lines_in_head(file))
-        return lines if self._agrees(file, lines, self._turns_among(write.writer for write in writes)) else None
+        lines = self._with_adopted(file, new_head.rebase(lines, self.lines_in_head(file)))
+        return lines if self._agrees(file, lines, self._turns_among(line_owners.owners(lines))) else None
+
+    def _with_adopted(self, file: FileWork, lines: list[Line]) -> list[Line]:
+        """Who has changes in the replay and none on record has lost them to an adopter."""
+        writers = line_owners.owners(line for line in lines if bool(line.added_by) != bool(line.removed_by))
+        others = writers - self._turns_among(writers) - line_owners.FRESH
+        adopted = {writer for writer in others if not any(map(writer.overlaps, file.state.ownership.owners))}
+        if not adopted:
+            return lines
+        ownership = Ownership.of(Owned(lines)).relabelled(lambda writer: _NO_TURN if writer in adopted else writer)
+        return ownership.with_text(line_owners.current(lines)).lines or lines
 
     def _given_to(self, ownership: Ownership, turn: Writer) -> Ownership:
         is_agents = by(self._agent)

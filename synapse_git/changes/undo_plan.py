@@ -88,6 +88,19 @@ def earlier_turn(work: Work, request: Request, turns: ChosenTurns) -> int:
     return 0
 
 
+def newest_of_circle(work: Work, writer: str, builders: Sequence[str], path: str) -> str:
+    """Where ``builders`` cannot be undone before ``writer`` either, the agent that wrote ``path`` last. Otherwise ''.
+
+    Raises: CheckoutError.
+    """
+    obstacles = (obstacle for name in builders for obstacle in plan(work, Request(name)).obstacles)
+    if not any(writer in obstacle.writers for obstacle in obstacles):
+        return ""
+    written = (stored.entry for stored in work.store.entries_of(work.worktree, path) if not stored.entry.undone)
+    newest = next(written, None)
+    return names_of([newest.writer])[0] if newest and len(newest.writer.agents) == 1 else ""
+
+
 def _check_filters(work: Work, proposal: Proposal, *, force: bool) -> None:
     """A file that Git takes for unchanged has no copy in the history, so nobody knows whose its hidden content is."""
     for path in filters.unconverted(work.tree.root, proposal.steps):

@@ -173,7 +173,7 @@ class _File:
         *,
         is_filtered: bool,
     ) -> None:
-        first_path, self.path = lineage.paths[0], lineage.paths[-1]
+        first_path, self.path = lineage.path_in_head, lineage.paths[-1]
         self._work = work
         self._versions = versions
         self._chosen = chosen
@@ -192,7 +192,7 @@ class _File:
         else:
             self._now = Version.of_git(self.path, index.file_at(work.tree, head, self.path))
         self._head_then, heads = self._head, {self._head}
-        if not lineage.renames:  # `Lineages` follows a rename only where HEAD is as it was
+        if not lineage.renames or first_path != lineage.paths[0]:  # otherwise HEAD is as it was
             entries = [change.stored for change in lineage.changes if change.stored]
             previous = work.store.entry_before(entries[0]) if entries[0].entry.rebased else None
             self._head_then = versions.at_head(previous or entries[0])
@@ -217,7 +217,7 @@ class _File:
         elif changes := self._uncommitted_changes():
             self._propose(proposal, changes, force=force)
             self._is_uncommitted &= self._own_changes(changes) == self._own_changes(self._changes)
-        if self._head_has_moved and not self._is_uncommitted and self._is_in(self._head, since=self._head_then):
+        if self._is_partly_committed():
             proposal.left.append(Left(self.path, "committed"))
         is_explained = self._is_undone or known != (len(proposal.steps), len(proposal.obstacles), len(proposal.left))
         if not is_explained and self._state and self._is_in(self._now, since=self._changes[0].before):
@@ -226,12 +226,16 @@ class _File:
         if any(change.before.in_git or change.after.in_git for change in self._changes):
             proposal.from_git.add(self.path)
 
+    def _is_partly_committed(self) -> bool:
+        if any(rename.is_committed and self._chosen.includes(rename.stored) for rename in self._lineage.renames):
+            return True
+        return self._head_has_moved and not self._is_uncommitted and self._is_in(self._head, since=self._head_then)
+
     def _uncommitted_changes(self) -> list[Change]:
         """From the first chosen one to the file as it is now; empty if none of the chosen ones can be uncommitted."""
         changes = self._changes
         if self._head_has_moved:  # what came before the file was last clean is committed or gone
-            from_clean = (at for at, change in enumerate(changes) if change.stored and change.stored.entry.is_from_head)
-            start = max(from_clean, default=0)
+            start = max((at for at, change in enumerate(changes) if _is_from_clean(change)), default=0)
             changes = changes[start + self._is_pop(start) :] if self._state else []
             changes = [*dropwhile(lambda change: not self._chosen.includes(change.stored), changes)]
         return self._versions.without_gaps([*changes, Change(self._now, self._now)])[:-1]
@@ -325,7 +329,7 @@ class _File:
 
     def _cut(self, first: Blob, target: Blob, now: Blob, selection: separation.Selection, *, is_earlier: bool) -> Cut:
         paths = Paths(
-            self._lineage.paths[0] if first.mode else "",
+            self._lineage.path_in_head if first.mode else "",
             self._earlier_path() if target.mode else "",
             self.path if now.mode else "",
         )
@@ -387,7 +391,7 @@ class _File:
 
         Among equal lines, only that replay tells which ones a commit of some turns has had.
         """
-        if _UNDO in line_owners.owners(lines):
+        if self._lineage.renames or _UNDO in line_owners.owners(lines):
             return None
         exact = self._chosen.by_turn.replay(self.path)
         if exact is None or line_owners.current(exact) != line_owners.current(lines):
@@ -412,6 +416,11 @@ class _File:
                 elif removed[line.text.rstrip()] or (still_added and all(still_added)):
                     result.append(line)
         return result
+
+
+def _is_from_clean(change: Change) -> bool:
+    is_rename = change.before.path != change.after.path
+    return change.stored is not None and change.stored.entry.is_from_head and not is_rename
 
 
 def _others_mode(first: Blob, writes: Sequence[Write], others: Writers) -> int:

@@ -40,7 +40,7 @@ def lines(context: Context, work: Work, writer: str, answer: Mapping[str, Any], 
         report.append("Would leave:" if is_dry else "Not undone:")
     report += _limited([f"  {_place(place)}: {_why(context, writer, place)}" for place in left])
     if answer.get("refused"):
-        report += _ways_out(context, writer, left, turns, forced)
+        report += _ways_out(context, work, writer, left, turns, forced)
     if any(place["why"] == "committed" for place in left):
         report.append("undo changes no commits. To take one back, use git revert.")
     for key, heading in _KEPT_VERSIONS.items():
@@ -111,7 +111,7 @@ def _why(context: Context, writer: str, place: Row) -> str:
 
 
 def _ways_out(
-    context: Context, writer: str, left: Sequence[Row], turns: Sequence[int] | None, forced: str
+    context: Context, work: Work, writer: str, left: Sequence[Row], turns: Sequence[int] | None, forced: str
 ) -> list[str]:
     built_on = [place for place in left if place["why"] == "built_on"]
     builders = sorted({name for place in built_on for name in place["writers"] if name != writer})
@@ -119,12 +119,23 @@ def _ways_out(
     if turns and any(place["turns"] for place in built_on):
         ways.append(f"To undo the later turns too: synapse-git undo {texts.shell(writer)} --since {turns[0]}")
     if builders and not work_access.acting_agent(context):
-        first = " && ".join(f"synapse-git undo {texts.shell(name)}" for name in builders)
-        ways.append(f"Undo those writers first: {first}")
+        path = "" if turns else repo_paths.from_wire(built_on[0]["path"])
+        ways.append(_builders_first(work, writer, builders, path))
     ways.append("To undo only other files, name them: -- PATH")
     if any(place["line"] for place in built_on):
         ways.append(f"To undo it anyway, and mend the rest by hand: {forced}")
     return ways
+
+
+def _builders_first(work: Work, writer: str, builders: Sequence[str], path: str) -> str:
+    """``path``: where they have built on the writer; '' in the undo of a turn."""
+    from synapse_git.changes import undo_plan  # slow to load, and only the hub needs it otherwise
+
+    if path and (newest := undo_plan.newest_of_circle(work, writer, builders, path)):
+        command = f"synapse-git undo {texts.shell(newest)} --last"
+        return f"They have built on each other. Undo their turns, the newest first: {command}"
+    first = " && ".join(f"synapse-git undo {texts.shell(name)}" for name in builders)
+    return f"Undo those writers first: {first}"
 
 
 def _way_back(context: Context, work: Work, file: Row) -> str:

@@ -108,3 +108,11 @@ def test_a_rewritten_line_keeps_its_earlier_text_through_a_rename(box):
     repo.run("cy", "mv old new")
     assert repo.undo("bob").left == []
     assert repo.picture() == {"new": (HEAD.replace("line 5", "send(a)").encode(), False)}
+
+
+def test_an_edit_stays_whole_when_the_file_is_renamed_and_that_is_committed_at_once(box):
+    repo = Recorded(box, {"old": numbered()})
+    repo.edit("ana", "old", "line 5\n", "five\n")
+    repo.run("you", "git mv old new && git commit -qm move")
+    assert repo.undo("ana").left == []
+    assert (repo.read("new"), repo.status()) == (numbered(), [])

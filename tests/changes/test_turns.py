@@ -467,3 +467,36 @@ def test_the_last_turn_is_undone_without_a_name_only_where_one_agent_has_turns(r
     repo.begin_turn("ben")
     refused = repo.box.synapse("undo", "--last")
     assert (refused.code, "ana" in refused.err and "ben" in refused.err) == (2, True)
+
+
+def test_writers_that_have_built_on_each_other_are_told_to_undo_the_newest_turn(box):
+    repo = Recorded(box, {"a": "send(body)\n"})
+    for writer, parameters in (("ana", "body, a"), ("bob", "body, a, b"), ("ana", "body, a, b, c")):
+        repo.begin_turn(writer)
+        repo.write(writer, "a", f"send({parameters})\n")
+    repo.synapse("install")
+    assert "synapse-git undo ana --last" in box.synapse("undo", "bob").out
+    repo.synapse("undo", "ana", "--last")
+    assert "Undo those writers first: synapse-git undo bob" in box.synapse("undo", "ana").out
+
+
+def test_a_turn_is_followed_through_a_rename_that_is_committed_without_it(box):
+    repo = Recorded(box, {"old": numbered()})
+    repo.begin_turn("ana")
+    repo.edit("ana", "old", "line 5\n", "five\n")
+    repo.begin_turn("ana")
+    repo.run("ana", "git mv old new")
+    repo.run("ana", "git commit -qm move")
+    assert left(repo.undo("ana", turn=2)) == [("new", "committed")]
+    assert repo.read("new") == numbered().replace("line 5\n", "five\n")
+    assert (left(repo.undo("ana", turn=1)), repo.status()) == ([], [])
+
+
+def test_a_turn_leaves_the_persons_edit_that_its_pull_has_carried_to_a_new_name(box):
+    repo = Recorded(box, {"old": numbered()})
+    repo.run("you", "git switch -qc moved && git mv old new && git commit -qm move && git switch -q -")
+    repo.edit("you", "old", "line 5\n", "by hand\n")
+    repo.begin_turn("ana")
+    repo.run("ana", "git merge -q --autostash moved")
+    repo.undo("ana", last=True)
+    assert repo.read("new") == numbered().replace("line 5\n", "by hand\n")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from synapse_git.history.lines import line_matching, line_owners
-from synapse_git.history.lines.line_owners import FRESH
+from synapse_git.history.lines.line_owners import FRESH, Line
 from synapse_git.history.recording.drafts import Draft
 from synapse_git.history.storage.file_owners import EXISTS
 
@@ -16,6 +16,7 @@ _MAX_CANDIDATES = 20
 def follow(drafts: Sequence[Draft]) -> None:
     """``drafts``: those of one pass."""
     _follow_committed(drafts)
+    _follow_new_head(drafts)
     created = {draft.path: draft for draft in drafts if draft.new.texts and not (draft.reading.base or draft.old.mode)}
     by_blob = {draft.new.blob: draft for draft in created.values()}
     for source in drafts:
@@ -54,3 +55,23 @@ def _follow_committed(drafts: Sequence[Draft]) -> None:
     for draft in drafts if removals else ():
         if (state := draft.reading.old) and not state.base and draft.reading.base:
             draft.returned += removals
+
+
+def _follow_new_head(drafts: Sequence[Draft]) -> None:
+    """The same where the file and HEAD get the new name at once, as by a pull, or by `git mv` and a commit."""
+    arrived = [draft for draft in drafts if draft.reading.base and not draft.reading.old and draft.owned.lines]
+    for source in drafts if arrived else ():
+        state = source.reading.old
+        if state is None or not state.base or source.reading.base or source.new.mode:
+            continue
+        lines = state.ownership.with_text(source.old.texts).lines or ()
+        if not (removals := line_owners.removed_hunks(lines)):
+            continue
+        for target in arrived[:_MAX_CANDIDATES]:
+            share = line_matching.kept_share(_in_head(lines), _in_head(target.owned.lines or ()))
+            if share >= line_matching.RENAME_SHARE:
+                target.returned += removals
+
+
+def _in_head(lines: Sequence[Line]) -> list[bytes]:
+    return [line.text for line in lines if not line.added_by]

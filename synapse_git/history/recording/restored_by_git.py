@@ -17,7 +17,7 @@ from synapse_git.agents.agent_names import AgentSession
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.lines import line_owners
 from synapse_git.history.lines.line_matching import fingerprint, is_significant
-from synapse_git.history.lines.line_owners import Undone
+from synapse_git.history.lines.line_owners import FRESH, Undone
 from synapse_git.history.lines.writers import NOBODY, PERSON, Writer, Writers
 from synapse_git.history.recording import committed_lines, returned_lines
 from synapse_git.history.recording.calls import Calls
@@ -113,9 +113,14 @@ class GitReturns:
     def _follow_new_base(self, draft: Draft) -> None:
         """Git has carried the uncommitted changes over to other commits, as ``--autostash`` does, and that is all."""
         reading = draft.reading
-        if reading.old is None or reading.old.base == reading.base_key or draft.undone or draft.owned.lines is None:
+        if draft.undone or draft.owned.lines is None:
             return
-        if not any(_fresh(draft)) and not self._has_committed:
+        if reading.old:
+            is_carried = reading.old.base != reading.base_key and not any(_fresh(draft))
+        else:  # the commits have renamed the file
+            has_new_lines = not file_owners.settle(draft.owned, FRESH, draft.returned).owners.isdisjoint(FRESH)
+            is_carried = bool(reading.base) and self._old_head != self._head and not has_new_lines
+        if is_carried and not self._has_committed:
             _credit_git(draft)
 
     @cached_property
