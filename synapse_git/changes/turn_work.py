@@ -47,7 +47,7 @@ class TurnWork(Work):
         self._known: dict[tuple[str, str, str], Ownership] = {}
 
     def replay(self, path: str) -> list[Line] | None:
-        """The lines of an uncommitted text file by turn, with the line ends of the worktree. None if they are unknown."""
+        """The lines of a changed text file by turn, with the worktree's line ends. None if they are unknown."""
         file, entries = self._whole.file(path), self._uncommitted_entries(path)
         if file is None or not entries:
             return None
