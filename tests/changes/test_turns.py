@@ -413,6 +413,52 @@ def test_a_turn_is_not_committed_without_a_name_that_an_earlier_one_defines(repo
     assert (refused.code, "--turn 4" in refused.err) == (1, True), refused
 
 
+def a_test(name):
+    return f"\n\ndef test_{name}():\n    app = start()\n    assert app.{name}()\n    app.stop()\n"
+
+
+@pytest.mark.parametrize("end", ["\n", "\r\n"])
+def test_turns_with_equal_lines_are_committed_and_undone_in_any_order(box, end):
+    repo = Recorded(box, {"t.py": "import shop\n"})
+    repo.git("config", "core.autocrlf", str(end != "\n"))
+    names = []
+    for name in "edcba":
+        names.insert(0, name)
+        repo.begin_turn("ana")
+        repo.write("ana", "t.py", ("import shop\n" + "".join(map(a_test, names))).replace("\n", end))
+    repo.synapse("commit", "-m", "x", "--of", "ana", "--turn", "2", "--turn", "4")
+    assert repo.git("show", "HEAD:t.py") == "import shop\n" + a_test("b") + a_test("d")
+    assert repo.undo("ana", turn=3).left == []
+    assert repo.read("t.py") == ("import shop\n" + "".join(map(a_test, "abde"))).replace("\n", end)
+
+
+def test_a_mode_and_a_deletion_are_committed_with_the_turn_that_made_them(box):
+    repo = Recorded(box, {"run": "one\n", "old": "two\n"})
+    repo.begin_turn("ana")
+    repo.run("ana", "echo more >>run; echo more >>old")
+    repo.begin_turn("ana")
+    repo.run("ana", "chmod +x run; rm old")
+    repo.synapse("commit", "-m", "x", "--of", "ana", "--turn", "2")
+    assert repo.git("show", "--format=", "--summary").split("\n")[:2] == [
+        " delete mode 100644 old",
+        " mode change 100644 => 100755 run",
+    ]
+    assert repo.git("show", "HEAD:run") == "one\n"
+
+
+def test_a_binary_file_of_two_turns_stops_only_a_commit_that_asks_for_it(box):
+    repo = Recorded(box, {"a": "one\n"})
+    repo.begin_turn("ana")
+    repo.run("ana", r"echo more >>a; printf 'a\0' >image")
+    repo.begin_turn("ana")
+    repo.run("ana", r"printf 'b\0' >image")
+    words = ["commit", "-m", "x", "--of", "ana", "--turn", "1"]
+    refused = box.synapse(*words)
+    assert (refused.code, "Add --turn 2 " in refused.err) == (1, True), refused
+    repo.synapse(*words, "--", "a")
+    assert repo.status() == ["?? image"]
+
+
 def test_the_last_turn_is_undone_without_a_name_only_where_one_agent_has_turns(repo):
     repo.box.done("synapse-git", "install")
     repo.synapse("undo", "--last")
@@ -421,3 +467,36 @@ def test_the_last_turn_is_undone_without_a_name_only_where_one_agent_has_turns(r
     repo.begin_turn("ben")
     refused = repo.box.synapse("undo", "--last")
     assert (refused.code, "ana" in refused.err and "ben" in refused.err) == (2, True)
+
+
+def test_writers_that_have_built_on_each_other_are_told_to_undo_the_newest_turn(box):
+    repo = Recorded(box, {"a": "send(body)\n"})
+    for writer, parameters in (("ana", "body, a"), ("bob", "body, a, b"), ("ana", "body, a, b, c")):
+        repo.begin_turn(writer)
+        repo.write(writer, "a", f"send({parameters})\n")
+    repo.synapse("install")
+    assert "synapse-git undo ana --last" in box.synapse("undo", "bob").out
+    repo.synapse("undo", "ana", "--last")
+    assert "Undo those writers first: synapse-git undo bob" in box.synapse("undo", "ana").out
+
+
+def test_a_turn_is_followed_through_a_rename_that_is_committed_without_it(box):
+    repo = Recorded(box, {"old": numbered()})
+    repo.begin_turn("ana")
+    repo.edit("ana", "old", "line 5\n", "five\n")
+    repo.begin_turn("ana")
+    repo.run("ana", "git mv old new")
+    repo.run("ana", "git commit -qm move")
+    assert left(repo.undo("ana", turn=2)) == [("new", "committed")]
+    assert repo.read("new") == numbered().replace("line 5\n", "five\n")
+    assert (left(repo.undo("ana", turn=1)), repo.status()) == ([], [])
+
+
+def test_a_turn_leaves_the_persons_edit_that_its_pull_has_carried_to_a_new_name(box):
+    repo = Recorded(box, {"old": numbered()})
+    repo.run("you", "git switch -qc moved && git mv old new && git commit -qm move && git switch -q -")
+    repo.edit("you", "old", "line 5\n", "by hand\n")
+    repo.begin_turn("ana")
+    repo.run("ana", "git merge -q --autostash moved")
+    repo.undo("ana", last=True)
+    assert repo.read("new") == numbered().replace("line 5\n", "by hand\n")
