@@ -252,7 +252,10 @@ def _was_adopted(
     before, now = set(names(first.owners)), set(names(file.owned.owners))
     if set(names(strip(file.owned.owners))) - before and not has_moved_lines:
         return True
-    if returning & _code(line.text for line in lines if strip(line.removed_by) and not line.added_by):
+    removed = _code(line.text for line in lines if strip(line.removed_by) and not line.added_by)
+    earlier_runs = first.ownership.runs if first.ownership else None
+    removed -= _code(text for run in earlier_runs or () if not run.added_by for text in run.texts)
+    if returning & removed:
         return True
     own = (line for line in lines if line.added_by and not line.removed_by and not strip(line.added_by))
     return bool(before - now and returning & _code(line.text for line in own))

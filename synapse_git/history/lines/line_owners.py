@@ -333,7 +333,9 @@ def _realigned(lines: list[Line]) -> Written:
         return Written(lines, [])
     aligned = diffed_against(lines, [line.text for line in lines if not line.added_by])
     before, after = _changes(lines), _changes(aligned)
-    if after.total() >= before.total():
+    # Among functions with equal lines, a shorter diff may give an earlier writer changes that it has never made.
+    invented = [line for line in after - before if not (line.added_by | line.removed_by) & FRESH]
+    if after.total() >= before.total() or any(is_significant(line.text) for line in invented):
         return Written(lines, [])
     cancelled = [line for line in (before - after).elements() if line.text in doubled]
     added = ((line.added_by, line.text) for line in cancelled if line.added_by and not line.added_by & FRESH)
