@@ -74,7 +74,8 @@ def plan(work: Work, request: Request) -> Plan:
     elif not _is_rewind(work, proposal):
         began = turns.start if turns else _began(proposal)
         cuts = [*_cuts(proposal, began), *_bystanders(work, proposal, strip, began)]
-        proposal.obstacles += [_obstacle(tie, turns) for tie in divide(work, cuts)]
+        ties = [tie for tie in divide(work, cuts) if tie.reason != "name" or not request.ignores_names]
+        proposal.obstacles += [_obstacle(tie, turns) for tie in ties]
     steps = [_with_places(step, proposal) for step in proposal.steps.values()]
     return Plan(steps, proposal.obstacles, proposal.left, ignored, proposal.guessed, strip, turns)
 

@@ -31,7 +31,8 @@ class Request(NamedTuple):
 
     ``last``, ``turn``, ``since``: only those of its last turn, of that turn, or of it and all later ones.
     ``force``: also where others have built on them, or no copy is kept. ``dry_run``: change nothing.
-    ``only_sure``: leave the changes that are only probably the writer's.
+    ``only_sure``: leave the changes that are only probably the writer's. ``ignores_names``: missing names tie nothing.
+    ``is_move``: the changes live on in another worktree, so an agent also takes out what it has adopted.
     """
 
     writer: str
@@ -43,6 +44,8 @@ class Request(NamedTuple):
     since: int = 0
     dry_run: bool = False
     only_sure: bool = False
+    ignores_names: bool = False
+    is_move: bool = False
 
     @property
     def acting(self) -> Writer:

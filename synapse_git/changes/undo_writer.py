@@ -24,7 +24,7 @@ def stripper(request: Request, *, inherited: bool) -> Strip:
         kept = set()
         for owner in owners:
             is_off_limits = (owner.inherited and not inherited) or (owner.adopted_from and request.actor)
-            if not chosen(owner) or is_off_limits or request.spares(owner):
+            if not chosen(owner) or (is_off_limits and not request.is_move) or request.spares(owner):
                 kept.add(owner)
             elif owner.how != "git" and (others := tuple(one for one in owner.agents if not is_called(one, name))):
                 kept.add(replace(owner, agents=others))

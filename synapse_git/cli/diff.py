@@ -50,7 +50,9 @@ def diff(
       synapse-git diff claude-1 --branch  # all that would land
     """
     turn_access.check_choice(writer, {"--new": new, "--last": last, "--turn": turn, "--branch": branch})
-    with work_access.open_work(context, up_to_date=not (last or turn)) as work:
+    with work_access.open_work(context, up_to_date=False) as work:
+        if not (last or turn):
+            work_access.refresh_for_reading(context, work)
         if writer and not branch and _is_path(context, work, writer):
             paths = (writer, *paths)
             writer = None

@@ -43,7 +43,8 @@ _SHOWN = 5
     help="An agent's name, or `you`. The default is whoever runs the command.",
 )
 @click.option("--from", "start", metavar="REF", type=text, help="Start the branch there, and not at HEAD.")
-def split(context: Context, branch: str, writer: str | None, start: str | None) -> int:
+@click.option("--force", is_flag=True, help="Also if one part uses a name that only the other defines.")
+def split(context: Context, branch: str, writer: str | None, start: str | None, force: bool) -> int:
     """Move your changes to a new worktree on the new branch BRANCH, and leave the others' here.
 
     The worktree lies beside this checkout, and gets its environment as with `prepare`. Commit, push and land from
@@ -69,10 +70,10 @@ def split(context: Context, branch: str, writer: str | None, start: str | None) 
         worktree.check_branch()
         committing.check_possible(work.tree)
         commit = worktree.first_commit()
-        _check_movable(context, work, writer, commit, start)
+        _check_movable(context, work, writer, commit, start, force=force)
         root, preparation = _make(context, work, writer, worktree, commit)
         worktree_setup.ensure_listed(context, checkout.find(root, context.env))
-        answer = _ask_hub(context, work, {"worktree": _wire(root), "writer": writer, "agent": agent})
+        answer = _ask_hub(context, work, {"worktree": _wire(root), "writer": writer, "agent": agent, "force": force})
         notes = [*_notes(work, writer, answer), *preparation.finish()]
     if along := not start and start_point.commits_along(root, commit):
         notes.append(along)
@@ -82,10 +83,12 @@ def split(context: Context, branch: str, writer: str | None, start: str | None) 
     return EXIT_REFUSED if answer["left"] else 0
 
 
-def _check_movable(context: Context, work: Work, writer: str, commit: str, start: str | None) -> None:
+def _check_movable(context: Context, work: Work, writer: str, commit: str, start: str | None, *, force: bool) -> None:
     """Raises: Refused, CheckoutError."""
-    if obstacles := moving.obstacles(work, writer):
+    if obstacles := moving.obstacles(work, writer, ignores_names=force):
         fix = "Split once those files are committed. To see whose the lines are: synapse-git diff"
+        if not force and not moving.obstacles(work, writer, ignores_names=True):
+            fix = "Split once those files are committed. To move the changes all the same, add --force"
         raise _refusal(context, obstacles, fix)
     if obstacles := [*start_point.obstacles(work, writer, commit, start)] if start else []:
         raise _refusal(context, obstacles, "Split without --from, then commit and rebase in the new worktree")

@@ -57,12 +57,12 @@ class _File(NamedTuple):
         return (git_mode(snapshot.mode), snapshot.blob) == (self.blob.mode, blob_id(self.blob.content or b""))
 
 
-def obstacles(work: Work, writer: str) -> list[Obstacle]:
+def obstacles(work: Work, writer: str, *, ignores_names: bool) -> list[Obstacle]:
     """The files in which the writer's changes cannot be taken out, or cannot stand alone. Raises: CheckoutError."""
     found: dict[str, Obstacle] = {}
-    for tie in commit_plan.plan(work, commit_plan.Request([writer])).ties:
+    for tie in commit_plan.plan(work, commit_plan.Request([writer], force=ignores_names)).ties:
         found.setdefault(tie.path, Obstacle(tie.path, names_of(tie.left_out), tie.detail, tie.line))
-    removal = undo_plan.plan(work, Request(writer))
+    removal = undo_plan.plan(work, Request(writer, ignores_names=ignores_names))
     for left in (*removal.obstacles, *removal.left):
         detail = "it is a submodule" if left.why == "submodule" else left.detail.partition(". ")[0]
         found.setdefault(left.path, Obstacle(left.path, left.writers, detail or "it cannot be taken out", left.line))
@@ -72,11 +72,11 @@ def obstacles(work: Work, writer: str) -> list[Obstacle]:
 def move(origin: Recorder, target: Recorder, request: Request, cause_of: CauseOf) -> Outcome:
     """Nobody else may use the two recorders meanwhile, which are up to date. ``cause_of``: for the origin.
 
-    Of ``request``, only the writer and the actor count. Raises: CheckoutError, OSError.
+    Of ``request``, only ``writer``, ``actor`` and ``ignores_names`` count. Raises: CheckoutError, OSError.
     """
     work, there = Work.of(origin), Work.of(target)
     commit.check_possible(work.tree)
-    if blocked := obstacles(work, request.writer):
+    if blocked := obstacles(work, request.writer, ignores_names=request.ignores_names):
         raise CheckoutError(f"{_listed([obstacle.path for obstacle in blocked])} cannot be divided any more")
     parts = commit.parts(work.files(), by(request.writer))
     files = [_prepare(work, there, part, request.writer) for part in parts]
@@ -85,7 +85,7 @@ def move(origin: Recorder, target: Recorder, request: Request, cause_of: CauseOf
     _record(target, files, request.writer)
     if wrong := [file.path for file in files if not file.is_in(_snapshot(there, file.path))]:
         raise CheckoutError(f"{_listed(wrong)} did not arrive whole in {there.tree.root}. Nothing was removed here")
-    return undo.undo(origin, _removal(work, request), cause_of)
+    return undo.undo(origin, request._replace(is_move=True), cause_of)
 
 
 def _prepare(work: Work, there: Work, part: Part, writer: str) -> _File:
@@ -156,13 +156,6 @@ def _owner(file: FileWork, writer: str) -> Writer:
     """A subagent's lines stay its own, and inherited ones inherited, if all are."""
     owners = {replace(owner, seen=0.0) for owner in file.owners if by(writer)(owner)}
     return owners.pop() if len(owners) == 1 else PERSON if writer == YOU else Writer((writer,))
-
-
-def _removal(work: Work, request: Request) -> Request:
-    """An agent's undo takes what it has inherited only by name."""
-    files = [file for file in work.files() if any(map(by(request.writer), file.owned.writers))]
-    has_inherited = any(owner.inherited for file in files for owner in file.owners)
-    return Request(request.writer, request.actor, [file.path for file in files] if has_inherited else ())
 
 
 def _listed(paths: Sequence[str]) -> str:

@@ -101,6 +101,8 @@ def test_diff_and_commit_work_in_a_sandbox_with_a_read_only_home_and_no_socket(b
     assert box.done("git", "status", "--porcelain", "--untracked-files=no") == " M long.txt\n"
     assert box.done("git", "show", "HEAD:long.txt") == numbered().replace("line 9", "by one")
     box.stop_hub()
+    ended = box.run(*sandbox, PROGRAMS / "synapse-git", "diff", "you", env=one.shell_env)
+    assert (ended.code, "+by hand" in ended.out, "may be missing" in ended.err) == (0, True, True), ended.text
     ended = box.run(*sandbox, PROGRAMS / "synapse-git", "commit", "-m", "x")
     assert ended.code == 4 and "run the command outside" in ended.err, ended.text
 

@@ -173,3 +173,13 @@ def test_a_change_is_merged_into_the_version_at_the_start(ahead, box, end):
     there = ahead.root.with_name("repo-cart")
     assert (there / "long.txt").read_bytes().decode() == numbered().replace("line 9", "by ana").replace("\n", end)
     assert ahead.read("long.txt") == committed and "+by ana" in box.done("synapse-git", "diff", "ana", cwd=there)
+
+
+def test_a_missing_name_stops_it_unless_it_is_forced(box, repo, one):
+    one.write("tax.py", "def rate():\n    return 1\n")
+    box.write("bill.py", "from tax import rate\n")
+    refused = box.synapse("split", "tax", "--of", one.name)
+    assert (refused.code, "rate" in refused.err, "--force" in refused.err) == (1, True, True)
+    moved = box.synapse("split", "tax", "--of", one.name, "--force", "--json").json()
+    assert (sorted(moved["moved"]), moved["left"]) == (["long.txt", "tax.py"], [])
+    assert not (repo / "tax.py").exists() and (repo / "bill.py").exists()

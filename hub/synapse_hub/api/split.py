@@ -21,12 +21,16 @@ from synapse_hub.threads import in_own_thread
 
 
 class SplitBody(Body, frozen=True, kw_only=True):
-    """From the checkout at ``root`` to that at ``worktree``. ``agent``: the one that asks, '' for the person."""
+    """From the checkout at ``root`` to that at ``worktree``.
+
+    ``agent``: the one that asks, '' for the person. ``force``: missing names tie nothing.
+    """
 
     root: WirePath
     worktree: WirePath
     writer: str
     agent: str = ""
+    force: bool = False
 
 
 async def ask(host: Host, services: Services, request: Request) -> Response:
@@ -37,10 +41,9 @@ async def ask(host: Host, services: Services, request: Request) -> Response:
         raise Rejected("INVALID_REQUEST", "root and worktree must be absolute paths, and writer a name")
     if body.agent and not is_called(body.writer, body.agent):
         raise Rejected("NOT_OWNER", "an agent may move only its own changes")
+    asked = undo_request.Request(body.writer, body.agent, ignores_names=body.force)
     try:
-        outcome = await in_own_thread(
-            host.splitting.split, roots[0], roots[1], undo_request.Request(body.writer, body.agent)
-        )
+        outcome = await in_own_thread(host.splitting.split, roots[0], roots[1], asked)
     except SynapseError as error:
         raise Rejected("INVALID_REQUEST", str(error)) from error
     document = {

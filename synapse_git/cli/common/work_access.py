@@ -333,6 +333,16 @@ def _open_store(context: Context) -> Store:
         raise _read_only(folder) from error
 
 
+def refresh_for_reading(context: Context, work: Work) -> None:
+    """Like `refresh`, but an agent whose sandbox has no way to the hub reads what its hooks have had recorded."""
+    try:
+        refresh(context, work.store, work.tree.root)
+    except CheckoutError:
+        if work.store.writable or not agent_names.by_agent(context.env):
+            raise
+        output.message("note: the hub cannot be reached from here, so what this call itself has changed may be missing")
+
+
 def _read_only(folder: str) -> CheckoutError:
     return CheckoutError(
         f"the edit history in {folder} is read-only or hidden here, and no hub records this checkout now. "

@@ -18,6 +18,7 @@ _OLD = ("old_string", "oldString", "old_str", "oldText")
 _NEW = ("new_string", "newString", "new_str", "newText")
 _WHOLE = ("content", "contents", "file_text")
 _PATCHES = ("command", "patchText", "patch", "input")
+_MOVE = "*** Move to: "
 _PATCH_SECTION = re.compile(r"(?m)^\*\*\* (Add|Update|Delete) File: (.*)\n")
 
 
@@ -61,10 +62,18 @@ def steps(arguments: object, is_this_file: Callable[[str], bool]) -> list[Step] 
 
 
 def deletes(arguments: object, is_this_file: Callable[[str], bool]) -> bool:
-    """Is it a patch that deletes the file?"""
-    patch = _text(_as_mapping(arguments), _PATCHES) or ""
-    sections = _PATCH_SECTION.findall(patch.replace("\r\n", "\n")) if PATCH in patch else []
-    return any(verb == "Delete" and is_this_file(path.strip()) for verb, path in sections)
+    """Is it a patch that deletes the file, or moves another one onto it?"""
+    patch = (_text(_as_mapping(arguments), _PATCHES) or "").replace("\r\n", "\n")
+    if PATCH not in patch:
+        return False
+    _, *parts = _PATCH_SECTION.split(patch)
+    for verb, path, body in zip(parts[::3], parts[1::3], parts[2::3], strict=True):
+        if is_this_file(path.strip()):
+            if verb == "Delete":
+                return True
+        elif body.startswith(_MOVE) and is_this_file(body.partition("\n")[0].removeprefix(_MOVE).strip()):
+            return True
+    return False
 
 
 def _as_mapping(arguments: object) -> Mapping[str, Any]:
@@ -150,7 +159,7 @@ def _patch_steps(patch: str, is_this_file: Callable[[str], bool]) -> list[Step] 
     for verb, path, body in zip(parts[::3], parts[1::3], parts[2::3], strict=True):
         if not is_this_file(path.strip()):
             continue
-        if verb == "Delete" or body.startswith("*** Move to: "):
+        if verb == "Delete" or body.startswith(_MOVE):
             return None
         hunks = [*_patch_hunks(body)]
         found = [*(found or ()), *([Overwrite("".join(hunk.new for hunk in hunks))] if verb == "Add" else hunks)]

@@ -46,10 +46,11 @@ def test_an_ignored_or_binary_file_of_yours_counts_too(box, repo, agent, content
     assert (repo / ".env").read_text() == content
 
 
-def test_a_patch_that_deletes_your_file_needs_a_yes(box, repo):
+@pytest.mark.parametrize("section", ["Delete File: notes.txt", "Update File: src/a.py\n*** Move to: notes.txt"])
+def test_a_patch_that_deletes_your_file_needs_a_yes(box, repo, section):
     codex = SimulatedAgent.started(box, program="codex")
     box.write("notes.txt", "call the bank\n")
-    patch = "*** Begin Patch\n*** Delete File: notes.txt\n*** End Patch\n"
+    patch = f"*** Begin Patch\n*** {section}\n*** End Patch\n"
     assert "synapse-git allow" in codex.begin("apply_patch", {"command": patch}).refusal
 
 

@@ -112,3 +112,15 @@ def test_a_mistyped_name_or_path_changes_nothing(box, pair, words):
     box.write("src/b.py", "by hand\n")
     assert box.synapse("adopt", *words).code == 2
     assert writers(box) == {"you": ["src/b.py"]}
+
+
+def test_an_agent_splits_adopted_lines_off_with_its_own(box, repo, claude):
+    ended = claude("one")
+    ended.append("src/a.py")
+    ended.end_session()
+    agent = claude("two")
+    agent.append("src/b.py")
+    agent.run(f"synapse-git adopt {ended.name}")
+    agent.run("synapse-git split cart")
+    assert box.done("git", "status", "--porcelain", "--untracked-files=no") == ""
+    assert box.done("git", "-C", "../repo-cart", "diff", "--name-only").split() == ["src/a.py", "src/b.py"]
