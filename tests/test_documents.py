@@ -268,7 +268,7 @@ def test_the_promises_name_the_releases_that_upgrades_are_tested_from():
 
 
 def test_cli_reference_is_what_the_declarations_say() -> None:
-    """Every verb and option, as the parsers have them. Mended by ``python -m tests.cli_reference``."""
+    """Every verb, option and example, as the parsers have them. Mended by ``python -m tests.cli_reference``."""
     assert cli_reference.PAGE.read_text() == cli_reference.render()
 
 
@@ -295,24 +295,22 @@ def test_routes_reference_is_complete() -> None:
         page = sections[f"WS {SESSION}"]
         assert f"`{kind}`" in page and all(f"`{field}`" in page for field in frame.__struct_fields__), kind
     for route, body in BODIES.items():
-        assert sorted(_body_fields(sections[route])) == sorted(set(body.__struct_fields__) - FROM_HUB), route
-
-
-def _body_fields(section: str) -> list[str]:
-    """A small body is one sentence that begins with ``Body:``, and a larger one is a table."""
-    if sentence := re.search(r"Body: [^.]*\.", section):
-        return _codes(sentence[0])
-    return [field for row in _rows(section) for field in _codes(row[0])]
+        fields = [field for row in _rows(sections[route]) for field in _codes(row[0])]
+        assert sorted(fields) == sorted(set(body.__struct_fields__) - FROM_HUB), route
 
 
 def test_events_reference_is_complete() -> None:
     """Every kind of event, and every field of it; of those that are no longer written, the kind."""
     text = (REFERENCE / "events.md").read_text()
-    listed = {_codes(row[0])[0]: _codes(row[1]) for row in _rows(text)}
-    assert listed.keys() == events.KINDS.keys() - RETIRED.keys()
-    assert set(_codes(_sections(text, 2)["No longer written"])) == RETIRED.keys()
-    for kind, fields in listed.items():
-        assert sorted(fields) == sorted(set(events.KINDS[kind].__struct_fields__) - {"at"}), kind
+    sections = _sections(text, 3)
+    written = events.KINDS.keys() - RETIRED.keys()
+    assert set(sections) == written
+    retired = _rows(_sections(text, 2)["No longer written"])
+    assert {kind for row in retired for kind in _codes(row[0])} == RETIRED.keys()
+    for kind in written:
+        event = events.KINDS[kind]
+        fields = [field for row in _rows(sections[kind]) for field in _codes(row[0])]
+        assert sorted(fields) == sorted(set(event.__struct_fields__) - {"at"}), kind
 
 
 def test_environment_reference_names_every_variable() -> None:

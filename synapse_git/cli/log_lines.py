@@ -122,9 +122,13 @@ def foreign_edit(edit: Event, reader: Reader) -> str:
 
 
 def _foreign_edit(event: Event) -> str:
-    if not event["agent"]:
-        return f"outside of any agent, somebody changed {_changed(event)}{_owners(event)}"
-    return f"{event['agent']} changed {_changed(event)}{_owners(event)}"
+    holders = event.get("holders", ())
+    if event["agent"]:
+        return f"{event['agent']} changed {_changed(event)}{_owners(event)}"
+    if holders and all(holder["task_id"].startswith(AUTOMATIC) for holder in holders):
+        writers = ", ".join(dict.fromkeys(holder["owner"] for holder in holders))
+        return f"{_changed(event)} changed outside of any agent, after an edit by {writers}"
+    return f"outside of any agent, somebody changed {_changed(event)}{_owners(event)}"
 
 
 def _lost(event: Event) -> str:

@@ -72,3 +72,12 @@ def test_each_refusal_is_told_once():
     assert told(*call, refused(70, "claude-2"), refused(70.1, "claude-2", why)) == [f"{line} (2 times)"]
     assert len(told(refused(0, "claude-2"), refused(5, "claude-2", why))) == 2
     assert len(told(refused(0, "claude-2"), refused(0.1, "claude-3", why))) == 2
+
+
+def test_a_change_by_hand_names_a_claim_only_if_that_was_taken_by_hand():
+    def changed(task):
+        holders = [{"owner": "claude-1", "task_id": task}]
+        return {"kind": "foreign_edit", "at": 0, "agent": "", "paths": ["a"], "holders": holders}
+
+    assert told(changed("auto:1")) == ["a changed outside of any agent, after an edit by claude-1"]
+    assert "held by claude-1 (task login)" in told(changed("login"))[0]

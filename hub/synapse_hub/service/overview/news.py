@@ -9,7 +9,7 @@ from itertools import islice
 import msgspec
 
 from synapse_git.base import texts
-from synapse_git.base.constants import HUB_AGENT
+from synapse_git.base.constants import AUTOMATIC, HUB_AGENT
 from synapse_git.base.repo_paths import WirePath, from_wire, show
 from synapse_git.views import refusals
 from synapse_git.views.reader import Reader
@@ -58,7 +58,7 @@ def news(event: Event, reader: Reader) -> News | None:
         case GuardOverridden():
             held = f", although {_holders(event, reader, 'is')} working on it" if event.holders else ""
             kind, text = "override", f"went ahead with {_what(event)}{held}: “{texts.said(event.reason_text)}”"
-        case ForeignEditSeen():
+        case ForeignEditSeen() if not _is_by_hand(event):
             kind, text = "conflict", f"changed {_what(event)} while {_holders(event, reader, 'was')} working on it"
         case WorkLost():
             lost = f"{reader.work_of(event.owners)} in {_listed(event.paths, event.paths_total)}"
@@ -83,6 +83,11 @@ def news(event: Event, reader: Reader) -> News | None:
 
 def _is_wait(event: Event) -> bool:
     return isinstance(event, ClaimDenied) and refusals.is_wait(event.worktree, event.task_id)
+
+
+def _is_by_hand(event: ForeignEditSeen) -> bool:
+    """The person may change what their agents wrote. If that loses work, `WorkLost` says so."""
+    return not event.agent and all(holder.task_id.startswith(AUTOMATIC) for holder in event.holders)
 
 
 def _what(event: ClaimDenied | GuardDenied | GuardOverridden | ForeignEditSeen) -> str:
