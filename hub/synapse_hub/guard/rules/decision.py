@@ -191,7 +191,11 @@ def _commit(command: str, commit: Commit) -> Verdict:
     why = f"{command} would include unfinished work of others: {_with_owners(others, commit.files)}"
     ways = [advice.COMMIT_OWN_LINES] if any(file.shared for file in commit.files if file.path in others) else []
     ways += advice.correct_guesses(None, others)
-    if left_over := [owner.name for owner in others.values() if owner.kind == "inherited"]:
+    left_over = []
+    for file in commit.files:
+        if file.path in others and others[file.path].kind == "inherited":
+            left_over += [owner.name for owner in file.owners if owner.kind == "inherited"]
+    if left_over:
         ways += advice.commit_without_left_overs(left_over)
     verdict = _by_owners(others.values(), why, *dict.fromkeys(ways))
     return Deny(verdict.text) if left_over else verdict  # the agent can decide that without the person

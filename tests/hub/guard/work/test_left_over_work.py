@@ -117,3 +117,16 @@ def test_a_later_subagent_does_not_destroy_an_earlier_ones_work_unnoticed(box, r
     assert "took away" in session.write("src/a.py", "a = 1\nARENA = []\n", agent_id="y").text
     session.event("SubagentStop", agent_id="y")
     session.run("git reset -q --hard")
+
+
+def test_the_advice_adopts_from_every_session_that_left_lines_in_a_file(box, repo, claude):
+    for session in ("first", "second"):
+        ended = claude(session)
+        ended.append("src/a.py", f"by_{session} = 1\n")
+        ended.end_session()
+    agent = claude("third")
+    agent.append("src/b.py")
+    refusal = agent.run("git commit -qam all", check=False).refusal
+    agent.run(next(line for line in refusal.splitlines() if "adopt" in line).partition(":  ")[2])
+    agent.run("git commit -qam all")
+    assert box.done("git", "status", "--porcelain", "--untracked-files=no") == ""
