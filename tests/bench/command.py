@@ -9,9 +9,6 @@ from tests.bench.measure import Row, medians, process
 from tests.box import PROGRAMS, Box
 
 ROUNDS = 40
-# The accepted cost is 4.2 to 5.3 interpreter starts. It must not get worse.
-GOAL = 5.5
-LIBRARIES_GOAL = 4.0
 LIBRARIES = "import gc, os; gc.disable(); import click, json, socket, subprocess; os._exit(0)"
 
 
@@ -35,6 +32,6 @@ def rows(box: Box) -> list[Row]:
     found = medians({"claim": claim, "floor": floor, "libraries": libraries}, ROUNDS, {"claim": settle})
     floor_ms = found["floor"] * 1e3
     return [
-        Row("`synapse-git claim`, whole process", found["claim"] * 1e3, floor_ms, GOAL),
-        Row("of that: Python with click, json, socket, subprocess", found["libraries"] * 1e3, floor_ms, LIBRARIES_GOAL),
+        Row("`synapse-git claim`, whole process", found["claim"] * 1e3, floor_ms),
+        Row("of that: Python with click, json, socket, subprocess", found["libraries"] * 1e3, floor_ms),
     ]

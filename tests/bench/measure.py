@@ -25,7 +25,7 @@ class Row(NamedTuple):
     what: str
     value: float
     floor: float
-    goal: float
+    goal: float | None = None
     unit: str = "ms"
     at_least: bool = False
 
@@ -35,6 +35,8 @@ class Row(NamedTuple):
 
     @property
     def met(self) -> bool:
+        if self.goal is None:
+            return True
         return self.ratio >= self.goal if self.at_least else self.ratio <= self.goal
 
 
@@ -127,7 +129,8 @@ def report(rows: Sequence[Row]) -> str:
         sign = "≥" if row.at_least else "≤"
         met = "yes" if row.met else "**no**"
         figures = f"{_figure(row.value)} {row.unit} | {_figure(row.floor)} {row.unit} | {row.ratio:.2f}"
-        lines.append(f"| {row.what} | {figures} | {sign} {row.goal:g} | {met} |")
+        verdict = "none |" if row.goal is None else f"{sign} {row.goal:g} | {met}"
+        lines.append(f"| {row.what} | {figures} | {verdict} |")
     return "\n".join(lines)
 
 

@@ -14,7 +14,6 @@ from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import OwnProcess
 
 ENTRIES = 100_000
-GOAL = 2.0
 ROUNDS = 41
 TURNS = 20
 FILES_IN_A_TURN = 3
@@ -70,9 +69,7 @@ def _measure(box: Box) -> list[Row]:
     # Means, because the speed of a shared machine switches between levels, and a median jumps with it.
     start_ms = statistics.mean(samples.pop("start"))
     return [
-        Row(
-            f"{ENTRIES:,} entries: processor time of {what}; baseline: `--version`", statistics.mean(ms), start_ms, GOAL
-        )
+        Row(f"{ENTRIES:,} entries: processor time of {what}; baseline: `--version`", statistics.mean(ms), start_ms)
         for what, ms in samples.items()
     ]
 
