@@ -10,7 +10,7 @@ from synapse_git.cli import land_report
 from synapse_git.cli.common import output
 from synapse_git.cli.common.command import command, path
 from synapse_git.cli.common.context import Context
-from synapse_git.landing import branches, checks, permission, remarks, selection, turn
+from synapse_git.landing import branches, checks, forges, permission, remarks, selection, turn
 from synapse_git.landing.branches import Branch
 from synapse_git.landing.combine import Method
 from synapse_git.landing.destination import Destination
@@ -84,6 +84,8 @@ def land(
         method = Method.MERGE if merge else Method.SQUASH if squash else Method.REBASE
         outcomes = turn.land_all(invocation, chosen, destination, method, remove=remove)
     notes = remarks.on_all(invocation, base, outcomes)
+    if dry_run and by_pr and not forges.is_any_installed(context.env):
+        notes.append("neither gh nor glab is installed, so it would push, but open no pull request")
     if context.json:
         output.structure({"main": main, "branches": [*map(land_report.document, outcomes)], "notes": notes})
     else:

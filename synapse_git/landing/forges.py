@@ -108,6 +108,10 @@ class _GitLab:
 _FORGES: Sequence[_Forge] = (_GitHub(), _GitLab())
 
 
+def is_any_installed(env: Mapping[str, str]) -> bool:
+    return any(trusted_programs.find(forge.program, env) for forge in _FORGES)
+
+
 def propose(proposal: Proposal, directory: str, env: Mapping[str, str]) -> Answer:
     """The branch's open pull request, else a new one. If the host's name does not tell the forge, each is tried."""
     host = proposal.repository.partition("/")[0]

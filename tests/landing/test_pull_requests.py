@@ -1,6 +1,7 @@
 """`land --pr` against a bare repository, with stand-ins for `gh` and `glab`."""
 
 import os
+import shutil
 import sys
 import time
 
@@ -129,6 +130,8 @@ def test_the_setting_makes_it_the_default_and_a_typo_moves_nothing(project, remo
     assert "neither pr nor local" in project.land("one").err
     project.sh("git config synapse.land.by pr")
     assert "would push one" in project.land("--all", "--dry-run").out and [*remote.branches()] == ["main"]
+    has_forge = any(map(shutil.which, ("gh", "glab")))
+    assert ("open no pull request" in project.land("--all", "--dry-run").err) != has_forge
     assert "1 pushed" in project.land("--all", "--remove", env=remote.env).out
     assert project.at("main") == before
     assert project.outcome("one", "--no-pr")["status"] == "landed"
