@@ -202,10 +202,17 @@ def replayed(first: Blob, writes: Sequence[Write]) -> list[Line] | None:
     if start is None:
         return None
     lines = line_owners.from_head(start)
+    undone = NOBODY
+    before: dict[Writer, list[Line]] = {}
     for write in writes:
         if (texts := _text_of(write.result)) is None:
             return None
-        lines = after_undo(lines, write.undoes, texts) or written(lines, write.writer, texts, write.places)
+        before.setdefault(write.writer, lines)
+        undone |= write.undoes
+        rest = after_undo(lines, write.undoes, texts)
+        if not rest and (earlier := [before[writer] for writer in before if writer in write.undoes]):
+            rest = after_undo(earlier[0], undone, texts)  # it went back to the version before them
+        lines = rest or written(lines, write.writer, texts, write.places)
     return lines
 
 

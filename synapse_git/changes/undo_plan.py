@@ -15,6 +15,7 @@ from synapse_git.changes import (
     ignored_files,
     separation,
     turn_review,
+    undo_newest,
     undo_rewinds,
     undo_steps,
     undo_turns,
@@ -68,6 +69,7 @@ def plan(work: Work, request: Request) -> Plan:
         strip = undo_writer.stripper(request, inherited=inherited)
         proposal = undo_writer.propose(work, request, strip)
         undo_rewinds.apply(work, request, strip, proposal)
+        undo_newest.apply(work, strip, proposal)
     _check_filters(work, proposal, force=request.force)
     if request.force:
         proposal.obstacles = [obstacle for obstacle in proposal.obstacles if obstacle.why != "unverified"]

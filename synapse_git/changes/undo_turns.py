@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import dataclasses
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from itertools import dropwhile, groupby
+from itertools import dropwhile, groupby, takewhile
 
-from synapse_git.changes import file_versions, index, separation, turn_review
+from synapse_git.changes import file_versions, index, separation, turn_review, undo_newest
 from synapse_git.changes.adopted_entries import AdoptedEntries
 from synapse_git.changes.dividing.cuts import Cut, Paths
 from synapse_git.changes.file_versions import MISSING, Change, FileVersions, Version, Write
@@ -291,11 +292,24 @@ class _File:
         is_mode_known = first.mode and not self._head_has_moved and self._work.records_modes
         mode = _others_mode(first, writes, others) if is_mode_known else now.mode
         target = Blob(mode, remainder.content) if remainder.content or first.mode else MISSING
+        is_head = target == self._versions.load(self._head)
+        cut = self._cut(first, target, now, remainder.selection, is_earlier=is_head)
+        if not is_head and (rest := self._way_back(cut, first, writes)):
+            target, cut = Blob(mode, rest.content), dataclasses.replace(cut, is_earlier=True)
         if target != now or self._earlier_path() != self.path:
             self._add_steps(proposal, target, lines)
-        is_head = target == self._versions.load(self._head)
-        proposal.cuts[self.path] = self._cut(first, target, now, remainder.selection, is_earlier=is_head)
+        proposal.cuts[self.path] = cut
         return True
+
+    def _way_back(self, cut: Cut, first: Blob, writes: Sequence[Write]) -> separation.Remainder | None:
+        """The version before the turns, without what was undone since. None if anybody's later change stays."""
+        earlier = [*takewhile(lambda write: self._chosen.strip(frozenset({write.writer})), writes)]
+        later = self._chosen.strip(frozenset(write.writer for write in writes[len(earlier) :]))
+        undone = NOBODY.union(*(write.undoes for write in writes))
+        if self._head_has_moved or not undone or later - undone - {_UNDO}:
+            return None
+        before = file_versions.replayed(first, earlier)
+        return undo_newest.way_back(self._work, cut, before, undone) if before else None
 
     def _write(self, change: Change) -> Write:
         places = change.stored.entry.places if change.stored else ()

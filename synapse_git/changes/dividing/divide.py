@@ -12,7 +12,7 @@ from itertools import islice
 
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes import moves, separation
-from synapse_git.changes.dividing import git_merge, languages, names, touching
+from synapse_git.changes.dividing import git_merge, languages, moved_blocks, names, touching
 from synapse_git.changes.dividing.cuts import Cut, Tie
 from synapse_git.changes.work import Work
 from synapse_git.history.lines import line_matching, line_owners
@@ -46,6 +46,8 @@ def _in_one_file(work: Work, cut: Cut) -> list[Tie]:
         for block, tie in touching.ties(cut):
             if tie.reason == "rewrite" or not _came_first(cut, block, versions()):
                 ties.append(tie)
+    if not ties and (strays := [*moved_blocks.ties(cut)]) and cut.content.replace(b"\r\n", b"\n") not in versions():
+        ties += strays
     if not ties and _breaks_syntax(cut):
         detail = f"the result would not be valid {languages.language(cut.path)}"
         ties.append(Tie(cut.path, _first_shared_line(cut), "syntax", kept, left_out, detail))
@@ -93,7 +95,6 @@ def _earlier_versions(work: Work, path: str) -> Iterator[bytes]:
 def _by_moves(cuts: Sequence[Cut]) -> Iterator[Tie]:
     """Where a move has carried another writer's change along, neither has a place without the other."""
     by_path = {cut.path: cut for cut in cuts}
-    detail = "one change is inside of code that the other has moved"
     for move in moves.shared_moves({cut.path: cut.lines for cut in cuts}):
         source, destination = by_path[move.source.path], by_path[move.destination.path]
         if source.stays(move.movers):
@@ -105,4 +106,4 @@ def _by_moves(cuts: Sequence[Cut]) -> Iterator[Tie]:
             kept = frozenset(writer for writer in move.additions() if cut.stays(frozenset({writer})))
             left_out = move.movers
         if kept and left_out and not cut.is_earlier:
-            yield Tie(cut.path, cut.line_number(block.start), "move", kept, left_out, detail)
+            yield Tie(cut.path, cut.line_number(block.start), "move", kept, left_out, moved_blocks.MOVED)
