@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import random
 import signal
+from itertools import zip_longest
 from pathlib import Path
 
 from synapse_git.base import processes
@@ -36,12 +37,15 @@ class Driver:
             owned = state.ownership.with_text(recorded_content(state, self.store.blobs).texts)
             if owned.lines is None or owned.whole:
                 yield Mark(path, REMOVED, FILE), _names(owned.whole)
-            for line in owned.lines or ():
+            lines = owned.lines or []
+            for line, below in zip_longest(lines, lines[1:]):
                 text = line.text.decode().removesuffix("\n")
                 if line.added_by and not line.removed_by:
                     yield Mark(path, ADDED, text.strip()), _names(line.added_by)
                 elif line.removed_by and not line.added_by:
-                    yield Mark(path, REMOVED, text), _names(line.removed_by)
+                    # A removed line that a formatter would have changed is stored twice, the second time as removed.
+                    last = below if below and below.is_crossing and below.removed_by else line
+                    yield Mark(path, REMOVED, text), _names(last.removed_by)
 
     def losses(self, *, still_open=False):
         """The entry's id, the path, the owner, and the word or ''."""

@@ -45,11 +45,21 @@ def _words(lines):
     return [line.strip() for line in lines or ()]
 
 
-def _is_edit(mark, head, before, files):
-    """Has a renamed file lost a line that HEAD has under its old name? That is an edit like any other."""
+def _is_only_renamed(mark, head, before, files):
+    """Is it a line that HEAD has in a deleted file? The manual lets others change it as they could there."""
     committed = {line for path in head.keys() - before.keys() for line in head[path]}
-    is_edited = mark.sign == ADDED and mark.path in files and mark.path not in head
-    return is_edited and mark.text in _words(committed.intersection(before[mark.path]))
+    is_in_new_file = mark.sign == ADDED and mark.path in files and mark.path not in head
+    return is_in_new_file and mark.text in _words(committed.intersection(before[mark.path]))
+
+
+def _is_rearranged(word, old, new):
+    """Has its line another indentation now, or has it changed places with another line?"""
+
+    def above(lines):
+        words = _words(lines)
+        return set(words[: words.index(word)]).intersection(_words(old), _words(new))
+
+    return old[_words(old).index(word)] not in new or above(old) != above(new)
 
 
 class Model:
@@ -72,9 +82,8 @@ class Model:
         """``writer`` has left these files. Returns what that lost."""
         now, before, self._files = marks(head, files), self._files, files
         gone = {mark: owner for mark, owner in self.owners.items() if mark not in now}
-        gone = {
-            mark: owner for mark, owner in gone.items() if owner == writer or not _is_edit(mark, head, before, files)
-        }
+        only_renamed = {mark for mark in self.owners if _is_only_renamed(mark, head, before, files)}
+        gone = {mark: owner for mark, owner in gone.items() if owner == writer or mark not in only_renamed}
         self._undone |= set() if kind == "commit" else gone.keys()
         moved = {mark.text: owner for mark, owner in gone.items() if mark.sign == ADDED}
         returning = self.stashes.pop() if kind == "pop" else self._last_lost if kind in ("undo", "paste") else {}
@@ -89,6 +98,9 @@ class Model:
             if kind == "cut" and earlier == writer != "you" and moved_from:  # a copy, or equal lines by chance
                 self._also_allowed[mark] = moved_from
             elif kind == "undo" and self._was_own_discard and not earlier:
+                self._also_allowed[mark] = writer
+            elif mark in only_renamed and _is_rearranged(mark.text, before[mark.path], files[mark.path]):
+                # Under the old name this would be the writer's change. The manual names no owner under the new one.
                 self._also_allowed[mark] = writer
         self.owners = owners
         if kind == "stash":

@@ -6,7 +6,7 @@ from contextlib import closing
 
 import pytest
 
-from synapse_git.history.lines import line_owners
+from synapse_git.history.lines import new_head
 from synapse_git.history.recording import returned_lines, survival
 from tests.faults.scale import long_only, times
 from tests.history.drivers import InProcess, RealHub
@@ -27,6 +27,10 @@ def test_the_model_agrees_with_the_watcher_on_off_and_failing(box, seed):
     run_in_process(box, ("on", "off", "failing")[seed % 3], seed)
 
 
+def test_a_new_line_does_not_take_over_a_removal_that_a_formatter_has_crossed(box):
+    run_in_process(box, "off", 352)
+
+
 @pytest.mark.parametrize("seed", range(20))
 @long_only
 def test_the_model_agrees_with_a_hub_that_overflows_and_is_killed(box, seed):
@@ -44,7 +48,7 @@ def test_the_model_agrees_with_a_hub_that_overflows_and_is_killed(box, seed):
         pytest.param(returned_lines, "follow_moves", lambda _: None, id="moves-change-owners"),
         pytest.param(survival.Survival, "_stashes", [], id="a-stash-is-a-loss"),
         pytest.param(survival.Survival, "not_committed", lambda *_: [], id="nothing-is-lost"),
-        pytest.param(line_owners, "rebase", lambda lines, _: list(lines), id="commits-are-not-noticed"),
+        pytest.param(new_head, "rebase", lambda lines, _: list(lines), id="commits-are-not-noticed"),
     ],
 )
 def test_the_model_catches_a_broken_product(box, monkeypatch, target, name, broken):

@@ -26,6 +26,9 @@ class Marked(Protocol):
     @property
     def removed_by(self) -> Writers: ...
 
+    @property
+    def is_crossing(self) -> bool: ...
+
 
 Line = TypeVar("Line", bound=Marked)
 
@@ -128,7 +131,9 @@ def _insertion_point(old: Sequence[Marked], below: Marked | None, writers: Write
     leaving = [at + 1 for at in range(end) if not old[at].removed_by]
     removed_earlier = [at + 1 for at in range(end) if overlap(old[at].removed_by, writers)]
     # An added line may also stand for lines that a third writer had replaced, whose own lines are gone by now.
-    return max(leaving or removed_earlier, default=0 if below and below.added_by else end)
+    point = max(leaving or removed_earlier, default=0 if below and below.added_by else end)
+    parts_crossing = 0 < point < len(old) and old[point].is_crossing and old[point].removed_by
+    return point + 1 if parts_crossing else point
 
 
 def _start_of_replaced(above: Sequence[Marked], line: Marked | None) -> int:

@@ -117,9 +117,18 @@ def added_hunks(lines: Iterable[Line]) -> list[Undone]:
     return _grouped(((line.added_by, line.text) for line in lines if line.added_by and not line.removed_by), ())
 
 
-def removed_hunks(lines: Iterable[Line]) -> list[Undone]:
+def removed_hunks(lines: Sequence[Line]) -> list[Undone]:
     """The removals of HEAD's lines."""
-    return _grouped((), ((line.removed_by, line.text) for line in lines if line.removed_by and not line.added_by))
+    removed = [index for index, line in enumerate(lines) if line.removed_by and not line.added_by]
+    return _grouped((), ((_removers(lines, index), lines[index].text) for index in removed))
+
+
+def _removers(lines: Sequence[Line], index: int) -> Writers:
+    """Who has taken this line out of the file. A touch-up that only crosses that removal has not."""
+    for below in lines[index + 1 : index + 2]:
+        if below.is_crossing and below.removed_by:
+            return below.removed_by
+    return lines[index].removed_by
 
 
 def write(
@@ -576,10 +585,9 @@ class _Segment:
 
     def undone(self) -> list[Undone]:
         gone = [self.old[index] for index in self.leaving if index not in self._edited]
-        back = [self.old[index] for index in self._revived.values()]
         return _grouped(
             ((line.added_by, line.text) for line in gone if line.added_by),
-            ((line.removed_by, line.text) for line in back),
+            ((_removers(self.old, index), self.old[index].text) for index in self._revived.values()),
         )
 
 
