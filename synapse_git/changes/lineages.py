@@ -113,10 +113,12 @@ class Lineages:
                 return False
             return self._is_in_head(creation.path) if is_committed else self.has_same_head(creation)
 
-        exact = [*filter(may_follow, self._creations_by_blob.get(old.blob, ()))]
+        # If a rename is committed at once, the new file is never seen missing. Then only its content tells.
+        equal = self._arrivals_by_blob.get(old.blob, ())
+        exact = [stored for stored in equal if (is_committed or _is_creation(stored.entry)) and may_follow(stored)]
         if exact:
             return min(exact, key=lambda stored: abs(stored.id - deletion.id))
-        candidates = [*filter(may_follow, self._creations)]
+        candidates = [stored for stored in self._arrivals if _is_creation(stored.entry) and may_follow(stored)]
         name = deletion.path.rpartition("/")[2]
         candidates.sort(key=lambda stored: (stored.path.rpartition("/")[2] != name, abs(stored.id - deletion.id)))
         old_texts = self._texts(old)
@@ -151,16 +153,21 @@ class Lineages:
         return line_matching.split((self._versions.load(version) or MISSING).content or b"")
 
     @cached_property
-    def _creations(self) -> list[Stored]:
+    def _arrivals(self) -> list[Stored]:
+        """The entries of new files, and of those that were taken to be as in HEAD."""
         entries = self._work.store.recent_entries(self._work.worktree, after=self._since, among_last=MAX_ENTRIES)
-        return [stored for stored in entries if _is_creation(stored.entry)]
+        return [stored for stored in entries if _is_creation(stored.entry) or _is_first_edit(stored.entry)]
 
     @cached_property
-    def _creations_by_blob(self) -> dict[str, list[Stored]]:
+    def _arrivals_by_blob(self) -> dict[str, list[Stored]]:
         by_blob = defaultdict[str, list[Stored]](list)
-        for stored in self._creations:
+        for stored in self._arrivals:
             by_blob[stored.entry.after.blob].append(stored)
         return by_blob
+
+
+def _is_first_edit(entry: Entry) -> bool:
+    return entry.is_from_head and bool(entry.after.mode) and not entry.ignored
 
 
 def _is_creation(entry: Entry) -> bool:

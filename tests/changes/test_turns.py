@@ -492,6 +492,29 @@ def test_a_turn_is_followed_through_a_rename_that_is_committed_without_it(box):
     assert (left(repo.undo("ana", turn=1)), repo.status()) == ([], [])
 
 
+def test_a_turn_is_followed_through_a_rename_that_the_person_commits_at_once(box):
+    repo = Recorded(box, {"old": numbered()})
+    repo.begin_turn("ana")
+    repo.edit("ana", "old", "line 5\n", "five\n")
+    repo.run("you", "git mv old new && git commit -qm move")
+    assert left(repo.undo("ana", last=True)) == []
+    assert (repo.read("new"), repo.status()) == (numbered(), [])
+
+
+def test_the_persons_edit_stays_theirs_through_a_stash_a_pull_that_renames_and_a_pop(box):
+    repo = Recorded(box, {"old": numbered()})
+    repo.run("you", "git switch -qc moved && git mv old new && git commit -qm move && git switch -q -")
+    repo.edit("you", "old", "line 5\n", "by hand\n")
+    repo.begin_turn("ana")
+    for command in ("git stash -q", "git merge -q moved", "git stash pop -q"):
+        repo.run("ana", command)
+    repo.undo("ana", last=True)
+    repo.undo("ana")
+    assert repo.picture() == {"new": (numbered().replace("line 5\n", "by hand\n").encode(), False)}
+    repo.undo("you")
+    assert repo.status() == []
+
+
 def test_a_turn_leaves_the_persons_edit_that_its_pull_has_carried_to_a_new_name(box):
     repo = Recorded(box, {"old": numbered()})
     repo.run("you", "git switch -qc moved && git mv old new && git commit -qm move && git switch -q -")

@@ -31,6 +31,7 @@ class Draft:
     ``undone``: the uncommitted changes that the write took out; ``base``: the version that those were made to, as
     `Content.parts`; ``overwritten``: they were all that had been added. ``returned``: changes that it brings back.
     ``reverted``: for a recovery or an undo, all that it took out. ``undone`` has only what counts as a loss.
+    ``unstashed``: it brings back what was stashed under an earlier name of the file.
     """
 
     reading: Reading
@@ -44,6 +45,7 @@ class Draft:
     returned: list[Undone] = field(default_factory=list)
     reverted: list[Undone] = field(default_factory=list)
     old: Content = field(default_factory=Content)
+    unstashed: bool = False
 
     @property
     def path(self) -> str:

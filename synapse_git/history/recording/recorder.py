@@ -237,7 +237,7 @@ class Recorder:
         changed = [one for one in drafts if one.changed]
         file_renames.follow(drafts)
         returned_lines.follow_moves([one for one in drafts if GITLINK not in (one.old.mode, one.new.mode)])
-        returning = returned_lines.Returns(self.store, self.id, self.tree)
+        returning = returned_lines.Returns(self.store, self.id, self.tree, head)
         for one in changed:
             returning.follow(one)
         for one in drafts:

@@ -53,6 +53,8 @@ class GitReturns:
         if not self._follow_reset(draft) and draft.changed and draft.cause.writer.agents:
             self._follow_stash(draft)
             self._follow_new_base(draft)
+            if draft.unstashed:
+                _credit_git_for_others(draft)
 
     def note_committed(self, draft: Draft, state: FileState | None) -> None:
         """``state``: the file's new record."""
@@ -133,6 +135,8 @@ class GitReturns:
     # ---- the stash ----
 
     def _follow_stash(self, draft: Draft) -> None:
+        if not draft.reading.base and _has_only_new_layout(draft):
+            return
         objects = self._tree.objects
         added, removed = _fresh(draft)
         for stash in self._stashes.recent():
@@ -155,8 +159,7 @@ class GitReturns:
         draft.returned.append(_hunk(owners, Counter(change.added), Counter(change.removed), is_whole=False))
         if is_whole and draft.owned.whole and not any(map(_is_about_whole_file, draft.returned)):
             draft.returned.append(Undone(owners, removed=(EXISTS,)))
-        if any(not owner.overlaps(draft.cause.writer) for owner in _settled(draft).owners):
-            _credit_git(draft)
+        _credit_git_for_others(draft)
 
     def _call_began(self, draft: Draft) -> float:
         calls = self._calls.open(lambda call: call.agent in draft.cause.writer.agents)
@@ -211,6 +214,11 @@ def _is_version(draft: Draft, version: TreeEntry | None) -> bool:
     return has_content(version, reading.stored) if reading.stored is not None else draft.cause.writer.how != "sure"
 
 
+def _has_only_new_layout(draft: Draft) -> bool:
+    old, new = draft.old.texts, draft.new.texts
+    return bool(old and new) and [*map(fingerprint, old or ())] == [*map(fingerprint, new or ())]
+
+
 def _settled(draft: Draft) -> Owned:
     return file_owners.settle(draft.owned, frozenset({draft.cause.writer}), draft.returned)
 
@@ -236,6 +244,11 @@ def _contains(added: Counter[bytes], removed: Counter[bytes], change: Undone) ->
 
 def _is_about_whole_file(hunk: Undone) -> bool:
     return any(text.startswith(b"\0") for text in (*hunk.added, *hunk.removed))
+
+
+def _credit_git_for_others(draft: Draft) -> None:
+    if any(not owner.overlaps(draft.cause.writer) for owner in _settled(draft).owners):
+        _credit_git(draft)
 
 
 def _credit_git(draft: Draft) -> None:

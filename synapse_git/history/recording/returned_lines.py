@@ -8,10 +8,12 @@ from __future__ import annotations
 import time
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from functools import cached_property
 
 from msgspec.structs import replace
 
-from synapse_git.history.lines import line_owners
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_matching import is_significant
 from synapse_git.history.lines.line_owners import Undone
 from synapse_git.history.lines.writers import NOBODY
@@ -28,6 +30,8 @@ _MAX_RETURNING = 10
 _PASTED_WITHIN_S = 600.0
 # A move is looked for by this many of its rarest lines, each in this many files.
 _MAX_PROBES = 3
+# A file is compared with this many stashed ones whose names are gone.
+_MAX_RENAMED = 20
 
 
 def follow_moves(drafts: Sequence[Draft]) -> None:
@@ -59,24 +63,28 @@ def follow_moves(drafts: Sequence[Draft]) -> None:
 class Returns:
     """For one pass over a worktree. ``reduced``: earlier entries by id, each without the lines that are back."""
 
-    def __init__(self, store: Store, worktree: int, tree: WorkingTree) -> None:
+    def __init__(self, store: Store, worktree: int, tree: WorkingTree, head: str) -> None:
         self.reduced: dict[int, Stored] = {}
         self._store = store
         self._worktree = worktree
         self._tree = tree
+        self._head = head
         self._recent: list[Stored] | None = None
 
     def follow(self, draft: Draft) -> None:
         """Give the lines that ``draft`` brings back to their earlier owners."""
-        earlier = [*self._earlier(draft.path)]
-        if not earlier:
+        earlier, renamed = [*self._earlier(draft.path)], [*self._stashed_under_old_name(draft)]
+        if not (earlier or renamed):
             return
         added, removed = file_owners.fresh_change(draft.owned, draft.new)
+        for stored in renamed:
+            self._follow(draft, self.reduced.get(stored.id, stored), added, removed)
+        draft.unstashed = any(stored.id in self.reduced for stored in renamed) and bool(draft.returned)
         undo = next((stored for stored in earlier if _is_reversed(stored, draft)), None)
         if undo and not _is_typed_over_undo(draft, added, removed):
             self._reverse(undo, draft)
             return
-        if draft.cause.restores and self._is_merged_reversal(earlier[0], draft):
+        if draft.cause.restores and earlier and self._is_merged_reversal(earlier[0], draft):
             return
         is_put_back = any(one.path == draft.path and _has_content(draft, one.entry.before) for one in earlier)
         for stored in earlier:
@@ -170,6 +178,26 @@ class Returns:
         if writer.overlaps(entry.writer) and (writer.agents or is_at_once):
             return False
         return is_spelled_out or (is_one_line and not was_deleted)
+
+    def _stashed_under_old_name(self, draft: Draft) -> Iterator[Stored]:
+        """Git applies a stash entry to a file that commits have renamed since."""
+        if not (draft.reading.base and draft.owned.lines):
+            return
+        in_head = [line.text for line in draft.owned.lines if not line.added_by]
+        for stored, texts in self._stashed_and_gone:
+            if line_matching.kept_share(texts, in_head) >= line_matching.RENAME_SHARE:
+                yield stored
+
+    @cached_property
+    def _stashed_and_gone(self) -> list[tuple[Stored, list[bytes]]]:
+        """The newest stashed changes of committed files that HEAD has no longer, with the lines that it had."""
+        objects = self._tree.objects
+        found: list[tuple[Stored, list[bytes]]] = []
+        for stored in self._store.stashed_removals(self._worktree):
+            blob = stored.entry.base.partition(" ")[2]
+            if blob and len(found) < _MAX_RENAMED and objects.entry(self._head, stored.path) is None:
+                found.append((stored, line_matching.split(objects.read(blob, HISTORY_MAX_FILE_BYTES) or b"")))
+        return found
 
     def _earlier(self, path: str) -> Iterator[Stored]:
         yield from self._store.returnable(self._worktree, path, _MAX_RETURNING)

@@ -150,3 +150,21 @@ def test_a_dropped_entry_that_git_has_pruned_does_not_stop_the_recording(here):
     here.by_person("echo hand >>a; git stash -q")
     here.by("ana", "git stash clear; git prune --expire=now; echo ana >>b")
     assert here.owners("b") == ["ana"]
+
+
+def test_a_removal_stays_its_writers_through_a_formatter_and_the_stash(here):
+    here.by_person("printf 'first\\nby hand\\n' >a")
+    here.by("ana", "printf '  first\\n  by hand\\n' >a")
+    here.by_person("git stash -q")
+    here.by_person("git stash pop -q")
+    assert here.of("", "a") == "first\n  by hand\n"
+
+
+def test_formatting_a_renamed_file_after_a_pop_is_the_formatters_work(here):
+    here.by("bob", "mv a moved")
+    here.by_person("git stash -qu")
+    here.by("ana", "true")
+    here.by_person("git stash pop -q")
+    begin_call(here)
+    here.by("ana", "sed -i.bak 's/^/  /' moved; rm moved.bak")
+    assert here.owners("moved") == ["ana", "bob"]
