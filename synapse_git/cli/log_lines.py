@@ -82,7 +82,7 @@ def _revoked(event: Event) -> str:
 
 
 def _claim_denied(event: Event) -> str:
-    if not refusals.is_wait(event.get("worktree", ""), event["task_id"]):
+    if not refusals.is_wait(event.get("worktree", ""), event.get("task_id", "")):
         return f"{_was(event)} refused {_changed(event)} ({event['reason']}){_owners(event)}"
     if event["paths"] == [LANDING_QUEUE]:
         return f"{event['agent']} waited for another landing to end"

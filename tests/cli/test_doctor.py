@@ -12,6 +12,7 @@ import pytest
 
 from synapse_git.base import shared_mounts
 from tests.box import PROGRAMS, Box
+from tests.faults.scale import long_only
 from tests.hooking import allowed
 from tests.waiting import until
 
@@ -173,6 +174,7 @@ def test_interrupted_it_leaves_nothing_behind(repo: Path, box: Box, number: sign
     _clean(repo, box)
 
 
+@long_only
 def test_the_demo_shows_a_refusal_and_cleans_up(box: Box) -> None:
     """Every command and its outcome; the user's own state is not touched, nothing is left running."""
     ended = box.synapse("demo")

@@ -12,6 +12,7 @@ import pytest
 from synapse_git.base.errors import UsageError
 from synapse_git.cli.hub import service
 from tests.box import Box
+from tests.faults.scale import long_only
 from tests.waiting import until
 
 pytestmark = pytest.mark.skipif(not sys.platform.startswith("linux"), reason="plays systemd's part")
@@ -65,6 +66,7 @@ def test_the_service_takes_over_from_a_hub_that_runs(managed: Box) -> None:
     assert [line.split()[1] for line in _asked(managed)] == ["disable", "daemon-reload", "enable", "restart"]
 
 
+@long_only
 def test_installing_again_leaves_the_same(managed: Box) -> None:
     """The same unit, with a hub that runs and knows what was claimed."""
     managed.done("synapse-git", "hub", "install-service")
@@ -101,6 +103,7 @@ def test_a_file_that_is_not_ours_stays(alone: Box) -> None:
     assert alone.synapse("hub", "install-service").code == 4 and unit.is_symlink()
 
 
+@long_only
 def test_uninstall_stops_the_service_and_removes_its_file(managed: Box) -> None:
     """Disabled and gone; again is no error; a file that is not ours stays, exit 4."""
     managed.done("synapse-git", "hub", "install-service")

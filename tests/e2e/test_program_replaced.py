@@ -12,6 +12,7 @@ from synapse_git.client import hub_client
 from synapse_hooks import refresh
 from synapse_hooks.agents import configuration
 from synapse_hooks.git import hook_files
+from tests.faults.scale import long_only
 from tests.hooking import allowed, claim, refused
 from tests.releases import Installation
 from tests.waiting import until
@@ -55,6 +56,7 @@ def program(box, tmp_path):
     return made
 
 
+@long_only
 def test_the_watcher_of_an_old_hub_replaces_it_and_so_does_the_next_upgrade(box, program):
     """Every commit and edit on the way is checked."""
     program.upgrade()

@@ -14,6 +14,7 @@ from typing import Any
 import pytest
 
 from tests.box import Box
+from tests.faults.scale import long_only
 
 SCRIPT = Path(__file__).resolve().parents[2] / ".github/comment_on_conflicts.py"
 LINES = "".join(f"line {number}\n" for number in range(1, 31))
@@ -77,6 +78,7 @@ def propose(box: Box, github: GitHub, number: int, path: str, line: int, base: s
     github.pulls[number] = base
 
 
+@long_only
 def test_a_comment_comes_and_goes_with_the_conflict(box: Box, github: GitHub) -> None:
     """It names the other pull requests into the same branch, and nothing is said of the others."""
     bare = box.cwd / "github.git"

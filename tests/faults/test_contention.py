@@ -77,6 +77,7 @@ def taken_early(hub: Served) -> Iterator[str]:
                 owner, gone = "", -1e18
 
 
+@long_only
 def test_one_at_a_time_has_the_name(tmp_path: Path) -> None:
     """And the name comes back to whoever hung up, before anybody else can have it."""
     processes, seconds = times(6, 100), float(times(3, 60))

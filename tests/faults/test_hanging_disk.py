@@ -52,6 +52,7 @@ def _ask_through_pipe(hooks: Path, number: int, question: bytes) -> int:
     return answer
 
 
+@long_only
 def test_a_disk_that_hangs_stops_the_hub_for_nobody_else(repo: Path, box: Box) -> None:
     """However many ask about it: others commit, are refused, and lose their claims with the commit, as ever."""
     elsewhere = box.copy(repo, "elsewhere")

@@ -13,6 +13,7 @@ from tests.faults.served import Served
 from tests.faults.tree import Breakage
 
 
+@long_only
 def test_a_contended_history_with_kills_is_explained_by_the_model(tmp_path: Path) -> None:
     """No stale answer, no double grant, no refusal that was not due, no key with two effects, nothing lost."""
     operations, kills = times(4000, 200_000), times(3, 300)

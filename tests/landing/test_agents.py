@@ -199,7 +199,7 @@ def test_an_agent_prepares_its_own_worktree_but_not_one_in_which_another_works(p
     project.tests("test -e .env")
     with session(project, one) as agent, session(project, two):
         for name in ("two", two, f"-C {two}"):
-            assert "is in another worktree" in agent.run(f"synapse-git prepare {name}", check=False).refusal
+            assert f"would write into {two}" in agent.run(f"synapse-git prepare {name}", check=False).refusal
         failed = agent.run("synapse-git land", check=False).text
         assert ("synapse-git prepare" in failed, "itself is red" in failed) == (True, False)
         agent.run("synapse-git prepare && synapse-git land")

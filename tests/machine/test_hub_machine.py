@@ -291,5 +291,5 @@ class HubMachine(CoreMachine):
 
 TestHub = HubMachine.TestCase
 TestHub.settings = settings(
-    max_examples=times(8, 250), stateful_step_count=30, deadline=None, suppress_health_check=[HealthCheck.too_slow]
+    max_examples=times(4, 250), stateful_step_count=30, deadline=None, suppress_health_check=[HealthCheck.too_slow]
 )

@@ -72,8 +72,8 @@ def test_nothing_is_uploaded_before_the_projects_hook_agrees(box, bare):
 
 
 def test_a_push_fails_with_its_upload(box, repo):
-    stored = commit_picture(box)
-    (repo / ".git/lfs" / stored.relative_to(box.home / "remote.git/lfs")).unlink()
+    commit_picture(box)
+    box.write("remote.git/lfs", "no directory\n", cwd=box.home)
     assert "Git LFS could not upload" in push(box).err
     assert box.done("git", "ls-remote", "origin") == ""
 

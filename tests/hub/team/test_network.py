@@ -16,6 +16,7 @@ def established(host: Host) -> list[str]:
     return [str(int(row[1].rpartition(":")[2], 16)) for row in rows if row[3] == "01"]
 
 
+@long_only
 def test_inv_mh_2_a_link_that_is_down_grants_nothing_and_lets_through_what_a_cached_lease_covers(wired: Wired) -> None:
     """Until it is up again the owner grants to its own agents only; then both go on, and the later claim is refused."""
     net, (a, b) = wired

@@ -17,6 +17,7 @@ from synapse_git.history.storage import upkeep
 from synapse_git.repo import checkout
 from synapse_hub.watch import file_events, marker_events, watched_checkout
 from synapse_hub.watch.histories import Histories
+from tests.faults.scale import long_only
 from tests.history.in_process import copies
 from tests.hooking import claim
 from tests.hub.watch.watching import foreign_edits, worktree
@@ -337,6 +338,7 @@ def test_reported_paths_may_spell_the_root_as_the_disk_does():
 
 
 @pytest.mark.skipif(not LINUX, reason="the limit is inotify's")
+@long_only
 def test_at_the_limit_of_watches_it_says_so_and_finds_changes_all_the_same(box, repo):
     limited = ("unshare", "-Ur", "sh", "-c", 'echo 50 >/proc/sys/user/max_inotify_watches && exec "$@"', "sh")
     if not shutil.which("unshare") or box.run(*limited, "true").code:

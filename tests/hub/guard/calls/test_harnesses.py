@@ -34,6 +34,7 @@ def project(box: Box, repo: Path, harness: str) -> Path:
     return repo
 
 
+@pytest.mark.parametrize("harness", variants(AGENT_PROGRAMS, short=["claude", "codex", "gemini", "cursor"]))
 def test_two_agents_in_a_checkout(box: Box, harness: str, project: Path) -> None:
     """A free file is claimed in silence, a claimed one refused with the name of whoever has it, until the end."""
     claim(box, "ana", "docs", task="guide")
@@ -162,7 +163,7 @@ def test_coverage_is_seen_in_status_and_doctor(box: Box, harness: str, project: 
         return [layer for layer in tree["layers"] if layer != "watcher"], tree["tools"]
 
     assert standing() == (["guard", "tools"], ["claude"])
-    assert "Git hooks, tools (claude)" in box.synapse("status").out
+    assert "Git hooks, tools (claude)" in box.synapse("status", "-v").out
     assert "Claude Code: hooks installed" in box.synapse("doctor").out
     (box.home / ".local/share/synapse-git/agent-hook").unlink()
     assert standing() == (["guard"], [])
