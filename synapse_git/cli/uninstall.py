@@ -22,6 +22,7 @@ from synapse_git.history.storage import location
 from synapse_git.isolation import places as private_copies
 from synapse_git.isolation import prepared_state
 from synapse_git.landing import state as landing_state
+from synapse_git.merging import merged_cache
 from synapse_git.repo import checkout, checkout_ids, git, lfs, setup_scope
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.setup_scope import LeftAlone
@@ -30,7 +31,7 @@ from synapse_hooks.agents.agent_settings import PLUGIN
 from synapse_hooks.git import install as git_hooks
 
 _IDS = ("worktree", "repository", checkout_ids.HUB)
-_SCRATCH_FILES = ("watching", "index-behind", prepared_state.NAME)
+_SCRATCH_FILES = ("watching", "index-behind", prepared_state.NAME, merged_cache.NAME)
 
 
 @command()

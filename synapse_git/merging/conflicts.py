@@ -166,14 +166,17 @@ def find(
         by_forge = remotes.uses_pull_requests(here.settings)
     with git.deadline(timeout_s), trial_merge.opened(here.root, here.common_dir, here.settings) as merger:
         merge = partial(_merge, merger, keeps_entries=not by_forge)
-        known = _with_changes_committed(merger, [side for side in sides if not side.problem])
+        committed = [side for side in sides if not side.problem]
+        known = _with_changes_committed(merger, committed)
+        mains = _mains(here, merger, main, committed)
         with_main = []
-        for side, merged in zip(known, merge([(side.commit, main.commit) for side in known]), strict=True):
+        pairs = [(side.commit, own_main) for side, own_main in zip(known, mains, strict=True)]
+        for side, own_main, merged in zip(known, mains, merge(pairs), strict=True):
             if isinstance(merged, str):
                 unknown.append(side._replace(problem=merged))
-            elif not (merged.conflicts and _is_merged(here, side, main)):
-                with_main.append((side, merged))
-        clashes = [_Clash((side, main), merged.conflicts) for side, merged in with_main if concerns(side)]
+            else:
+                with_main.append((side, own_main, merged))
+        clashes = [_Clash((side, main), merged.conflicts) for side, _, merged in with_main if concerns(side)]
         ahead = _ahead(merger, main, with_main)
         clashes += _between_sides(merge, ahead, concerns)
         conflicts = _described(merger, [clash for clash in clashes if clash.blobs])
@@ -215,9 +218,16 @@ class _Merged(NamedTuple):
 _Merge = Callable[[Sequence[tuple[str, str]]], Iterator[_Merged | str]]
 
 
-def _is_merged(here: Checkout, side: Side, main: Side) -> bool:
-    """After a squash, Git sees a conflict wherever main has changed the branch's lines again."""
-    return not side.changes and merged_branches.has_changes_of(here.common_dir, main.commit, side.commit)
+def _mains(here: Checkout, merger: Merger, main: Side, sides: Sequence[Side]) -> list[str]:
+    """For each side the commit to merge it with, so that the merge base is the side's last merged commit.
+
+    After a squash or a rebase that is a copy of main with this commit as a second parent.
+    """
+    mains = []
+    for side in sides:
+        part = merged_branches.merged_part(here.common_dir, side.commit, main.commit)
+        mains += merger.commit([NewCommit([main.commit, part.last])]) if part.is_rewritten else [main.commit]
+    return mains
 
 
 def _merge(merger: Merger, pairs: Sequence[tuple[str, str]], *, keeps_entries: bool) -> Iterator[_Merged | str]:
@@ -248,13 +258,13 @@ def _with_changes_committed(merger: Merger, sides: Sequence[Side]) -> list[Side]
     return [side._replace(commit=next(ids)) if side.changes else side for side in sides]
 
 
-def _ahead(merger: Merger, main: Side, with_main: Sequence[tuple[Side, _Merged]]) -> list[_Ahead]:
+def _ahead(merger: Merger, main: Side, with_main: Sequence[tuple[Side, str, _Merged]]) -> list[_Ahead]:
     commits = merger.commit(
-        [NewCommit([main.commit, side.commit], merged.tree, merged.resolved) for side, merged in with_main]
+        [NewCommit([own_main, side.commit], merged.tree, merged.resolved) for side, own_main, merged in with_main]
     )
     changed = merger.changed([(main.commit, commit) for commit in commits])
     ahead = []
-    for (side, merged), commit, paths in zip(with_main, commits, changed, strict=True):
+    for (side, _, merged), commit, paths in zip(with_main, commits, changed, strict=True):
         if paths:
             above = {above for path in paths for above in repo_paths.upwards(os.path.dirname(path))}
             ahead.append(_Ahead(side, commit, _Paths(set(paths), above), set(merged.conflicts), paths))

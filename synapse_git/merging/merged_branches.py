@@ -1,21 +1,69 @@
-"""Are a branch's changes on another branch, although its commits are not? So it is after a squash or rebase merge."""
+"""Find out how much of a branch is merged, also after a squash or a rebase. Only Git's own merge counts as proof."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from functools import lru_cache
+from collections.abc import Iterable, Sequence
+from contextlib import closing
+from typing import TYPE_CHECKING, NamedTuple
 
-from synapse_git.merging import patch_edits
-from synapse_git.repo import git, uncommitted
+from synapse_git.merging import merged_cache
+from synapse_git.merging.merged_cache import MergedPart
+from synapse_git.repo import git
 
-# How many commits of the other branch are compared.
-_MAX_COMMITS = 200
+if TYPE_CHECKING:
+    from synapse_git.merging.change_search import ChangeSearch
+
+# Of a longer branch, only this many of the oldest commits are tried, and its tip.
+_MAX_COMMITS = 250
 _MAIN_BRANCHES = ("HEAD", "main", "master", "develop", "trunk")
 
 
+class _Arrival(NamedTuple):
+    """Main's commit at ``position`` brought in the branch's change from the commit ``old`` to ``new``."""
+
+    old: str
+    new: str
+    position: int
+
+
+def merged_part(common_dir: str, tip: str, main: str) -> MergedPart:
+    """How much of the branch at ``tip`` is in ``main``. Both are commit ids. Raises: CheckoutError.
+
+    What cannot be proved, for example because a partial clone lacks a file, counts as not merged.
+    """
+    if tip == main:
+        return MergedPart(tip, tip)
+    if known := merged_cache.get(common_dir, tip, main):
+        return known
+    base = git.output(common_dir, "merge-base", tip, main, ok=(0, 1))
+    if base in ("", tip, main):
+        return MergedPart(base, base)
+    from synapse_git.merging.change_search import ChangeSearch  # `status` starts sooner without it
+
+    with closing(ChangeSearch(common_dir, base, tip, main)) as search:
+        arrivals = _arrivals(common_dir, search, base, tip) if search.has_commits else []
+        part = _without_reverted(search, base, arrivals)
+    if not search.failures:
+        merged_cache.put(common_dir, tip, main, part)
+    return part
+
+
+def has_changes_of(common_dir: str, main: str, tip: str) -> bool:
+    """Is all of the branch at ``tip`` in ``main``? Raises: CheckoutError."""
+    return merged_part(common_dir, tip, main).last == tip
+
+
 def is_merged(root: str, tip: str, targets: Iterable[str]) -> bool:
-    """Does one of the commits ``targets`` have all that the commit ``tip`` changes? Raises: CheckoutError."""
-    return any(_is_in(root, tip, target, if_unchanged=True) for target in targets)
+    """Could ``tip`` go without the loss of any content, given one of the commits ``targets``? Raises: CheckoutError.
+
+    Unlike `has_changes_of`, this also holds if the commits that are not merged change nothing.
+    """
+    common_dir = git.output(root, "rev-parse", "--path-format=absolute", "--git-common-dir")
+    for target in targets:
+        last = merged_part(common_dir, tip, target).last
+        if last == tip or (last and not git.output(root, "diff-tree", "--ignore-submodules=none", last, tip, "--")):
+            return True
+    return False
 
 
 def main_tips(root: str) -> list[str]:
@@ -24,41 +72,54 @@ def main_tips(root: str) -> list[str]:
     return [*dict.fromkeys(git.output(root, "for-each-ref", "--format=%(objectname)", *patterns).split())]
 
 
-def has_changes_of(root: str, target: str, tip: str) -> bool:
-    """`is_merged` for one target, and only if ``tip`` changes something. Takes commit ids. Raises: CheckoutError."""
-    return _is_in(root, tip, target, if_unchanged=False)
+def _arrivals(common_dir: str, search: ChangeSearch, base: str, tip: str) -> list[_Arrival]:
+    """Walk the branch oldest first, and look in main for each commit's change since the last merged one.
+
+    A miss does not end the walk: a squash has only the end result of a commit and its correction.
+    """
+    arrivals: list[_Arrival] = []
+    descendants = {base}  # of the last merged commit
+    options = ("--reverse", "--topo-order", "--ancestry-path", "--parents")
+    for number, row in enumerate(git.output(common_dir, "rev-list", *options, f"{base}..{tip}", "--").splitlines()):
+        commit, *parents = row.split()
+        if descendants.isdisjoint(parents):
+            continue
+        descendants.add(commit)
+        if number >= _MAX_COMMITS and commit != tip:
+            continue
+        latest = arrivals[-1] if arrivals else _Arrival(base, base, -1)
+        if arrivals and search.is_at(latest.new, commit, latest.position, squashed_from=latest.old):
+            arrivals[-1] = latest._replace(new=commit)
+        elif (position := search.find(latest.new, commit, latest.position + 1)) is not None:
+            arrivals.append(_Arrival(latest.new, commit, position))
+        else:
+            continue
+        descendants = {commit}
+    return arrivals
 
 
-@lru_cache(maxsize=1024)
-def _is_in(root: str, tip: str, target: str, *, if_unchanged: bool) -> bool:
-    base = git.output(root, "merge-base", tip, target, ok=(0, 1))
-    if base == tip:
-        return True
-    if not base or base == target:
-        return False
-    changed = _differing(root, base, tip)
-    if not changed:
-        return if_unchanged
-    if changed.isdisjoint(_differing(root, tip, target)):
-        return True
-    specs = uncommitted.specs(changed)
-    log = ("log", "--patch", "--format=", "--no-show-signature")
-    try:
-        there = _edits(root, *log, "--no-merges", f"--max-count={_MAX_COMMITS}", f"{base}..{target}", "--", *specs)
-        if not there:
-            return False
-        if patch_edits.contains(there, _edits(root, "diff", base, tip, "--")):
+def _without_reverted(search: ChangeSearch, base: str, arrivals: Sequence[_Arrival]) -> MergedPart:
+    """The merged part ends before the first arrival that main has reverted, alone or with all later ones."""
+    if not arrivals:
+        return MergedPart(base, base)
+    last = arrivals[-1]
+    earlier_failures = search.failures
+    for arrival in arrivals:
+        is_reverted = _is_reverted(search, _Arrival(arrival.old, last.new, last.position))
+        if not is_reverted and arrival != last and _is_reverted(search, arrival):
+            # It is no revert if the branch itself has taken that change back.
+            is_reverted = search.contains(last.new, arrival.old, arrival.new)
+        if is_reverted or search.failures > earlier_failures:
+            return MergedPart(base, arrival.old, is_reverted)
+    return MergedPart(base, last.new)
+
+
+def _is_reverted(search: ChangeSearch, arrival: _Arrival) -> bool:
+    """Has main undone the change, and not applied it again?"""
+    old, new, start = arrival
+    while (undone := search.find(new, old, start)) is not None:
+        redone = search.find(old, new, undone + 1)
+        if redone is None:
             return True
-        # With --cc a merge shows what it changes itself, which no rebased commit has.
-        return patch_edits.contains(there, _edits(root, *log, "--cc", f"{base}..{tip}", "--"))
-    except git.GitFailed:  # a partial clone lacks the content, and nothing is fetched here
-        return False
-
-
-def _differing(root: str, one: str, other: str) -> set[str]:
-    options = ("-r", "-z", "--name-only", "--no-renames", "--ignore-submodules=none")
-    return set(git.output(root, "diff-tree", *options, one, other).split("\0")[:-1])
-
-
-def _edits(root: str, verb: str, *arguments: str) -> list[patch_edits.Edit]:
-    return patch_edits.parse(uncommitted.ask(root, [verb, *patch_edits.DIFF_OPTIONS, *arguments]))
+        start = redone
+    return False

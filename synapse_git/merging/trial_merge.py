@@ -22,6 +22,7 @@ from synapse_git.repo import git
 _PREFIX = "synapse-git-merge-"
 _ABANDONED_AFTER_S = 3600.0
 _SETTINGS = ("core.fsync=none", "core.compression=0", f"core.hooksPath={os.devnull}")
+_MERGE_TREE = ("merge-tree", "--write-tree", "--stdin", "-z", "--no-messages")
 _SHA256_DIGITS = 64
 _BLOBS_PER_CALL = 200
 _USAGE_ERROR = 129
@@ -40,7 +41,10 @@ class Entry(NamedTuple):
 
 
 class NewCommit(NamedTuple):
-    """``tree``, or else the first parent's tree, with ``entries`` applied. Entries are consumed one at a time."""
+    """``tree``, or else the first parent's tree, with ``entries`` applied. Entries are consumed one at a time.
+
+    Among ``parents``, ``:1`` stands for the first commit that is written in the same call.
+    """
 
     parents: Sequence[str]
     tree: str = ""
@@ -60,7 +64,7 @@ def opened(directory: str, common_dir: str, settings: Mapping[str, str]) -> Iter
     _remove_abandoned()
     try:
         with tempfile.TemporaryDirectory(prefix=_PREFIX) as scratch:
-            for name in ("objects", "refs"):
+            for name in ("info", "objects", "refs"):
                 os.mkdir(f"{scratch}/{name}")
             yield Merger(directory, common_dir, settings, scratch)
     except OSError as error:
@@ -84,10 +88,11 @@ class Merger:
 
     def __init__(self, directory: str, common_dir: str, settings: Mapping[str, str], scratch: str) -> None:
         self._scratch = scratch
+        self._objects = f"{common_dir}/objects"
         self._env = {
             **git.scrubbed(os.environ),
             "GIT_OBJECT_DIRECTORY": f"{scratch}/objects",
-            "GIT_ALTERNATE_OBJECT_DIRECTORIES": os.fsdecode(_quoted(os.fsencode(common_dir + "/objects"))),
+            "GIT_ALTERNATE_OBJECT_DIRECTORIES": os.fsdecode(_quoted(os.fsencode(self._objects))),
             "GIT_NO_LAZY_FETCH": "1",
             "GIT_TERMINAL_PROMPT": "0",
         }
@@ -105,15 +110,50 @@ class Merger:
         sample = commits[0].tree or commits[0].parents[0]
         hashing = "sha256" if len(sample) == _SHA256_DIGITS else "sha1"
         config = f"[core]\nrepositoryformatversion = 1\nbare = true\n[extensions]\nobjectformat = {hashing}\n"
-        for name, text in (("HEAD", "ref: refs/heads/trial\n"), ("config", config)):
-            with open(f"{self._scratch}/{name}", "w", encoding="ascii") as file:
-                file.write(text)
+        self._write("HEAD", "ref: refs/heads/trial\n")
+        self._write("config", config)
         command = ["-c", "fastimport.unpackLimit=0", "--git-dir", self._scratch, "fast-import", "--quiet", "--depth=0"]
         return self._start(command, _import_stream(commits)).result().decode("ascii").split()
 
     def merge(self, pairs: Sequence[tuple[str, str]], *options: str) -> list[Merged | str]:
         """For each pair of commits the result, or why Git refuses to merge them. Raises: GitTooOld."""
-        command = ["merge-tree", "--write-tree", "--stdin", "-z", "--no-messages", *options]
+        return self._merge([*_MERGE_TREE, *options], pairs)
+
+    def on_base(self, base: str, ours: str, theirs: str) -> tuple[str, str]:
+        """Commits of the trees ``ours`` and ``theirs`` whose merge base has the tree ``base``.
+
+        This stands in for ``git merge-tree --merge-base``, which needs a newer Git.
+        """
+        _, first, second = self.commit([NewCommit([], base), NewCommit([":1"], ours), NewCommit([":1"], theirs)])
+        return first, second
+
+    def merge_plainly(self, base: str, ours: str, theirs: str) -> str:
+        """Merge trees without any merge driver, not even ``union``. Returns the tree, or '' if they conflict.
+
+        Raises: GitFailed, if the merge cannot be done.
+        """
+        pair = self.on_base(base, ours, theirs)
+        self._write("info/attributes", "* merge\n")
+        try:
+            (merged,) = self._merge(["--git-dir", self._scratch, *_MERGE_TREE], [pair])
+        except GitTooOld:
+            return self._merge_with_libgit2(base, ours, theirs)
+        if isinstance(merged, str):
+            raise git.GitFailed(merged)
+        return "" if merged.conflicts else merged.tree
+
+    def _merge_with_libgit2(self, base: str, ours: str, theirs: str) -> str:
+        from synapse_git.base.libgit2 import pygit2
+
+        try:
+            repository = pygit2.Repository(self._scratch)
+            repository.odb.add_disk_alternate(self._objects)
+            merged = repository.merge_trees(base, ours, theirs)
+            return "" if merged.conflicts else str(merged.write_tree(repository))
+        except (pygit2.GitError, LookupError, ValueError) as error:
+            raise git.GitFailed(f"this merge needs Git 2.39 or newer: {error}") from error
+
+    def _merge(self, command: Sequence[str], pairs: Sequence[tuple[str, str]]) -> list[Merged | str]:
         results: list[Merged | str] = []
         while len(results) < len(pairs):
             lines = (f"{ours} {theirs}\n".encode() for ours, theirs in pairs[len(results) :])
@@ -156,6 +196,10 @@ class Merger:
     def read_one(self, name: str) -> bytes | None:
         return next(self.read([name]))
 
+    def _write(self, name: str, text: str) -> None:
+        with open(f"{self._scratch}/{name}", "w", encoding="ascii") as file:
+            file.write(text)
+
     def _start(self, command: Sequence[str], given: Iterable[bytes]) -> git.Question:
         with tempfile.TemporaryFile(dir=self._scratch) as file:
             file.writelines(given)
@@ -165,8 +209,9 @@ class Merger:
 
 def _import_stream(commits: Iterable[NewCommit]) -> Iterator[bytes]:
     """Commands for ``git fast-import``, which answers with one id a line."""
-    for commit in commits:
-        yield b"commit refs/heads/trial\nmark :1\ncommitter synapse-git <synapse-git@localhost> 0 +0000\ndata 0\n"
+    for mark, commit in enumerate(commits, 1):
+        yield b"commit refs/heads/trial\nmark :%d\n" % mark
+        yield b"committer synapse-git <synapse-git@localhost> 0 +0000\ndata 0\n"
         for number, parent in enumerate(commit.parents):
             yield f"{'merge' if number else 'from'} {parent}\n".encode()
         if commit.tree:
@@ -179,7 +224,7 @@ def _import_stream(commits: Iterable[NewCommit]) -> Iterator[bytes]:
                 yield b"\n"
             else:
                 yield b"D %s\n" % path
-        yield b"\nget-mark :1\nreset refs/heads/trial\n\n"
+        yield b"\nget-mark :%d\nreset refs/heads/trial\n\n" % mark
 
 
 def _quoted(path: bytes) -> bytes:

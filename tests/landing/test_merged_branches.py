@@ -13,7 +13,7 @@ CODE = "def a():\n    pass\n\n\ndef b():\n    pass\n\n\ndef c():\n    pass\n"
 def is_merged(box, root, script):
     prelude = "c() { git add -A; git commit -q --allow-empty -m $1; }"
     tip, main = box.done("sh", "-ec", f"{prelude}; {script}; git rev-parse topic main", cwd=root).split()[-2:]
-    return merged_branches.has_changes_of(str(root), main, tip)
+    return merged_branches.has_changes_of(f"{root}/.git", main, tip)
 
 
 @pytest.mark.parametrize(

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.libgit2 import pygit2
 from synapse_git.merging import trial_merge
-from synapse_git.merging.trial_merge import Merged, Merger, NewCommit
+from synapse_git.merging.trial_merge import Merged, Merger
 from synapse_git.repo import git
 
 # Each commit of a range costs two Git calls.
@@ -78,9 +78,7 @@ def _with_git(directory: str, head: str, picks: Sequence[_Pick], *, merges: bool
         names = [f"{name}^{{tree}}" for name in (head, *(name for pick in picks for name in pick))]
         ours, *trees = git.output(directory, "rev-parse", *names).split()
         for base, theirs in zip(trees[::2], trees[1::2], strict=True):
-            # Two children of one commit have it as their merge base. --merge-base needs a newer Git.
-            (parent,) = merger.commit([NewCommit([], base)])
-            merged = _merge(merger, *merger.commit([NewCommit([parent], ours), NewCommit([parent], theirs)]))
+            merged = _merge(merger, *merger.on_base(base, ours, theirs))
             if merged.conflicts:
                 return tuple(sorted(merged.conflicts))
             ours = merged.tree

@@ -1,0 +1,68 @@
+"""Remember how much of a branch is merged. The answer for two commits never changes, and finding it takes long."""
+
+from __future__ import annotations
+
+import os
+import threading
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+from synapse_git.base import files, layout
+from synapse_git.base.bounded import trim
+from synapse_git.base.versioned_files import Format, NewerFormat
+
+NAME = "merged.json"
+
+_FORMAT = Format(version=1, max_bytes=1 << 20)
+_MAX_ANSWERS = 500
+
+_writing = threading.Lock()
+
+
+class MergedPart(NamedTuple):
+    """How much of a branch main has.
+
+    ``base``: Git's merge base, '' if there is none. ``last``: the branch's last merged commit, or else ``base``.
+    ``is_reverted``: main had commits after ``last`` too, and has undone some of them.
+    """
+
+    base: str
+    last: str
+    is_reverted: bool = False
+
+    @property
+    def is_rewritten(self) -> bool:
+        """Did main get commits by a squash or a rebase? Then Git's own merge base is too old."""
+        return self.last != self.base
+
+
+def get(common_dir: str, tip: str, main: str) -> MergedPart | None:
+    match _read(common_dir).get(f"{tip} {main}"):
+        case [str(base), str(last), bool(is_reverted)]:
+            return MergedPart(base, last, is_reverted)
+        case _:
+            return None
+
+
+def put(common_dir: str, tip: str, main: str, part: MergedPart) -> None:
+    """Store an answer, if the repository has the guard and can be written to."""
+    if not layout.has_guard(common_dir):
+        return
+    with _writing, suppress(OSError, NewerFormat):
+        answers = _read(common_dir)
+        answers[f"{tip} {main}"] = part
+        trim(answers, _MAX_ANSWERS)
+        files.make_folder(os.path.dirname(_path(common_dir)))
+        _FORMAT.write(_path(common_dir), {"answers": answers})
+
+
+def _path(common_dir: str) -> str:
+    return f"{common_dir}/synapse/{NAME}"
+
+
+def _read(common_dir: str) -> dict[str, Any]:
+    with suppress(NewerFormat):
+        answers = _FORMAT.read(_path(common_dir)).get("answers")
+        if isinstance(answers, dict):
+            return answers
+    return {}
