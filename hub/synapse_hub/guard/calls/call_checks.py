@@ -18,7 +18,7 @@ from synapse_hub.guard.claims import holders
 from synapse_hub.guard.claims.after_commit import AfterCommit
 from synapse_hub.guard.claims.checks import is_decided
 from synapse_hub.guard.objection import Objection
-from synapse_hub.guard.rules import advice, file_lookups, git_dir_lookups, lookup, resolve, stash_lookups
+from synapse_hub.guard.rules import advice, file_lookups, git_dir_lookups, lookup, resolve, stash_states
 from synapse_hub.guard.rules.decision import Allow, Ask, Deny, Verdict, decide
 from synapse_hub.guard.rules.enforcement import enforce
 from synapse_hub.guard.rules.facts import Claimed, Finding, ForeignWorktree, Loss
@@ -145,4 +145,4 @@ def _with_doubts(verdict: Verdict, doubted: Collection[str]) -> Verdict:
 def _unstashed(steps: GitSteps) -> list[str]:
     taken = ((here, effect) for here, step in steps for effect in step.effects if isinstance(effect, TakesStash))
     applied = [(here, effect.entry) for here, effect in taken if effect.verb in ("pop", "apply")]
-    return [f"{here.root}/{path}" for here, entry in applied for path in stash_lookups.stashed_files(here, entry)]
+    return [f"{here.root}/{path}" for here, entry in applied for path in stash_states.stashed_files(here, entry)]

@@ -130,6 +130,13 @@ def own_stash(stash: Stash) -> str:
     return f"To bring it back and leave the entry:  git stash apply {entry if '@{' in entry else texts.shell(entry)}"
 
 
+def certain_stash(stash: Stash) -> list[str]:
+    return [
+        "If git stash has nothing to put aside, or fails, it makes no entry. Run it in a call of its own.",
+        own_stash(stash) if stash.own else "To see what is there:  git stash list",
+    ]
+
+
 def keep_commits(dropped: DroppedCommits) -> str:
     if not dropped.branch:
         return f"Keep them on a branch first:  git branch kept-{dropped.tip[:8]} {dropped.tip[:12]}"

@@ -215,23 +215,19 @@ def _against_committing(file: StagedFile, commit: Commit) -> Owner | None:
 
 def _stash(command: str, stash: Stash) -> Verdict:
     others = [owner for owner in stash.owners if owner.kind in ("agent", "person")]
-    if stash.by_mistake and stash.push_may_fail:
-        why = f"If git stash fails, {command} takes {_names(others) or 'the user'}'s stash instead."
-        way = "Go on only if it succeeds:  git stash push … && { COMMAND; git stash pop; }"
-        return Deny(_lines(why, way)) if others else Allow()
-    if stash.by_mistake:
-        why = "git stash has nothing to put aside now, so this would bring back older work. Leave both out."
-        return Deny(_lines(why, "To see what is there:  git stash list")) if others else Allow()
     hurt = {file.path: owner for file in stash.files if (owner := _first(file.owners, "inherited", "sibling"))}
     if hurt and not others:
         why = f"{command} would take away unfinished work: {_with_owners(hurt, stash.files)}"
         return _by_owners(hurt.values(), why, "To bring it back instead:  git stash pop")
-    if not others or stash.effect.verb == "apply":
+    if not others or (stash.effect.verb == "apply" and stash.certain):
         return Allow()
     whose = f"{_names(others) or 'the user'}'s"
     what = (
         f'{whose} stash "{texts.said(stash.title, most=_MAX_TITLE_CHARACTERS)}"' if stash.title else f"{whose} stashes"
     )
+    if not stash.certain:
+        why = f"{command} may take {what}: the command line does not tell which entry it will find."
+        return _by_owners(others, why, *advice.certain_stash(stash))
     why = f"{command} would {'apply and delete' if stash.effect.verb == 'pop' else 'delete'} {what}."
     return _by_owners(others, why, advice.own_stash(stash))
 

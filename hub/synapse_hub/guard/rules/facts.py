@@ -205,8 +205,7 @@ class Stash:
     """``owners``: of the entries that are taken. ``own``: the agent's newest entry, if it has one.
 
     ``title``: the message of the entry, if one is taken.
-    ``by_mistake``: it is meant for the entry of a push on the same line. That finds nothing to put aside, or, with
-    ``push_may_fail``, the line goes on even if it fails.
+    ``certain``: False if the command line cannot be followed. Then all entries count that it may take.
     ``files``: the uncommitted work that the agent has put into the entries, if they are deleted without being applied.
     """
 
@@ -214,8 +213,7 @@ class Stash:
     owners: frozenset[Owner]
     own: str = ""
     title: str = ""
-    by_mistake: bool = False
-    push_may_fail: bool = False
+    certain: bool = True
     files: tuple[File, ...] = ()
 
 

@@ -36,10 +36,14 @@ UNKNOWN_CHANGE = FileChange("overwrites", "", named=False)
 
 
 class Order(NamedTuple):
-    """``number``: a command's index in its line. ``succeeded``: a bit for each command that it follows with ``&&``."""
+    """``number``: a command's index in its line. ``succeeded``: a bit for each command that it follows with ``&&``.
+
+    ``repeats``: it is in a loop with an unknown number of rounds.
+    """
 
     number: int = 0
     succeeded: int = 0
+    repeats: bool = False
 
     def requires(self, earlier: Order) -> bool:
         """Does this command run only if the ``earlier`` one has succeeded?"""

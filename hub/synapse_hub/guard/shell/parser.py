@@ -87,7 +87,7 @@ _SILENT = _Outcome(None, str)
 class _Line:
     """What all shells of one line share. ``patterns``: the words that wildcards and searches have given.
 
-    ``succeeded``: see `Order`, for the commands that are being read.
+    ``succeeded``, ``repeats``: see `Order`, for the commands that are being read.
     """
 
     asks_git: bool
@@ -97,6 +97,7 @@ class _Line:
     patterns: set[str] = field(default_factory=set)
     stages: int = 0
     succeeded: int = 0
+    repeats: bool = False
 
     def count_stage(self) -> None:
         self.stages += 1
@@ -364,12 +365,19 @@ class _Shell:
         if self._read_lines(node):
             return
         before = self._scope.copy()
-        self._sequence(node.children)
+        self._round(node.children, repeats=True)
         self._scope.merge(before)
         if (self._scope.directory, self._scope.variables) != (before.directory, before.variables):
             before = self._scope.copy()
-            self._sequence(node.children)
+            self._round(node.children, repeats=True)
             self._scope.merge(before)
+
+    def _round(self, parts: Sequence[Node], *, repeats: bool) -> None:
+        """Read one round of a loop. ``repeats``: it stands for any number of them."""
+        outer = self._line.repeats
+        self._line.repeats = outer or repeats
+        self._sequence(parts)
+        self._line.repeats = outer
 
     def _read_lines(self, node: Node) -> bool:
         """Run ``while read NAME`` once for each line. False if the loop is another, or its input is unknown."""
@@ -398,7 +406,7 @@ class _Shell:
             values[_MAX_ROUNDS:] = [None]  # one round with an unknown value stands for the rest
         for value in values if body else ():
             self._scope.variables[name] = (value,)
-            self._sequence([body] if body else [])
+            self._round([body] if body else [], repeats=value is None)
 
     def _declare(self, node: Node) -> None:
         """An assignment, or ``export``, ``local``, ``unset`` and the like."""
@@ -550,7 +558,7 @@ class _Shell:
     def _add(self, words: list[Word], directory: str, env: dict[str, Word]) -> None:
         patterns = frozenset(word for word in words if word and word in self._line.patterns)
         changes = file_changes.changes_of(words, directory, self._disk, patterns)
-        order = Order(len(self._line.commands), self._line.succeeded)
+        order = Order(len(self._line.commands), self._line.succeeded, self._line.repeats)
         command = Command(words, directory, changes, patterns, env, self._disk.new_checkouts, self._typed, order)
         self._line.commands.append(command)
         self._line.count_stage()

@@ -390,7 +390,7 @@ def test_only_what_the_agent_put_aside_comes_back(box: Box, repo: Path) -> None:
     assert agent.run("git commit -qm b src/b.py").ok and agent.dry_run(both).reason == FREE
     box.write("docs/guide.md", "by hand\n", cwd=repo)
     box.done("git", "stash", cwd=repo)
-    assert "git stash has nothing to put aside" in agent.dry_run(both).reason
+    assert "git stash pop may take your stash" in agent.dry_run(both).question
     claim(box, "ana", "docs", cwd=repo)
     assert "ana" in agent.dry_run("git stash pop").reason and "ana" in agent.dry_run("git stash drop").reason
 

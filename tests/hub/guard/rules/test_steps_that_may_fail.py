@@ -1,5 +1,7 @@
 """A step counts as having succeeded only for the steps behind ``&&``."""
 
+import random
+
 import pytest
 
 from tests.simulated_agent.agent import SimulatedAgent
@@ -30,7 +32,7 @@ def test_only_a_push_that_has_succeeded_clears_the_pop(agent):
         "git stash && make || git stash pop",
     ):
         outcome = agent.dry_run(line)
-        assert (outcome.decision, "If git stash fails" in outcome.refusal) == ("deny", True), line
+        assert (outcome.decision, "may take" in outcome.refusal) == ("ask", True), line
 
 
 def test_entries_are_counted_as_the_line_pushes_and_pops_them(agent):
@@ -39,6 +41,62 @@ def test_entries_are_counted_as_the_line_pushes_and_pops_them(agent):
     agent.run("git stash -q")
     assert not agent.dry_run("git stash drop").refusal
     assert agent.dry_run("git stash drop; git stash drop").decision == "ask"
+
+
+def test_a_line_that_cannot_be_followed_asks_before_it_takes_anothers_entry(box, agent):
+    lines = (
+        "git stash && git stash && git stash pop && git stash pop",
+        "git stash && make >out.txt && git stash && git stash pop && git stash pop",
+        "git commit -am done && git stash && git stash pop",
+        "git restore src && git stash && git stash drop",
+        'git stash push -- "$X" && git stash pop',
+        'git stash && git -C "$X" stash pop && git stash pop',
+        'git stash drop "$X"',
+        "git stash; make; git stash apply",
+        "git stash && while git stash drop; do :; done",
+        "git stash && for i in $X; do git stash pop; done",
+        "git stash; " * 30 + "git stash pop",
+    )
+    for line in lines:
+        assert agent.dry_run(line).decision == "ask", line
+    box.done("git", "stash", "clear")
+    for line in lines:
+        assert not agent.dry_run(line).refusal, line
+
+
+def test_a_line_that_takes_only_its_own_entries_is_followed(box, agent):
+    agent.append("docs/guide.md")
+    agent.run("git worktree add -q ../other")
+    for line in (
+        "git stash && make && git stash pop && git stash && make && git stash pop",
+        "git stash push src && git stash push docs && git stash pop 1 && git stash pop",
+        "git stash && echo x >>src/b.py && git stash && git stash drop && git stash pop",
+        "rm -rf build /tmp/no-such-file && git stash && make >out.txt && git stash apply && git stash drop",
+        "git stash && git pull --rebase --autostash && git stash pop refs/stash@{0}",
+        "git stash && git -C ../other stash pop",
+        "for i in $X; do git stash && make && git stash pop; done",
+    ):
+        assert not agent.dry_run(line).refusal, line
+    assert agent.dry_run("git stash && git -C ../other stash pop && git stash pop").decision == "ask"
+
+
+def test_no_random_line_that_is_allowed_takes_the_persons_entry(box, agent):
+    entry = box.done("git", "rev-parse", "stash")
+    steps = ["git stash"] * 7 + ["git stash pop", "git stash apply", "git stash drop", "git stash drop 1"]
+    steps += ["git stash push docs", "git restore .", "git commit -am x", "echo x >>src/a.py", "false"]
+    chance = random.Random(1)
+    allowed = 0
+    for _ in range(60):
+        line = "echo x >>src/a.py"
+        for step in [*chance.choices(steps, k=chance.randint(1, 4)), "git stash pop"]:
+            line += chance.choice([" && "] * 6 + ["; ", " || "]) + step
+        if agent.run(line, check=False).decision != "allow":
+            continue
+        allowed += 1
+        left = box.done("git", "stash", "list", "--format=%H").split()
+        assert left[-1:] == entry.split(), line
+        box.done("sh", "-c", "git stash drop; " * (len(left) - 1) + "git reset --hard")
+    assert allowed >= 10
 
 
 @pytest.mark.parametrize("keeps", ["git branch main side", "git merge side", "git push origin side"])

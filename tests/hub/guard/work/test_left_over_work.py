@@ -43,6 +43,8 @@ def test_it_is_not_discarded_by_way_of_the_stash(morning):
         assert "src/a.py (left by an earlier session" in morning.dry_run(command).reason
     morning.run("git stash -q")
     assert "src/a.py" in morning.run("git stash drop", check=False).question
+    for first in ("git stash apply 1 &&", "git stash apply;", "git stash apply && git reset --hard &&"):
+        assert "src/a.py" in morning.run(f"{first} git stash drop", check=False).question, first
     morning.run("git stash apply -q && git stash drop -q")
 
 
