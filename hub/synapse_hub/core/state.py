@@ -261,7 +261,7 @@ def denial_key(event: events.Evidence) -> str:
         case events.GuardOverridden():
             what = f"{event.action} {event.reason_text} {event.spooled_at}"
         case events.WorkLost():
-            what = f"loss {event.entry}"
+            what = f"loss {event.entry or event.fix}"
         case _:
             what = "foreign edit"
     return repr((event.agent, event.namespace, what, event.worktree, event.paths, event.holders))

@@ -24,10 +24,10 @@ from synapse_hub.guard.calls.agent_hooks import AgentHooks
 from synapse_hub.guard.calls.briefing import Briefing
 from synapse_hub.guard.calls.call_checks import CallChecks
 from synapse_hub.guard.calls.commit_hooks import CommitHooks
-from synapse_hub.guard.calls.deleted_branches import DeletedBranches
 from synapse_hub.guard.calls.edit_claims import EditClaims
 from synapse_hub.guard.calls.foreseen_commits import ForeseenCommits
 from synapse_hub.guard.calls.line_notices import LineNotices
+from synapse_hub.guard.calls.moved_branches import MovedBranches
 from synapse_hub.guard.calls.news import News
 from synapse_hub.guard.calls.open_calls import OpenCalls
 from synapse_hub.guard.calls.running_record import RunningRecords
@@ -119,7 +119,7 @@ class Hooks:
             CallChecks(guard, after_commit, ForeseenCommits(change_checks, after_commit)),
             EditClaims(claims, claim_ends, presence, work, shared_files),
             claim_ends,
-            DeletedBranches(guard),
+            MovedBranches(guard),
             briefing,
             running,
             guard_log,

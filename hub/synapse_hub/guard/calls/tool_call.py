@@ -22,12 +22,12 @@ from synapse_hub.guard.calls.briefing import Briefing
 from synapse_hub.guard.calls.call_checks import CallChecks
 from synapse_hub.guard.calls.command_processes import CommandProcesses, Exit
 from synapse_hub.guard.calls.commit_hooks import CommitHooks
-from synapse_hub.guard.calls.deleted_branches import BranchTips, DeletedBranches
 from synapse_hub.guard.calls.edit_claims import MAX_CLAIMED_FILES, AnnouncedEdit, EditClaims
 from synapse_hub.guard.calls.history_record import HistoryRecord
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent import Intent, read_intent, without_command
 from synapse_hub.guard.calls.line_notices import LineNotices
+from synapse_hub.guard.calls.moved_branches import BranchTips, MovedBranches
 from synapse_hub.guard.calls.running_record import RunningRecords
 from synapse_hub.guard.calls.shared_files import SharedFile, SharedFiles
 from synapse_hub.guard.calls.snapshot import Snapshot
@@ -55,7 +55,7 @@ class CallStages:
     checks: CallChecks
     edit_claims: EditClaims
     claim_ends: ClaimEnds
-    deleted_branches: DeletedBranches
+    moved_branches: MovedBranches
     briefing: Briefing
     running: RunningRecords
     log: GuardLog
@@ -84,7 +84,7 @@ class ToolCall:
         self._intent: Intent | None = None
         self._edits: dict[str, AnnouncedEdit] = {}
         self._snapshot: Snapshot | None = None
-        self._branch_tips: BranchTips | None = None
+        self._branch_tips: list[BranchTips] = []
         self._transcript = ""
         self._home: Checkout | None = None
         self._openings: list[_Opening] = []
@@ -134,8 +134,8 @@ class ToolCall:
                 self._open(
                     run, [*places, *more], replace(intent, changes=[*intent.changes, *reach.unstashed]), synced_at
                 )
-        if run.home and event.command:
-            self._branch_tips = stages.deleted_branches.before(run.home, intent)
+        self._forget_branch_tips()
+        self._branch_tips = stages.moved_branches.before([*places, *reach.places], intent, asked=bool(running.reasons))
         if event.command or event.tool or running.reasons:
             stages.running.open(running)
         self._transcript = transcripts.of(event) if event.prompts and event.call else ""
@@ -182,6 +182,7 @@ class ToolCall:
                 self.end(self._unreported_end(interrupted=interrupted))
                 return
             self.has_ended = True
+            self._forget_branch_tips()
             self._record.abandon(user_hooks_ran=user_hooks_ran)
             if asked := self._stages.running.abandon(self.agent, self.id, declined=self.cancelled() is not None):
                 self._stages.log.declined(self.agent, self._home, asked.reasons[0])
@@ -265,6 +266,10 @@ class ToolCall:
         if places and not intent.is_edit:
             self._snapshot = Snapshot.take(places, background=intent.background)
 
+    def _forget_branch_tips(self) -> None:
+        for tips in self._branch_tips:
+            self._stages.moved_branches.abandon(tips)
+
     def _as_running(self, event: AgentEvent) -> RunningCall:
         return RunningCall(
             self.agent, self.id, event.session, event.directory, _shown(event), time.time(), event.prompts
@@ -293,14 +298,14 @@ class ToolCall:
             self._credit(run, self._snapshot)
         if not intent.is_edit and intent.may_write:
             self._guard.sessions.commands.add(self.agent, self.began, time.time())
-        if self._branch_tips:
-            stages.deleted_branches.after(run.author, self._branch_tips)
         stages.edit_claims.take_written(run, named, announced=intent.is_edit)
         for here in run.home_and(edited):
             stages.line_notices.after_call(self.agent, here, self.began)
         stages.briefing.after_call(run, intent.edits, named)
         if intent.discards and run.home:
             stages.claim_ends.clean_up(self.agent, run.home)
+        for tips in self._branch_tips:
+            stages.moved_branches.after(run.author, tips)
 
     def _end_running(self, run: HookRun) -> None:
         event = run.event

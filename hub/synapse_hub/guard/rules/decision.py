@@ -265,7 +265,7 @@ def _under_others(at_work: AtWork, why: str, *ways: str) -> Verdict:
 
 
 def _rewind(command: str, rewind: Rewind) -> Verdict:
-    others = [owner for owner in rewind.authors if owner.kind in ("agent", "person", "inherited")]
+    others = [owner for owner in rewind.authors if owner.kind in ("agent", "person", "inherited", "sibling")]
     why = f"{command} would change a commit of {_names(others) or 'somebody else'}."
     way = "Make a new one instead:  git commit, or git revert COMMIT"
     way = way if rewind.certain else "If it would not, name the commit itself:  git log --oneline"

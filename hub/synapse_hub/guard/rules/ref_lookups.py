@@ -7,8 +7,10 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from synapse_git.merging import merged_branches
-from synapse_git.repo import git, refs
+from synapse_git.agents import agent_names
+from synapse_git.merging import dropped_commits, merged_branches
+from synapse_git.merging.dropped_commits import Commit, Remains
+from synapse_git.repo import git, refs, remotes
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import merge_conflicts
 from synapse_hub.guard.rules import file_lookups, git_dir_lookups, unbranched_commits
@@ -16,6 +18,7 @@ from synapse_hub.guard.rules.facts import (
     INHERITED,
     OWN,
     PERSON,
+    AtWork,
     CheckedOutBranch,
     Conflict,
     DroppedCommits,
@@ -38,6 +41,8 @@ from synapse_hub.guard.shell.effects import (
     Rewinds,
     Stages,
 )
+from synapse_hub.guard.work import branch_logs
+from synapse_hub.guard.work.git_operation import rebase_key
 
 _MAX_COMMITS = 1000
 # How far back a reset to an unknown commit is taken to go.
@@ -91,11 +96,16 @@ def rewound(scene: Scene, here: Checkout, effect: Rewinds) -> Iterator[Fact]:
     certain = effect.to != UNKNOWN_REVISION
     to = f"{head.revision}~{back - head.made}" if relative else effect.to
     target = git.commit_id(here.root, to) if certain else ""
+    is_fetched_first = certain and any(step.name in ("git fetch", "git remote") for step in scene.earlier)
+    if effect.with_content and (target or is_fetched_first) and remotes.names(here.root):
+        yield from _unpushed_work(scene, here, head, target)
     if not target and certain and back != 1:  # the first commit can be amended too
         return  # Git rejects it, unless the line makes it first
     span = [head.revision, f"^{target}" if target else f"--max-count={_MAX_UNKNOWN_COMMITS}"]
     dropped = _commits(here, *span)
     authors = _authors(scene, here, dropped)
+    if OWN in authors and (siblings := _siblings(scene, here, dropped)):
+        yield Rewind(siblings, AtWork(), certain)
     if authors <= {OWN}:
         return
     at_work = scene.at_work(here)
@@ -107,6 +117,44 @@ def rewound(scene: Scene, here: Checkout, effect: Rewinds) -> Iterator[Fact]:
             PERSON if one.name and one.name not in present and one not in alone else one for one in authors
         )
     yield Rewind(authors, at_work, certain)
+
+
+def _unpushed_work(scene: Scene, here: Checkout, head: _Head, target: str) -> Iterator[Fact]:
+    """The others' commits that a hard reset drops with their content. ``target``: '' if it is not fetched yet."""
+    if not head.branch:
+        if not rebase_key(here.git_dir):
+            yield from unbranched_commits.left_behind(scene, here, target)
+        return
+    if _line_has_merged(scene, here, head.branch):
+        return
+    commits = dropped_commits.unpushed(here.root, head.branch, head.revision, _other_refs(scene, head.branch, target))
+    reflog = branch_logs.reflog(here.root, head.branch) if commits else []
+    owners = {commit: _owners_of(scene, here, reflog, commit) - {OWN} for commit in commits}
+    if not any(owners.values()):
+        return
+    authors: set[Owner] = set()
+    for commit in dropped_commits.with_lost_content(here.root, commits, target, Remains()):
+        authors |= owners[commit]
+    yield DroppedCommits(head.branch, frozenset(authors))
+
+
+def _owners_of(scene: Scene, here: Checkout, reflog: list[branch_logs.Entry], commit: Commit) -> frozenset[Owner]:
+    """Whose work a commit is, also after somebody else has rebased it. ``reflog``: that of its branch."""
+    return _authors(scene, here, branch_logs.originals(reflog, commit))
+
+
+def _siblings(scene: Scene, here: Checkout, commits: Sequence[str]) -> frozenset[Owner]:
+    """The finished subagents that made some of ``commits`` while this one ran. It may take those for its own."""
+    running = scene.sessions.get(scene.agent)
+    if not running or agent_names.SUBAGENT not in scene.agent:
+        return frozenset()
+    siblings = set()
+    for commit in commits:
+        made = scene.authorship.author(here, "commit", commit)
+        is_handed_over = agent_names.acts_for(made.agent, scene.agent) and agent_names.acts_for(made.agent, made.name)
+        if is_handed_over and made.name != scene.agent and made.at > running.began:
+            siblings.add(Owner("sibling", made.name))
+    return frozenset(siblings)
 
 
 def foreseen_branch(scene: Scene, here: Checkout) -> str:
@@ -141,16 +189,22 @@ def branch_moved(scene: Scene, here: Checkout, effect: MovesBranch) -> Iterator[
                 return
             yield from rewound(scene, here, Rewinds(effect.to))
             yield HeadMove(MovesHead("switch"), scene.place(here), scene.at_work(here, _out_of_the_way(scene, here)))
-    for step, one in scene.earlier_effects(here):
-        if isinstance(one, Merges) and effect.branch in one.revisions and scene.has_succeeded(step):
-            return
-    yield from branch_left(scene, here, effect.branch, tip, to)
+    if not _line_has_merged(scene, here, effect.branch):
+        yield from _branch_left(scene, here, effect.branch, tip, to)
 
 
-def branch_left(scene: Scene, here: Checkout, branch: str, tip: str, to: str = "") -> Iterator[DroppedCommits]:
+def _line_has_merged(scene: Scene, here: Checkout, branch: str) -> bool:
+    for step, effect in scene.earlier_effects(here):
+        if isinstance(effect, Merges) and branch in effect.revisions and scene.has_succeeded(step):
+            return True
+    return False
+
+
+def _branch_left(scene: Scene, here: Checkout, branch: str, tip: str, to: str) -> Iterator[DroppedCommits]:
     """``branch`` goes from the commit ``tip`` to ``to``, or is deleted."""
-    dropped = _on_no_other_ref(scene, here, branch, [tip, *([f"^{to}"] if to else [])])
-    authors = _authors(scene, here, dropped)
+    commits = dropped_commits.listed(here.root, tip, "--not", *_other_refs(scene, branch, to))
+    reflog = branch_logs.reflog(here.root, branch) if commits else []
+    authors = frozenset(owner for commit in commits for owner in _owners_of(scene, here, reflog, commit))
     if not authors <= {OWN} and not merged_branches.is_merged(here.root, tip, _integration_tips(here, tip, to)):
         yield DroppedCommits(branch, authors)
 
@@ -219,7 +273,12 @@ def _commits(here: Checkout, *revisions: str) -> list[str]:
 
 
 def _on_no_other_ref(scene: Scene, here: Checkout, branch: str, span: Sequence[str]) -> list[str]:
-    return _commits(here, *span, "--not", "--remotes", f"--exclude={branch}", *_local_refs(scene))
+    return _commits(here, *span, "--not", *_other_refs(scene, branch))
+
+
+def _other_refs(scene: Scene, branch: str, target: str = "") -> list[str]:
+    """The arguments of ``git rev-list`` for all that holds commits once ``branch`` has gone to ``target``."""
+    return [*filter(None, [target]), "--remotes", f"--exclude={branch}", *_local_refs(scene)]
 
 
 def _local_refs(scene: Scene) -> list[str]:

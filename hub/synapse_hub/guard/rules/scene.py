@@ -5,7 +5,7 @@ from __future__ import annotations
 import glob
 import math
 import os
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
 from synapse_git.agents import agent_names
@@ -22,7 +22,7 @@ from synapse_hub.guard.claims.presence import Presence
 from synapse_hub.guard.rules.facts import INHERITED, OWN, PERSON, AtWork, Owner, Place, owner_of
 from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.sessions.registry import Sessions, top
-from synapse_hub.guard.shell.effects import Effect, Keeps, MovesBranch, Step
+from synapse_hub.guard.shell.effects import Effect, Keeps, MovesBranch, MovesHead, Step
 from synapse_hub.guard.work.authorship import Authorship
 from synapse_hub.guard.work.checkouts import CheckoutLookup, Checkouts
 from synapse_hub.guard.work.work_owners import WorkOwners, changed_lately
@@ -118,8 +118,7 @@ class Scene:
     def kept_commits(self) -> list[str]:
         """The commits at which the command line has made a branch or a tag, or that it has pushed, by now."""
         steps = (step for step in self.earlier if os.path.isdir(step.directory) and self.checkout(step.directory))
-        kept = ((step, one) for step in steps for one in step.effects if isinstance(one, Keeps))
-        kept = ((step, one) for step, one in kept if _is_new_ref(step, one) or self.has_succeeded(step))
+        kept = ((step, one) for step, one in _keeping(steps) if _is_new_ref(step, one) or self.has_succeeded(step))
         return [commit for step, one in kept if (commit := git.commit_id(step.directory, one.revision))]
 
     def deleted_branches(self) -> list[str]:
@@ -195,6 +194,19 @@ class Scene:
     def sessions_in(self, here: Checkout) -> list[str]:
         """The other agents that have a session open in ``here``."""
         return [one for one in self.sessions.in_checkout(here.root) if not agent_names.related(one, self.agent)]
+
+
+def _keeping(steps: Iterable[Step]) -> Iterator[tuple[Step, Keeps]]:
+    """A switch to a new branch keeps its start too, unless an earlier switch has changed what ``HEAD`` means."""
+    has_switched = False
+    for step in steps:
+        for effect in step.effects:
+            if isinstance(effect, Keeps):
+                yield step, effect
+            elif isinstance(effect, MovesHead):
+                if effect.how == "new branch" and effect.name and not has_switched:
+                    yield step, Keeps(effect.target, f"refs/heads/{effect.name}")
+                has_switched = True
 
 
 def _is_new_ref(step: Step, effect: Keeps) -> bool:

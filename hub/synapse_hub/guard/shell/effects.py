@@ -114,9 +114,13 @@ class MovesHead:
 
 @dataclass(frozen=True)
 class Rewinds:
-    """The current branch gives up its commits above ``to``: a reset or an amend."""
+    """The current branch gives up its commits above ``to``: a reset or an amend.
+
+    ``with_content``: their changes leave the files too.
+    """
 
     to: str
+    with_content: bool = False
 
 
 @dataclass(frozen=True)

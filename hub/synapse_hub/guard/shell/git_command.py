@@ -125,7 +125,7 @@ def _restore(words: GitWords) -> Effects:
 
 def _reset(words: GitWords) -> Effects:
     target = words.revision(0) if words.before_separator else ""
-    rewinds = (Rewinds(target),) if target and target not in _HERE else ()
+    rewinds = (Rewinds(target, words.has("hard", "merge", "keep")),) if target and target not in _HERE else ()
     if words.has("hard", "merge", "keep", "soft"):
         if words.has("hard"):
             yield Discards(submodules=words.submodules())

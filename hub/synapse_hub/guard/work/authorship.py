@@ -16,11 +16,15 @@ from synapse_hub.watch.histories import Histories
 
 
 class Made(NamedTuple):
-    """``agent``: who has it now, '' for the person. ``by_session``: a session made it, before the Unix time ``at``."""
+    """``agent``: who has it now, '' for the person. ``by_session``: a session made it, before the Unix time ``at``.
+
+    ``name``: what its maker went by. A subagent's name stays when its session takes over.
+    """
 
     agent: str = ""
     by_session: bool = False
     at: float = 0.0
+    name: str = ""
 
 
 class Authorship:
@@ -42,7 +46,7 @@ class Authorship:
         if maker is None:
             return Made()
         owner = self._sessions.owner_of(maker.agent, maker.session)
-        return Made(owner, agent_names.is_session(top(maker.agent)), maker.at)
+        return Made(owner, agent_names.is_session(top(maker.agent)), maker.at, maker.name)
 
 
 def rebase_step_key(git_dir: str, parent: str) -> str:

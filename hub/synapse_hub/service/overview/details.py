@@ -21,7 +21,7 @@ from synapse_git.history.lines.writers import YOU
 from synapse_git.history.recovery import losses
 from synapse_git.history.storage import location
 from synapse_git.history.storage.store import Store
-from synapse_git.views import branch_states, happenings
+from synapse_git.views import branch_states, happenings, lost_commits
 from synapse_git.views.branch_states import BranchState
 from synapse_git.views.happenings import Happening
 from synapse_git.views.reader import Reader
@@ -147,9 +147,22 @@ def _from_history(env: Mapping[str, str], place: Location) -> CheckoutDetails:
     try:
         with closing(Store(folder)) as store:
             lost = [_loss(one) for one in losses.recent(store) if one.root == root]
+            lost += [_lost_commits(one) for one in lost_commits.recent(store) if one.root == root]
+            lost.sort(key=lambda loss: loss["at"], reverse=True)
             return CheckoutDetails(work_summary.by_writer(store, root), tuple(lost[:_MAX_LOSSES]))
     except (SynapseError, OSError) as error:
         return CheckoutDetails(problem=str(error))
+
+
+def _lost_commits(loss: lost_commits.LostCommits) -> dict[str, Any]:
+    return {
+        "at": int(loss.at),
+        "by": loss.agent,
+        "of": [name or YOU for name in loss.owners],
+        "paths": shown_paths([f"refs/heads/{loss.branch}"]),
+        "total": 1,
+        "fix": loss.way_back(),
+    }
 
 
 def _loss(loss: losses.Loss) -> dict[str, Any]:

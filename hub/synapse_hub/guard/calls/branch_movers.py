@@ -1,0 +1,161 @@
+"""Which of a call's commands can take commits from a branch? Git does not record who has moved one."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from enum import IntEnum
+from typing import NamedTuple
+
+from synapse_git.base import files
+from synapse_git.base.constants import MAX_COMMAND_CHARACTERS
+from synapse_git.repo import checkout
+from synapse_hub.guard.calls.intent import Intent
+from synapse_hub.guard.rules import table
+from synapse_hub.guard.shell import parser, programs
+from synapse_hub.guard.shell.command import Command, TooComplex, joined
+from synapse_hub.guard.shell.effects import (
+    UNKNOWN_REVISION,
+    Commits,
+    IfPath,
+    MovesBranch,
+    Rewinds,
+    RunsAlias,
+    Step,
+    Unknown,
+)
+from synapse_hub.guard.shell.options import arguments
+from synapse_hub.guard.shell.wrappers import SHELLS
+
+_SHELL_SCRIPT = re.compile(r"#!.*\b(ba|da|k|z)?sh\b")
+_MAX_SCRIPTS = 10
+
+
+class Evidence(IntEnum):
+    """Why a call is taken to have moved a branch. The strongest reason counts."""
+
+    NONE = 0
+    UNKNOWN_PROGRAM = 1
+    TYPED = 2
+    SCRIPT = 3
+
+
+class Mover(NamedTuple):
+    """A command that runs in ``directory`` and names ``branch``. Each is '' if its words do not tell.
+
+    ``rebases``: it can drop commits only by a rebase.
+    """
+
+    evidence: Evidence
+    directory: str
+    branch: str = ""
+    rebases: bool = False
+
+
+def may_move(intent: Intent) -> bool:
+    """The quick test before each call. It reads no file."""
+    if not intent.commands:
+        return intent.writes == "anything"
+    for command, step in zip(intent.commands, intent.steps, strict=True):
+        if _moved_branches(command, step, discards=intent.discards):
+            return True
+        if _runs_anything(command, step) or _script_path(command):
+            return True
+    return False
+
+
+def of_call(intent: Intent, directory: str) -> list[Mover]:
+    """Also reads the shell scripts that the call runs. ``directory``: where it begins."""
+    if not intent.commands:
+        return [Mover(Evidence.UNKNOWN_PROGRAM, directory)]
+    return list(_movers(intent.commands, Evidence.TYPED, directory, scripts=[]))
+
+
+def evidence(movers: Iterable[Mover], branch: str, root: str, *, by_rebase: bool) -> Evidence:
+    """How well ``movers`` explain a move of ``branch``. ``root``: where it is checked out, '' for nowhere."""
+    strongest = Evidence.NONE
+    for mover in movers:
+        if mover.rebases and not by_rebase:
+            fits = False
+        elif mover.branch:
+            fits = mover.branch == branch
+        elif root and mover.directory:
+            fits = checkout.root_around(os.path.realpath(mover.directory)) == os.path.realpath(root)
+        else:
+            fits = True
+        if fits:
+            strongest = max(strongest, mover.evidence)
+    return strongest
+
+
+def _movers(commands: Sequence[Command], source: Evidence, directory: str, scripts: list[str]) -> Iterator[Mover]:
+    """``scripts`` collects the paths of those that were read."""
+    steps = [table.step_of(command) for command in commands]
+    discards = any(map(table.endangered, steps))
+    for command, step in zip(commands, steps, strict=True):
+        for branch in _moved_branches(command, step, discards=discards):
+            yield Mover(source, step.directory, branch, _rebases(command))
+        path = _script_path(command)
+        if path and len(scripts) < _MAX_SCRIPTS and (inner := _read_script(command, path)):
+            scripts.append(path)
+            yield from _movers(inner, Evidence.SCRIPT, command.directory, scripts)
+        elif _runs_anything(command, step):
+            yield Mover(Evidence.UNKNOWN_PROGRAM, step.directory or directory)
+
+
+def _moved_branches(command: Command, step: Step, *, discards: bool) -> list[str]:
+    """The branches that the words put at risk, '' for one that they do not name.
+
+    ``discards``: the line discards changes, and so perhaps those that a soft or mixed reset has left in the files.
+    """
+    if _rebases(command):
+        return [""]
+    if command.program in ("gh", "glab") and not programs.only_reads(command):
+        return [""]
+    if any(isinstance(effect, Commits) for effect in step.effects):
+        return []
+    branches = []
+    for outer in step.effects:
+        for effect in outer.otherwise if isinstance(outer, IfPath) else (outer,):
+            if isinstance(effect, MovesBranch):
+                branches.append("" if effect.branch == UNKNOWN_REVISION else effect.branch)
+            elif isinstance(effect, Rewinds) and (effect.with_content or discards):
+                branches.append("")
+    return branches
+
+
+def _rebases(command: Command) -> bool:
+    return programs.git_verb(command) in ("rebase", "pull")
+
+
+def _runs_anything(command: Command, step: Step) -> bool:
+    """Our own commands move and delete a branch only if its changes are kept."""
+    if step.name.startswith("synapse-git"):
+        return False
+    is_unknown = any(isinstance(effect, Unknown | RunsAlias) for effect in step.effects)
+    return is_unknown and programs.writes_besides(command) == "anything"
+
+
+def _script_path(command: Command) -> str:
+    """The file that the command may run as a shell script; '' for none."""
+    if not command.words or not command.directory or programs.only_reads(command):
+        return ""
+    if command.program in (*SHELLS, "source", "."):
+        operands = arguments(command.words[1:], "o O", leading=True).operands
+        return joined(command.directory, operands[0]) if operands and operands[0] else ""
+    program = command.words[0] or ""
+    return joined(command.directory, program) if "/" in program else ""
+
+
+def _read_script(command: Command, path: str) -> list[Command]:
+    """Empty if it is no shell script, or cannot be read whole."""
+    try:
+        content = files.read(path, MAX_COMMAND_CHARACTERS)
+        text = content.decode("utf-8", "replace")
+        is_shell = command.program in (*SHELLS, "source", ".") or _SHELL_SCRIPT.match(text)
+        if is_shell and len(content) < MAX_COMMAND_CHARACTERS:
+            return parser.read(text, command.directory)
+    except (OSError, ValueError, TooComplex):
+        pass
+    return []

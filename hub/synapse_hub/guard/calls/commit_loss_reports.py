@@ -1,0 +1,66 @@
+"""Report dropped commits once: to the agent whose call dropped them, to their makers, and to the person."""
+
+from __future__ import annotations
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.repo.checkout import Checkout
+from synapse_git.views import lost_commits
+from synapse_git.views.lost_commits import LostCommits
+from synapse_hub.core.commands import RecordEvent
+from synapse_hub.core.events import WorkLost
+from synapse_hub.guard.rules.scene import Guard
+
+
+def report(guard: Guard, here: Checkout, loss: LostCommits, *, since: float) -> None:
+    """``since``: when the call began, in Unix seconds. Raises: CheckoutError."""
+    if not lost_commits.record(guard.work.histories.of(here).store, loss, since=since):
+        return
+    # A deleted branch can be made again from any worktree.
+    way = loss.way_back() if loss.target else loss.way_back(loss.root)
+    if not loss.approved:
+        _tell_agents(guard, loss, way)
+    event = WorkLost(
+        at=0.0,
+        agent=loss.agent,
+        namespace=here.namespace(),
+        worktree=here.tree(),
+        paths=tuple(repo_paths.paths_to_wire([f"refs/heads/{loss.branch}"])),
+        holders=(),
+        paths_total=1,
+        owners=loss.owners,
+        reason_text="",
+        fix=texts.said(way, most=None),
+        entry=0,
+    )
+    guard.services.hub.transact(RecordEvent(event))
+
+
+def report_unchecked(guard: Guard, agent: str, branch: str, tip: str) -> None:
+    guard.sessions.notices.add(
+        agent,
+        f"synapse-git: The branch {texts.said(branch)} changed during this call, and could not be checked for "
+        f"dropped commits. To list them:  git log --oneline {tip[:12]} --not --all",
+    )
+
+
+def _tell_agents(guard: Guard, loss: LostCommits, way: str) -> None:
+    if loss.target:
+        what = f"The branch {texts.said(loss.branch)} was moved"
+    else:
+        what = f"The branch {texts.said(loss.branch)} was deleted"
+    names = {"": "somebody else", loss.agent: "yours"}
+    whose = " and ".join(names.get(name) or texts.said(name) for name in loss.owners)
+    notices = guard.sessions.notices
+    notices.add(
+        loss.agent,
+        f"synapse-git: {what} during this call. That dropped work of {whose} which is on no other branch: "
+        f"{loss.summary()}. If this call did that and you were not asked to, undo it. {way}",
+    )
+
+    def for_owner() -> str:
+        if not loss.is_open():
+            return ""
+        return f"synapse-git: {what} during a call of {loss.agent}, which dropped commits of yours. {loss.way_back()}"
+
+    for name in set(loss.owners) - {"", loss.agent}:
+        notices.add_checked(guard.sessions.listener(name), for_owner)

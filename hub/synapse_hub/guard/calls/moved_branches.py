@@ -1,0 +1,199 @@
+"""Compare the branches' tips around a call, and report the commits that it has dropped with their content."""
+
+from __future__ import annotations
+
+import logging
+import math
+import os
+import time
+from collections import deque
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from typing import NamedTuple
+
+from synapse_git.base import texts
+from synapse_git.base.errors import CheckoutError
+from synapse_git.merging import dropped_commits
+from synapse_git.merging.dropped_commits import Commit, Remains
+from synapse_git.repo import refs
+from synapse_git.repo.checkout import Checkout
+from synapse_git.views import lost_commits
+from synapse_git.views.lost_commits import LostCommits
+from synapse_hub.guard.calls import branch_movers, commit_loss_reports
+from synapse_hub.guard.calls.branch_movers import Evidence, Mover
+from synapse_hub.guard.calls.intent import Intent
+from synapse_hub.guard.rules.facts import OWN
+from synapse_hub.guard.rules.scene import Guard, Scene
+from synapse_hub.guard.sessions.authors import Author
+from synapse_hub.guard.work import branch_logs
+
+_MAX_REMEMBERED_CALLS = 100
+_MAX_SUBJECT_CHARACTERS = 60
+
+log = logging.getLogger("synapse_hub")
+
+
+@dataclass
+class BranchTips:
+    """One repository before a call. ``tips``: the commit of each branch. ``asked``: the call runs only with a yes.
+
+    ``began``, ``ended``: the call's times, in Unix seconds.
+    """
+
+    home: Checkout
+    intent: Intent
+    tips: Mapping[str, str]
+    stash: Sequence[str]
+    asked: bool
+    began: float
+    ended: float = math.inf
+
+    @cached_property
+    def movers(self) -> list[Mover]:
+        return branch_movers.of_call(self.intent, self.home.root)
+
+
+class _Move(NamedTuple):
+    """``branch`` went from the commit ``tip`` to ``target``, which is '' for a deletion."""
+
+    branch: str
+    tip: str
+    target: str
+    by_rebase: bool = False
+
+
+class MovedBranches:
+    def __init__(self, guard: Guard) -> None:
+        self._guard = guard
+        self._calls = deque[BranchTips](maxlen=_MAX_REMEMBERED_CALLS)
+
+    def before(self, places: Sequence[Checkout], intent: Intent, *, asked: bool) -> list[BranchTips]:
+        """What `after` needs for each repository; nothing if the call cannot drop commits. Raises: CheckoutError."""
+        if not branch_movers.may_move(intent):
+            return []
+        found: dict[str, BranchTips] = {}
+        for here in places:
+            if here.common_dir not in found:
+                tips, stash = branch_logs.tips(here.common_dir), refs.stash(here.common_dir)
+                found[here.common_dir] = BranchTips(here, intent, tips, stash, asked, time.time())
+        self._calls.extend(found.values())
+        return list(found.values())
+
+    def abandon(self, before: BranchTips) -> None:
+        """The call has not run, so it explains no move."""
+        before.ended = 0.0
+
+    def after(self, author: Author, before: BranchTips) -> None:
+        """Raises: CheckoutError."""
+        before.ended = time.time()
+        home = before.home
+        if not os.path.isdir(home.git_dir):
+            return
+        tips = branch_logs.tips(home.common_dir)
+        for branch, tip in before.tips.items():
+            if tips.get(branch) == tip:
+                continue
+            try:
+                self._check(self._guard.scene(author, home), before, branch, tips)
+            except CheckoutError as error:
+                log.warning("the move of %s in %s was not checked: %s", branch, home.root, error)
+                commit_loss_reports.report_unchecked(self._guard, author.name, branch, tip)
+
+    def _check(self, scene: Scene, before: BranchTips, branch: str, tips: Mapping[str, str]) -> None:
+        """Report the first move of ``branch`` that has lost work. Its tip has what later moves have lost too."""
+        home = before.home
+        unheld = dropped_commits.unpushed(home.root, branch, before.tips[branch])
+        if not unheld:
+            return
+        worktree = _worktree_of(scene, home, branch)
+        here = worktree or home
+        reflog = branch_logs.reflog(here.root, branch)
+        new_tips = list(set(tips.values()) - set(before.tips.values()))
+        new_stashes = [entry for entry in refs.stash(home.common_dir) if entry not in before.stash]
+        for move in _moves(reflog, _Move(branch, before.tips[branch], tips.get(branch, ""))):
+            evidence = self._evidence(before, move, worktree.root if worktree else "")
+            if evidence is Evidence.NONE:
+                continue
+            is_typed = evidence is Evidence.TYPED
+            victims = _victims(scene, here, reflog, unheld, is_typed=is_typed)
+            if not victims:
+                continue
+            commits = dropped_commits.unpushed(here.root, branch, move.tip)
+            remains = Remains(new_tips, new_stashes, in_files=bool(move.target), by_rebase=move.by_rebase)
+            lost = {}
+            for commit in dropped_commits.with_lost_content(here.root, commits, move.target, remains):
+                for original in branch_logs.originals(reflog, commit):
+                    if original in victims:
+                        lost[commit] = victims[original]
+            if lost:
+                loss = _loss(scene.agent, here, move, lost, approved=before.asked and is_typed)
+                commit_loss_reports.report(self._guard, here, loss, since=before.began)
+                return
+
+    def _evidence(self, before: BranchTips, move: _Move, root: str) -> Evidence:
+        """An unknown program is not suspected of a move that the words of a parallel call explain."""
+        evidence = branch_movers.evidence(before.movers, move.branch, root, by_rebase=move.by_rebase)
+        if evidence is not Evidence.UNKNOWN_PROGRAM:
+            return evidence
+        for other in self._calls.copy():
+            may_be_declined = other.asked and other.ended == math.inf
+            if other.home.common_dir != before.home.common_dir or other.ended < before.began or may_be_declined:
+                continue
+            if branch_movers.evidence(other.movers, move.branch, root, by_rebase=move.by_rebase) > evidence:
+                return Evidence.NONE
+        return evidence
+
+
+def _worktree_of(scene: Scene, home: Checkout, branch: str) -> Checkout | None:
+    for there in scene.checkouts.worktrees(home):
+        has_files = there.root != there.git_dir and os.path.isdir(there.root)
+        if has_files and refs.branch(there.git_dir) == branch:
+            return there
+    return None
+
+
+def _victims(
+    scene: Scene, here: Checkout, reflog: list[branch_logs.Entry], commits: Sequence[Commit], *, is_typed: bool
+) -> dict[str, str]:
+    """Who would miss each original of ``commits``, '' for the person. An agent means to drop what it has typed."""
+    victims = {}
+    for commit in commits:
+        for original in branch_logs.originals(reflog, commit):
+            maker = scene.maker(here, "commit", original)
+            if maker != OWN:
+                victims[original] = maker.name
+            elif not is_typed:
+                victims[original] = scene.agent
+    return victims
+
+
+def _loss(agent: str, here: Checkout, move: _Move, lost: Mapping[Commit, str], *, approved: bool) -> LostCommits:
+    """``lost``: the commits with their owners, newest first."""
+    return LostCommits(
+        format=lost_commits.FORMAT,
+        at=time.time(),
+        agent=agent,
+        raw_repository=os.fsencode(here.common_dir),
+        raw_root=os.fsencode(here.root),
+        raw_branch=os.fsencode(move.branch),
+        tip=move.tip,
+        target=move.target,
+        commits=tuple(commit.id for commit in lost),
+        subject=texts.said(next(iter(lost)).subject, most=_MAX_SUBJECT_CHARACTERS),
+        owners=tuple(sorted(set(lost.values()))),
+        approved=approved,
+    )
+
+
+def _moves(reflog: list[branch_logs.Entry], whole: _Move) -> list[_Move]:
+    """The steps of ``whole`` without commits and amends, oldest first; itself if the reflog does not tell."""
+    commits = [entry.commit.id for entry in reflog]
+    if whole.tip not in commits or commits[0] != whole.target:
+        return [whole]
+    moves = []
+    for at in reversed(range(commits.index(whole.tip))):
+        action = reflog[at].action
+        if action.verb != "commit":
+            moves.append(_Move(whole.branch, commits[at + 1], commits[at], action.rebases))
+    return moves

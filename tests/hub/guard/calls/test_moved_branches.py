@@ -1,0 +1,193 @@
+"""Unpushed commits are work: a typed reset over them asks, and any other loss of them is reported."""
+
+import pytest
+
+from tests.hub.guard.commanding import box, reads_advice, repo, sh, unknown_reader, verdicts, way  # noqa: F401
+from tests.simulated_agent.agent import SimulatedAgent
+
+__all__ = ["box", "repo"]
+
+RESET = "git reset -q --hard origin/main"
+RESOLVE = "echo both >src/a.py; git add -A; GIT_EDITOR=true git rebase --continue"
+SQUASH = "GIT_SEQUENCE_EDITOR='sed -i.bak 2s/pick/fixup/' git rebase -i"
+OWN_COMMIT = "echo own >own.py; git add own.py; git commit -qm own"
+
+
+@pytest.fixture
+def agent(box, repo):
+    """The person has two unpushed commits, and the second one conflicts with a colleague's on the remote."""
+    sh(
+        box,
+        repo,
+        f"""git clone -q --bare . {repo}.git; git remote add origin {repo}.git
+        echo theirs >src/a.py; git commit -qam theirs --author 'C <c@example.invalid>'; git push -qu origin main
+        git reset -q --hard side; echo new >'né w.py'; git add .; git commit -qm one --date 2020-01-01T12:00
+        echo mine >src/a.py; git commit -qam two --date 2020-01-02T12:00""",
+    )
+    return SimulatedAgent(box, repo)
+
+
+def way_back(text):
+    return text.partition("To bring it back:")[2].splitlines()[0]
+
+
+@reads_advice
+def test_a_typed_reset_over_unpushed_commits_asks(agent):
+    for line in (
+        RESET,
+        "git reset --keep @{u}",
+        "git reset --merge HEAD~1",
+        "git fetch origin main && git reset --hard FETCH_HEAD",
+        "git checkout -B main origin/main",
+        "git switch -C main origin/main",
+        "git update-ref refs/heads/main origin/main",
+        "git switch side && git branch -f main origin/main",
+    ):
+        assert "would drop commits" in agent.dry_run(line).question, line
+    for line in (
+        "git reset --soft side",
+        "git reset side",
+        "git reset --hard main",
+        "git reset --hard misspelled",
+        f"git switch -c feature && git switch main && {RESET}",
+        f"git push origin HEAD:feature && {RESET}",
+    ):
+        assert not agent.dry_run(line).refusal, line
+    assert "dropped" not in agent.run(f"{way(agent.dry_run(RESET).reason, 'Keep them')} && {RESET}").told
+
+
+def test_after_a_yes_the_loss_is_only_logged(box, repo, agent):
+    assert "dropped" not in agent.run(RESET, yes=True).told
+    sh(box, box.home, way_back(box.synapse("log", cwd=repo).out.rpartition("took away")[2]) + " -X theirs")
+    assert (repo / "src/a.py").read_text() == "mine\n"
+
+
+def test_without_a_remote_a_typed_reset_is_only_reported(box, repo, agent):
+    sh(box, repo, "git remote remove origin")
+    assert "2 commits" in agent.run("git reset -q --hard side").told
+
+
+def test_a_commit_stays_the_persons_when_an_agent_rebases_it(agent):
+    agent.run("git rebase -X theirs origin/main && git commit --amend -m reworded")
+    assert verdicts(agent, "git reset --hard HEAD~1", "git checkout -B main origin/main") == ["ask", "ask"]
+
+
+def test_its_own_commit_is_lost_only_if_the_agent_has_not_typed_the_reset(agent):
+    agent.run(OWN_COMMIT)
+    told = agent.run_script("git reset -q --hard HEAD~1").told
+    assert "dropped work of yours" in told
+    agent.run(way_back(told))
+    assert "dropped" not in agent.run("git reset -q --hard HEAD~1 && perl -e 1").told
+
+
+@pytest.mark.parametrize(
+    "script",
+    [
+        "git reset --hard side; echo later >later.py; git add .; git commit -m later",
+        "echo wip >>src/b.py; git stash; git checkout -B main side; git stash pop",
+        "git reset --soft HEAD~1; git reset --hard",
+        "git rebase --onto side HEAD~1",
+        "git commit --amend -m reworded; git rebase -X theirs origin/main; git reset --hard side",
+        "git switch side; git branch -f main side",
+        """perl -e 'system "git reset --hard HEAD~1; git reset --hard HEAD~1"'""",
+        "git reset --hard side; git reflog expire --expire=all main",
+    ],
+)
+def test_what_a_script_drops_comes_back_by_the_printed_command(box, repo, agent, script):
+    told = agent.run_script(script).told
+    assert told.count("dropped work of somebody else") == 1
+    sh(box, box.home, way_back(told))
+    assert sh(box, repo, "git grep -l mine $(git rev-parse --branches) -- src/a.py")
+    assert sh(box, repo, "git grep -l new $(git rev-parse --branches) -- 'né w.py'")
+
+
+def test_every_kind_of_change_is_content(box, repo, agent):
+    for change in (
+        "printf '\\0' >data",
+        "touch empty",
+        "rm src/b.py",
+        "mv src/b.py src/c.py",
+        "chmod +x src/b.py",
+        "printf '\\377\\r\\n' >>src/b.py",
+    ):
+        sh(box, repo, f"{change}; git add -A; git commit -qm change")
+        assert "dropped" not in agent.run("""perl -e 'system "git reset HEAD~1"'""").told, change
+        sh(box, repo, "git add -A; git commit -qm change")
+        assert verdicts(agent, "git reset --hard HEAD~1") == ["ask"], change
+        assert "dropped" in agent.run_script("git reset --hard HEAD~1").told, change
+
+
+@pytest.mark.parametrize(
+    "scripts",
+    [
+        ["echo better >src/a.py; git commit -a --amend --reset-author -m better"],
+        ["! git pull --rebase", RESOLVE],
+        ["! git rebase origin/main", "git rebase --abort"],
+        [f"! {SQUASH} origin/main", RESOLVE],
+        [f"{SQUASH} side"],
+        ["git reset --soft HEAD~1; echo more >>src/a.py; git commit -a --amend -m squashed"],
+        ["git reset side; git stash -u"],
+        ["git reset --hard HEAD~1; git switch -c feature side; git cherry-pick main@{1}; git switch main"],
+        ["git branch -m renamed"],
+        ["git switch side; git merge --squash main; git commit -m all", "git branch -D main"],
+        ["git commit --allow-empty -m empty", "git reset --hard HEAD~1"],
+        [f"{OWN_COMMIT}; git reset --hard HEAD~1; git commit --amend -m reworded"],
+    ],
+)
+def test_a_rewrite_that_keeps_the_changes_is_no_loss(agent, scripts):
+    for script in scripts:
+        assert "dropped" not in agent.run_script(f"set -e; perl -e 1; {script}").told
+
+
+def test_a_reset_to_the_squashed_or_rewritten_upstream_is_no_loss(box, repo, agent):
+    sh(box, repo, "git push -qf origin $(git commit-tree -p side -m all main^{tree}):main")
+    assert "dropped" not in agent.run(RESET).told
+    sh(box, repo, f"git -C {repo}.git branch -f main side; git fetch -q")
+    assert "dropped" not in agent.run(RESET).told
+
+
+def test_landing_and_tidying_lose_nothing(box, repo, agent):
+    sh(box, repo, f"git config synapse.land.agents allow; git worktree add -q {repo}-w side")
+    sh(box, f"{repo}-w", f"{OWN_COMMIT}; echo more >own.py; git commit -qam more")
+    told = agent.run("synapse-git land --squash side && synapse-git tidy && perl -e 1").told
+    assert (repo / "own.py").exists() and "dropped" not in told
+
+
+def test_a_subject_that_is_no_valid_text_is_reported_as_text(box, repo, agent):
+    sh(box, repo, "git -c i18n.commitEncoding=none commit -q --amend -m $'a\\e[2J\\377'")
+    told = agent.run_script(RESET).told
+    assert "dropped work" in told and "\x1b" not in told
+
+
+def test_what_the_person_does_meanwhile_is_not_the_calls_doing(box, repo, agent):
+    sh(box, repo, f"git worktree add -q {repo}-w side; echo 'sleep 1; echo built >out' >{repo}.sh")
+    elsewhere = SimulatedAgent(box, repo.with_name(f"{repo.name}-w"))
+    for who, line in ((agent, "git pull; npm test"), (agent, f"sh {repo}.sh"), (elsewhere, "make; git pull --rebase")):
+        call = who.begin_command(line)
+        sh(box, repo, RESET)
+        assert "dropped" not in who.end(call).told, line
+        sh(box, repo, "git reset -q --hard ORIG_HEAD")
+    assert "dropped" in elsewhere.run_script(f"cd {repo}; {RESET}").told
+
+
+def test_another_agents_typed_reset_is_not_the_calls_doing(box, repo, agent):
+    other = SimulatedAgent(box, repo)
+    other.run(OWN_COMMIT)
+    call = agent.begin_command("make")
+    other.run("git reset -q --hard HEAD~1")
+    assert "dropped" not in agent.end(call).told
+
+
+def test_a_declined_reset_does_not_hide_that_of_another_tool(agent):
+    assert verdicts(agent, RESET) == ["ask"]
+    assert "dropped" in agent.call("mcp__git__sync", {}, lambda: agent.shell(RESET)).told
+
+
+def test_a_subagent_does_not_amend_what_another_has_committed_beside_it(agent):
+    amend = "git commit -q --amend -m better"
+    agent.run("true", agent_id="first")
+    agent.run(OWN_COMMIT, agent_id="second")
+    agent.event("SubagentStop", agent_id="second")
+    assert "would change a commit of" in agent.run(amend, agent_id="first", check=False).refusal
+    assert verdicts(agent, amend) == ["allow"]
+    agent.run(amend, agent_id="later")
