@@ -148,11 +148,13 @@ def _siblings(scene: Scene, here: Checkout, commits: Sequence[str]) -> frozenset
     running = scene.sessions.get(scene.agent)
     if not running or agent_names.SUBAGENT not in scene.agent:
         return frozenset()
+    # A restarted hub has forgotten when a subagent began, but not its commits.
+    began = min(running.began, scene.authorship.first_made_at(here, scene.agent))
     siblings = set()
     for commit in commits:
         made = scene.authorship.author(here, "commit", commit)
         is_handed_over = agent_names.acts_for(made.agent, scene.agent) and agent_names.acts_for(made.agent, made.name)
-        if is_handed_over and made.name != scene.agent and made.at > running.began:
+        if is_handed_over and made.name != scene.agent and made.at > began:
             siblings.add(Owner("sibling", made.name))
     return frozenset(siblings)
 

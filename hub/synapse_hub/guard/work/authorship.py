@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+import math
 import time
 from collections.abc import Iterable
 from typing import NamedTuple
@@ -47,6 +49,11 @@ class Authorship:
             return Made()
         owner = self._sessions.owner_of(maker.agent, maker.session)
         return Made(owner, agent_names.is_session(top(maker.agent)), maker.at, maker.name)
+
+    def first_made_at(self, here: Checkout, agent: str) -> float:
+        """When ``agent`` made its first commit, stash entry or rebase, in Unix seconds; infinity if it has none."""
+        facts = self._histories.of(here).store.facts_of_author(agent)
+        return min((json.loads(raw).get("at", 0.0) for _, _, raw in facts), default=math.inf)
 
 
 def rebase_step_key(git_dir: str, parent: str) -> str:

@@ -191,3 +191,12 @@ def test_a_subagent_does_not_amend_what_another_has_committed_beside_it(agent):
     assert "would change a commit of" in agent.run(amend, agent_id="first", check=False).refusal
     assert verdicts(agent, amend) == ["allow"]
     agent.run(amend, agent_id="later")
+
+
+def test_subagents_commits_are_kept_apart_after_a_restart(box, agent):
+    agent.run("git commit -q --allow-empty -m first", agent_id="first")
+    agent.run(OWN_COMMIT, agent_id="second")
+    agent.event("SubagentStop", agent_id="second")
+    box.stop_hub()
+    box.done("synapse-git", "hub", "start")
+    assert "would change a commit of" in agent.run("git commit --amend -m x", agent_id="first", check=False).refusal
