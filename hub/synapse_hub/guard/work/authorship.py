@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+import math
 import time
 from collections.abc import Iterable
 from typing import NamedTuple
@@ -16,11 +18,15 @@ from synapse_hub.watch.histories import Histories
 
 
 class Made(NamedTuple):
-    """``agent``: who has it now, '' for the person. ``by_session``: a session made it, before the Unix time ``at``."""
+    """``agent``: who has it now, '' for the person. ``by_session``: a session made it, before the Unix time ``at``.
+
+    ``name``: what its maker went by. A subagent's name stays when its session takes over.
+    """
 
     agent: str = ""
     by_session: bool = False
     at: float = 0.0
+    name: str = ""
 
 
 class Authorship:
@@ -42,7 +48,12 @@ class Authorship:
         if maker is None:
             return Made()
         owner = self._sessions.owner_of(maker.agent, maker.session)
-        return Made(owner, agent_names.is_session(top(maker.agent)), maker.at)
+        return Made(owner, agent_names.is_session(top(maker.agent)), maker.at, maker.name)
+
+    def first_made_at(self, here: Checkout, agent: str) -> float:
+        """When ``agent`` made its first commit, stash entry or rebase, in Unix seconds; infinity if it has none."""
+        facts = self._histories.of(here).store.facts_of_author(agent)
+        return min((json.loads(raw).get("at", 0.0) for _, _, raw in facts), default=math.inf)
 
 
 def rebase_step_key(git_dir: str, parent: str) -> str:
