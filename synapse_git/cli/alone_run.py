@@ -42,7 +42,7 @@ def run(context: Context, words: Sequence[str], writers: Sequence[str], ignored:
                 raise CheckoutError(f"no private copy can be made: {error}. To use another disk, set TMPDIR") from error
             with progress_line.shown(context.env) as progress:
                 copy = PrivateCopy(folder, root, context.env, progress)
-                with copy.refreshing(layers, ignored):
+                with copy.refreshing([layer.content for layer in layers], ignored):
                     notes = [*_notes(context, work, layers, names)]
             prepared = launch.prepare(copy, words, context.directory, context.env)
             notes += [*copy.warnings, *prepared.warnings]
@@ -80,13 +80,13 @@ def _notes(context: Context, work: Work, layers: Sequence[Layer], names: Sequenc
     for layer in layers:
         for part in layer.parts:
             if (others := part.file.others(chosen)) and part.file.divisible_lines is None:
-                path = repo_paths.show(layer.prefix + part.file.path)
+                path = repo_paths.show(layer.content.prefix + part.file.path)
                 whose = " and ".join(work_access.called(context, name) for name in names_of(others))
                 yield f"{path} cannot be divided, so the copy also has the changes by {whose}"
         for tie in commit_plan.missing(layer.work, names):
             whose = " and ".join(work_access.called(context, name) for name in names_of(tie.left_out))
             both = " ".join(f"--of {texts.shell(name)}" for name in (*names, *names_of(tie.left_out)))
-            place = tie._replace(path=layer.prefix + tie.path).place
+            place = tie._replace(path=layer.content.prefix + tie.path).place
             yield (
                 f"in {place}, these changes build on those of {whose}, which the "
                 f"copy does not have: {tie.detail}. "

@@ -25,6 +25,7 @@ from synapse_git.cli.common.context import Context
 from synapse_git.cli.finding import Finding
 from synapse_git.client import hub_client
 from synapse_git.isolation import places
+from synapse_git.landing import set_aside
 from synapse_git.repo import checkout, checkout_ids, git, guard_settings, lfs, setup_scope
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.setup_scope import LeftAlone
@@ -106,6 +107,7 @@ def _findings(context: Context, *, with_trial: bool = False) -> Iterator[Finding
         seen = worktree_setup.hooks_of([here.root, *checkout.all_of(here.root, context.env)], context.env)
         yield from _hooks(context, seen, layers)
         yield from _policy(here)
+        yield from _set_aside(here)
         yield from _other_tools(here, context.env)
         yield from agent_findings.find(here.root, context.env)
         yield from _watchers(known, seen)
@@ -306,6 +308,13 @@ def _skipped_hooks(root: str, env: Mapping[str, str]) -> list[str]:
         return []
     ours = repository.directory("include")
     return [hook for hook in repository.others() if not os.access(f"{ours}/{os.path.basename(hook)}", os.X_OK)]
+
+
+def _set_aside(here: Checkout) -> Iterator[Finding]:
+    if size_bytes := set_aside.size_bytes(here.common_dir):
+        place = repo_paths.show(set_aside.folder(here.common_dir))
+        what = f"files that were moved aside from removed worktrees take {texts.size(size_bytes)} in {place}"
+        yield Finding(None, f"{what}. They are kept for {set_aside.KEPT_DAYS} days, and `recover` lists them")
 
 
 def _policy(here: Checkout) -> Iterator[Finding]:

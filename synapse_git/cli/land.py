@@ -6,14 +6,14 @@ import click
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import EXIT_REFUSED, UsageError
-from synapse_git.cli import land_report
+from synapse_git.cli import land_options, land_report
 from synapse_git.cli.common import output
-from synapse_git.cli.common.command import command, path
+from synapse_git.cli.common.command import command, path, text
 from synapse_git.cli.common.context import Context
-from synapse_git.landing import branches, checks, forges, permission, remarks, selection, turn
+from synapse_git.landing import branches, checks, forges, permission, proposal, remarks, selection, turn
 from synapse_git.landing.branches import Branch
 from synapse_git.landing.combine import Method
-from synapse_git.landing.destination import Destination
+from synapse_git.landing.destination import Destinations
 from synapse_git.landing.invocation import Invocation
 from synapse_git.landing.local_main import LocalMain
 from synapse_git.landing.outcome import Status
@@ -28,6 +28,9 @@ from synapse_git.repo.checkout import Checkout
 @click.option("--merge", is_flag=True, help="Make a merge commit instead of rebasing.")
 @click.option("--squash", is_flag=True, help="Make one commit of the branch instead of rebasing.")
 @click.option("--into", metavar="BRANCH", type=path, help="Land on this branch instead of the main branch.")
+@click.option("--draft", is_flag=True, help="Open the pull request as a draft.")
+@click.option("--title", metavar="TEXT", type=text, help="The title of a new pull request.")
+@click.option("--body-file", metavar="FILE", type=path, help="Read its description from FILE; - is standard input.")
 @click.option("--remove", is_flag=True, help="Remove the worktree and the branch afterwards, unless somebody is in it.")
 @click.option("--dry-run", is_flag=True, help="Show the plan, and change nothing.")
 def land(
@@ -38,6 +41,9 @@ def land(
     merge: bool,
     squash: bool,
     into: str | None,
+    draft: bool,
+    title: str | None,
+    body_file: str | None,
     remove: bool,
     dry_run: bool,
 ) -> int:
@@ -63,38 +69,40 @@ def land(
     guard_settings.of(here)  # refuses invalid settings
     by_pr = _defaults_to_pr(here) if pr is None else pr
     known = branches.read(here)
-    main = _into(context, known, into, by_pr=by_pr) if into else branches.main_name(here, known)
+    if not by_pr and (draft or title is not None or body_file is not None):
+        raise UsageError("--draft, --title and --body-file are for a pull request. Add --pr")
+    if (everything or len(names) > 1) and (title is not None or body_file is not None):
+        raise UsageError("--title and --body-file are for one pull request. Name one branch")
+    invocation = land_report.invocation(context, by_pr=by_pr)
+    invocation.test_timeout_s()  # refuses an invalid setting before anything changes
+    options = land_options.for_pull_request(context, title, body_file, draft=draft) if by_pr else None
+    destinations = _destinations(context, invocation, known, into, options)
+    main = destinations.local_name
     chosen = [*dict.fromkeys(selection.named(known, name, context.directory).name for name in names)]
     if main in chosen:
         raise UsageError(f"{repo_paths.show(main)} is the branch to land on. Name another: synapse-git land BRANCH")
     if not chosen and not everything:
         chosen = [selection.own_branch(here, known, main)]
-    invocation = land_report.invocation(context, by_pr=by_pr)
-    destination = _destination(invocation, main, by_pr=by_pr)
-    base = destination.main() if by_pr else known[main]
+    base = destinations.main() if by_pr else known[main]
     if dry_run:
         from synapse_git.landing import planning  # loads pygit2
 
-        outcomes = planning.plan(invocation, chosen, destination, predict=True)
+        outcomes = planning.plan(invocation, chosen, destinations, predict=True)
         for outcome in outcomes:
-            invocation.reporter.outcome(outcome, destination.name)
+            invocation.reporter.outcome(outcome)
     else:
         request = permission.Request(everything, into is not None, by_pr)
         checks.check_approved(invocation, request, [known[name] for name in chosen], base)
         method = Method.MERGE if merge else Method.SQUASH if squash else Method.REBASE
-        outcomes = turn.land_all(invocation, chosen, destination, method, remove=remove)
+        outcomes = turn.land_all(invocation, chosen, destinations, method, remove=remove)
     notes = remarks.on_all(invocation, base, outcomes)
     if dry_run and by_pr and not forges.is_any_installed(context.env):
         notes.append("neither gh nor glab is installed, so it would push, but open no pull request")
     if context.json:
-        output.structure({"main": main, "branches": [*map(land_report.document, outcomes)], "notes": notes})
+        documents = [*map(land_report.document, outcomes)]
+        output.structure({"main": main or base.name, "branches": documents, "notes": notes})
     else:
-        if not outcomes:
-            output.result(f"nothing to land: no worktree has commits that {base.shown} lacks")
-        for note in notes:
-            output.message(f"note: {note}")
-        if everything and outcomes and not dry_run:
-            output.result(land_report.summary(outcomes, destination.name, by_pr=by_pr))
+        land_report.closing_lines(outcomes, notes, base.name, by_pr=by_pr, with_summary=everything and not dry_run)
     return EXIT_REFUSED if any(outcome.status is Status.FAILED for outcome in outcomes) else 0
 
 
@@ -107,21 +115,17 @@ def _defaults_to_pr(here: Checkout) -> bool:
     return mode == remotes.BY_PULL_REQUEST
 
 
-def _into(context: Context, known: dict[str, Branch], name: str, *, by_pr: bool) -> str:
-    """A pull request may go into a branch that only the remote has. Raises: UsageError."""
-    common_dir = context.checkout.common_dir
-    if by_pr and not selection.find(known, name, context.directory):
-        remote, _, rest = name.partition("/")
-        return rest if rest and remote in remotes.names(common_dir) else name
-    branch = selection.named(known, name, context.directory)
-    if branch.is_detached:
-        raise UsageError(f"--into needs a branch, and {branch.shown} is on none. See: git branch")
-    return branch.name
+def _destinations(
+    context: Context,
+    invocation: Invocation,
+    known: dict[str, Branch],
+    into: str | None,
+    options: proposal.Options | None,
+) -> Destinations:
+    """``options``: None for a local landing."""
+    if options is None:
+        main = land_options.local_base(context, known, into) if into else branches.main_name(context.checkout, known)
+        return LocalMain(invocation, main)
+    from synapse_git.landing.pull_request import PullRequests  # a local landing starts sooner without it
 
-
-def _destination(invocation: Invocation, main: str, *, by_pr: bool) -> Destination:
-    if by_pr:
-        from synapse_git.landing.pull_request import PullRequest  # a local landing starts sooner without it
-
-        return PullRequest(invocation, main)
-    return LocalMain(invocation, main)
+    return PullRequests(invocation, land_options.remote_base(context, known, into) if into else None, options)

@@ -26,7 +26,19 @@ def invocation(context: Context, *, by_pr: bool = False) -> Invocation:
     return Invocation(context, context.agent_option, worktree_setup.registry(context), report, attended)
 
 
-def summary(outcomes: Sequence[Outcome], main: str, *, by_pr: bool) -> str:
+def closing_lines(
+    outcomes: Sequence[Outcome], notes: Sequence[str], main: str, *, by_pr: bool, with_summary: bool
+) -> None:
+    """Print what follows the branches' outcomes."""
+    if not outcomes:
+        output.result(f"nothing to land: no worktree has commits that {repo_paths.show(main)} lacks")
+    for note in notes:
+        output.message(f"note: {note}")
+    if outcomes and with_summary:
+        output.result(_summary(outcomes, main, by_pr=by_pr))
+
+
+def _summary(outcomes: Sequence[Outcome], main: str, *, by_pr: bool) -> str:
     """``2 landed, 1 failed (totals), 1 skipped (manual)``."""
     labels = {Status.ALREADY: f"already in {repo_paths.show(main)}", Status.FAILED: "failed", Status.SKIPPED: "skipped"}
     done = Status.PUSHED if by_pr else Status.LANDED
@@ -50,13 +62,14 @@ class _Report:
     def spelled(self, conflicts: Sequence[Conflict]) -> Sequence[Conflict]:
         return [*path_display.for_reader(self._context, {"conflicts": conflicts})["conflicts"]]
 
-    def outcome(self, outcome: Outcome, main_name: str) -> None:
+    def outcome(self, outcome: Outcome) -> None:
         if self._context.json:
             return
-        name, main = repo_paths.show(outcome.branch), repo_paths.show(main_name)
+        name, main = repo_paths.show(outcome.branch), repo_paths.show(outcome.into)
         headline = {
             Status.LANDED: f"landed {name} on {main} at {outcome.commit[:7]}",
-            Status.PUSHED: f"pushed {name} to {repo_paths.show(outcome.pushed_to)} at {outcome.commit[:7]}",
+            Status.PUSHED: f"pushed {name} to {repo_paths.show(outcome.pushed_to)} at {outcome.commit[:7]}, "
+            f"on top of {main}",
             Status.ALREADY: f"{name} is already in {main}",
             Status.PLANNED: f"would push {name} for a pull request into {main}"
             if self._by_pr
@@ -67,6 +80,8 @@ class _Report:
         lines = outcome.notes
         if outcome.pull_request:
             lines = [*lines, f"{'opened' if outcome.opened else 'updated'} the pull request {outcome.pull_request}"]
+        if outcome.set_aside:
+            lines = [*lines, outcome.set_aside.describe()]
         if outcome.removed:
             headline += f"; removed {_what_is_removed(outcome)}"
         if failure := outcome.failure:
@@ -116,6 +131,8 @@ def document(outcome: Outcome) -> dict[str, Any]:
         "commit": outcome.commit or None,
         "tested": outcome.tested,
         "removed": outcome.removed,
+        "set_aside": outcome.set_aside and outcome.set_aside.document(),
+        "into": outcome.into or None,
         "pushed_to": outcome.pushed_to or None,
         "pull_request": outcome.pull_request or None,
         "reason": failure and failure.reason,

@@ -15,6 +15,7 @@ _NEEDS = {
     Kind.QUESTION: ("?", "bold yellow"),
     Kind.ERROR: ("✕", "red"),
     Kind.LOSS: ("✕", "red"),
+    Kind.STALLED_LANDING: ("?", "yellow"),
     Kind.FAILED_LANDING: ("✕", "red"),
     Kind.CONFLICT: ("◆", "yellow"),
     Kind.FINISHED: ("●", "cyan"),

@@ -18,7 +18,13 @@ from synapse_git.views import backlog, marks, needs_you
 from synapse_git.views.items import Item, Kind
 from synapse_git.views.reader import Reader
 
-_CALLED = {Kind.FINISHED: "turn", Kind.ERROR: "error", Kind.LOSS: "loss report", Kind.FAILED_LANDING: "failed landing"}
+_CALLED = {
+    Kind.FINISHED: "turn",
+    Kind.ERROR: "error",
+    Kind.LOSS: "loss report",
+    Kind.STALLED_LANDING: "stalled landing",
+    Kind.FAILED_LANDING: "failed landing",
+}
 
 
 @command()

@@ -14,13 +14,12 @@ from synapse_git.cli import land_report
 from synapse_git.cli.common import output
 from synapse_git.cli.common.command import command
 from synapse_git.cli.common.context import Context
-from synapse_git.landing import branches, state, tidying
+from synapse_git.landing import activity, branches, merged, removal, set_aside, state, tidying
 from synapse_git.landing.invocation import Invocation
 from synapse_git.landing.network import Network
 from synapse_git.landing.people import people_in
+from synapse_git.landing.removal import Verdict
 from synapse_git.landing.steps import Steps
-from synapse_git.landing.tidying import Verdict
-from synapse_git.repo import remotes
 
 
 @command()
@@ -29,7 +28,8 @@ def tidy(context: Context, dry_run: bool) -> None:
     """Remove the worktrees whose work is merged, and their branches.
 
     It fetches the remote's main first. A squashed or rebased pull request counts as merged. A worktree stays if it is
-    in use, has files that exist nowhere else, or has had no commit of its own. Nothing on the remote changes.
+    in use, has files that exist nowhere else, or has had no commit of its own. Ignored build output and logs are
+    moved aside for 14 days. Nothing on the remote changes.
 
     \b
       synapse-git tidy --dry-run  # what would be removed
@@ -41,14 +41,19 @@ def tidy(context: Context, dry_run: bool) -> None:
         notes = _fetch(invocation)
         steps = None
         if not dry_run:
-            lock = stack.enter_context(state.locked(here, lambda: output.message("waiting for a landing to end …")))
+            lock = stack.enter_context(state.locked(here, partial(_say_waiting, here.common_dir)))
             steps = Steps(context.env, lock)
+            set_aside.remove_expired(here.common_dir)
         found = tidying.find(here)
         for planned in tidying.judge(here, found, partial(people_in, invocation)):
-            verdict = tidying.carry_out(here, steps, planned) if steps else planned
+            verdict = removal.carry_out(here, steps, planned) if steps else planned
             verdicts.append(verdict)
             if not context.json:
                 output.result(_line(verdict, dry_run=dry_run))
+                if verdict.set_aside:
+                    output.result(f"  {verdict.set_aside.describe()}")
+                elif verdict.doubtful:
+                    output.result(f"  would move {output.listed(verdict.doubtful)} aside")
                 output.flush()
     if context.json:
         documents = [_document(verdict, dry_run=dry_run) for verdict in verdicts]
@@ -60,10 +65,16 @@ def tidy(context: Context, dry_run: bool) -> None:
         output.message(f"note: {note}")
 
 
+def _say_waiting(common_dir: str) -> None:
+    output.message("waiting for a landing to end …")
+    if running := activity.read(common_dir):
+        output.message(running.describe())
+
+
 def _fetch(invocation: Invocation) -> list[str]:
     """Returns a note if that fails: what was merged at the last fetch still is."""
     here = invocation.checkout
-    remote = remotes.counterpart(here.common_dir, branches.main_name(here, branches.read(here)))
+    remote = merged.remote_main(here, branches.read(here))
     if remote is None:
         return []
     shown = repo_paths.show(remote.short)
@@ -93,4 +104,5 @@ def _document(verdict: Verdict, *, dry_run: bool) -> dict[str, Any]:
         "commit": verdict.branch.commit,
         "status": "kept" if verdict.kept else status,
         "detail": verdict.kept or None,
+        "set_aside": verdict.set_aside and verdict.set_aside.document(),
     }

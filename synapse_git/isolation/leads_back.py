@@ -20,6 +20,20 @@ def warnings(original: str, root: str, env: Mapping[str, str]) -> Iterator[str]:
     yield from _of_cargo(root, env)
 
 
+def own_virtualenvs(root: str) -> list[str]:
+    return [path for name in virtualenvs.USUAL_NAMES if virtualenvs.is_virtualenv(path := f"{root}/{name}")]
+
+
+def borrowed_packages(original: str, root: str) -> list[str]:
+    """The original's links to its own sources that Node falls back to from the worktree ``root`` inside it."""
+    borrowed = []
+    for link in _package_links(original):
+        own = os.path.join(root, os.path.relpath(link, original))
+        if _is_source(own if os.path.exists(own) else link, original, root):
+            borrowed.append(link)
+    return borrowed
+
+
 def _of_cargo(root: str, env: Mapping[str, str]) -> Iterator[str]:
     shared = cargo.shared_directories(root, root, env)
     if shared and git.output(root, "ls-files", "--", ":(glob)**/Cargo.toml"):
@@ -30,7 +44,7 @@ def _of_cargo(root: str, env: Mapping[str, str]) -> Iterator[str]:
 
 def _of_python(original: str, root: str, env: Mapping[str, str]) -> Iterator[str]:
     shown = repo_paths.show(original)
-    owns = [path for name in virtualenvs.USUAL_NAMES if virtualenvs.is_virtualenv(path := f"{root}/{name}")]
+    owns = own_virtualenvs(root)
     for own in owns:
         if _imports_from(own, original, root, env):
             yield f"{repo_paths.show(own)} imports the project from {shown}. Make a virtualenv of the worktree's own"

@@ -28,18 +28,25 @@ from synapse_git.isolation.progress import Progress
 from synapse_git.repo import checkout, git, refs
 
 
-class Layer(NamedTuple):
+class Content(NamedTuple):
     """What the copy has of one repository. ``prefix``: '' or the path of a submodule, with a slash.
 
     ``differing``: the files that the original has in another version.
     """
 
-    work: Work
+    tree: WorkingTree
     prefix: str
     head: str
-    parts: Sequence[Part]
     changes: Sequence[Change]
     differing: Collection[str]
+
+
+class Layer(NamedTuple):
+    """A `Content`, with the writers' work from which it was made."""
+
+    work: Work
+    parts: Sequence[Part]
+    content: Content
 
 
 def layers(
@@ -59,9 +66,8 @@ def layers(
         for part in parts:
             access.check(tree.root, part.file.path)
         head = refs.head(tree.git_dir) if parts or not recorded else recorded
-        yield Layer(
-            inner, prefix, head, parts, own_changes.changes(parts, chosen), foreign_output.of_others(changed, chosen)
-        )
+        differing = foreign_output.of_others(changed, chosen)
+        yield Layer(inner, parts, Content(tree, prefix, head, own_changes.changes(parts, chosen), differing))
         moved = {part.file.path for part in parts}
         for path in tree.submodules():
             root, entry = tree.full(path), tree.objects.entry(head, path)
@@ -122,7 +128,7 @@ class PrivateCopy:
         self._environments: dict[str, Environment] = {}
 
     @contextmanager
-    def refreshing(self, wanted: Sequence[Layer], ignored: git.Question) -> Iterator[None]:
+    def refreshing(self, wanted: Sequence[Content], ignored: git.Question) -> Iterator[None]:
         """Git scans the files while the block runs, and afterwards the copy is ready. Raises: CheckoutError.
 
         A copy that a command has damaged is made anew. ``ignored``: `ignored_files.start_listing` of the original.
@@ -156,7 +162,7 @@ class PrivateCopy:
         """Has the command committed? The next run discards that."""
         return any(tree.has_new_commits() for tree in self._trees.values())
 
-    def _make_anew(self, wanted: Sequence[Layer]) -> None:
+    def _make_anew(self, wanted: Sequence[Content]) -> None:
         self._progress("Making a private copy. Later runs refresh only what differs…")
         try:
             for path in (self.state_folder, self.root):
@@ -170,21 +176,21 @@ class PrivateCopy:
                 "To use another disk, set TMPDIR"
             ) from error
 
-    def _start(self, layer: Layer, scans: ExitStack) -> CopiedTree:
+    def _start(self, layer: Content, scans: ExitStack) -> CopiedTree:
         if layer.prefix:
             mirror.make_directory(mirror.make_parents(self.root, layer.prefix.rstrip("/")))
         name = hashlib.sha256(os.fsencode(layer.prefix)).hexdigest()[:16]
-        tree = CopiedTree(layer.work.tree, f"{self.root}/{layer.prefix}".rstrip("/"), f"{self.state_folder}/{name}")
+        tree = CopiedTree(layer.tree, f"{self.root}/{layer.prefix}".rstrip("/"), f"{self.state_folder}/{name}")
         scans.callback(tree.cancel)
         tree.start_refresh(layer.head)
         return tree
 
-    def _refresh(self, wanted: Sequence[Layer], top: CopiedTree, scans: ExitStack) -> None:
+    def _refresh(self, wanted: Sequence[Content], top: CopiedTree, scans: ExitStack) -> None:
         """A submodule is started only when the repository around it is ready."""
         self.warnings.clear()
         for layer in wanted:
             self._trees[layer.prefix] = tree = self._start(layer, scans) if layer.prefix else top
-            original, root = layer.work.tree.root, tree.root
+            original, root = layer.tree.root, tree.root
             inner = [other.prefix for other in wanted if other is not layer and other.prefix.startswith(layer.prefix)]
             submodules = [prefix.removeprefix(layer.prefix).rstrip("/") for prefix in inner]
             environment = ignored_files.environment(original, self._env, self._listings.pop(original, None))
@@ -198,7 +204,7 @@ class PrivateCopy:
             self.sources = self.sources.with_moves(carrier.sources.moves)
             self.virtualenvs |= {source: f"{root}/{path}" for path, source in environment.virtualenvs.items()}
 
-    def _links_back(self, tree: CopiedTree, layer: Layer) -> Iterator[str]:
+    def _links_back(self, tree: CopiedTree, layer: Content) -> Iterator[str]:
         paths = dict.fromkeys([*tree.links, *(change.path for change in layer.changes)])
         links = (path for path in paths if os.path.islink(f"{tree.root}/{path}"))
         if back := [

@@ -17,12 +17,13 @@ from synapse_git.history.recording.working_tree import WorkingTree
 from synapse_git.history.storage.store import Store
 from synapse_git.landing import branches, selection
 from synapse_git.landing.branches import Branch
+from synapse_git.merging import merged_branches
 from synapse_git.repo import checkout, git, refs, remotes
 from synapse_git.repo.checkout import Checkout
 
 
 class Comparison(NamedTuple):
-    """``branch``: without a name if its worktree's HEAD is detached. ``base``: where it left main, '' if nowhere."""
+    """``branch``: without a name if its worktree's HEAD is detached. ``base``: its last merged commit, or ''."""
 
     branch: Branch
     main: Branch
@@ -78,6 +79,10 @@ def _compare(here: Checkout, branch: Branch, known: dict[str, Branch]) -> Compar
     if remote and (fetched := git.commit_id(here.common_dir, remote.ref)):
         mains.append(fetched)
     base = git.output(here.common_dir, "merge-base", branch.commit, *mains, ok=(0, 1)) if branch.commit else ""
+    for commit in mains if base else ():
+        part = merged_branches.merged_part(here.common_dir, branch.commit, commit)
+        if part.is_rewritten and not branches.count(here, f"{part.last}..{base}"):
+            base = part.last
     return Comparison(branch._replace(name="") if branch.is_detached else branch, main, base)
 
 

@@ -13,8 +13,10 @@ from typing import NamedTuple
 from synapse_git.base import files, repo_paths
 from synapse_git.base.errors import CheckoutError
 from synapse_git.landing import state
-from synapse_git.repo import checkout, git, refs
+from synapse_git.merging import merged_branches
+from synapse_git.repo import checkout, git, refs, remotes
 from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.remotes import RemoteBranch
 
 _HEADS = "refs/heads/"
 _ORIGIN = "refs/remotes/origin/"
@@ -119,28 +121,48 @@ def main_name(here: Checkout, branches: dict[str, Branch]) -> str:
     raise CheckoutError("there is no main branch. Name the branch to land on: synapse-git land --into BRANCH")
 
 
+def remote_main(here: Checkout, branches: dict[str, Branch]) -> RemoteBranch | None:
+    """The remote's main as far as it is known offline: main's upstream, else the remote's default branch.
+
+    Unlike `main_name`, it never takes a branch for main only because it is checked out. Raises: CheckoutError.
+    """
+    remote = remotes.primary(here.common_dir)
+    default = remotes.default_branch(here.common_dir, remote) if remote else ""
+    first = refs.branch(here.common_dir)
+    for name in (default, *sorted(USUAL_MAINS, key=lambda name: name != first)):
+        found = remotes.counterpart(here.common_dir, name) if name in branches else None
+        if found and default in ("", name, found.name):
+            return found
+    if default:
+        return RemoteBranch(remote, default)
+    for name in USUAL_MAINS if remote else ():
+        if git.commit_id(here.common_dir, RemoteBranch(remote, name).ref):
+            return RemoteBranch(remote, name)
+    return None
+
+
+def is_merged(here: Checkout, branch: Branch, main: Branch) -> bool:
+    """Raises: CheckoutError."""
+    return merged_branches.has_changes_of(here.common_dir, main.commit, branch.commit)
+
+
 def count(here: Checkout, *revisions: str) -> int:
     """How many commits ``git rev-list`` finds. Raises: CheckoutError."""
     return int(git.output(here.common_dir, "rev-list", "--count", "--ignore-missing", *revisions, "--"))
 
 
 class Divergence(NamedTuple):
-    """``behind``: main has commits that the branch lacks. The others are about the branch's own commits."""
+    """``behind``: main has commits that the branch lacks. ``has_merges``: among the branch's unmerged commits."""
 
     behind: bool
     has_merges: bool
-    unrelated: bool
 
 
 def divergence(here: Checkout, branch: Branch, main: Branch) -> Divergence:
-    """Raises: CheckoutError."""
-    options = ("--left-right", "--boundary", "--parents", f"{main.commit}...{branch.commit}", "--")
-    rows = git.output(here.common_dir, "rev-list", *options).splitlines()
-    return Divergence(
-        behind=any(row.startswith("<") for row in rows),
-        has_merges=any(row.startswith(">") and row.count(" ") > 1 for row in rows),
-        unrelated=not any(row.startswith("-") for row in rows),
-    )
+    """Compare two branches that have a common history. Raises: CheckoutError."""
+    part = merged_branches.merged_part(here.common_dir, branch.commit, main.commit)
+    merges = count(here, "--merges", branch.commit, f"^{part.last}", f"^{main.commit}")
+    return Divergence(behind=part.base != main.commit, has_merges=bool(merges))
 
 
 def changes(here: Checkout, *revisions: str) -> dict[str, str]:
@@ -158,7 +180,7 @@ def _files_of(root: str, here: Checkout) -> str:
 
 
 def _left_for_a_while(here: Checkout, detached: Mapping[str, str]) -> dict[str, str]:
-    """Roots by ref. Git lists no worktree for a branch during a rebase, a bisection, or our test of main alone."""
+    """Roots by ref. Git lists no worktree for a branch during a rebase, a bisection, or 0.5.0's test of main."""
     found = {}
     for root, git_dir in detached.items():
         for file, prefix in (("rebase-merge/head-name", ""), ("rebase-apply/head-name", ""), ("BISECT_START", _HEADS)):

@@ -13,7 +13,7 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.history import sharing
 from synapse_git.landing import branches, state
 from synapse_git.landing.branches import Branch
-from synapse_git.merging import changelogs, hunks
+from synapse_git.merging import changelogs, hunks, merged_branches
 from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
 
@@ -23,7 +23,7 @@ _MAX_ATTRIBUTES_BYTES = 1 << 20
 
 def mergeable(here: Checkout, branch: Branch, main: Branch) -> dict[str, bytes]:
     """The changelogs that conflict only by new entries, each with its merged content. Raises: CheckoutError."""
-    base = git.output(here.common_dir, "merge-base", main.commit, branch.commit)
+    base = merged_branches.merged_part(here.common_dir, branch.commit, main.commit).last
     of_main, of_branch = (branches.changes(here, base, tip) for tip in (main.commit, branch.commit))
     merged = {}
     for path in filter(sharing.is_changelog, of_branch):

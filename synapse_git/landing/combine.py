@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
-from synapse_git.landing import branches, state, uncommitted_files
+from synapse_git.landing import branches, partial_checkout, state, uncommitted_files
 from synapse_git.landing.branches import Branch
 from synapse_git.landing.outcome import NotLanded, Reason
 from synapse_git.landing.steps import Steps
@@ -23,13 +23,14 @@ from synapse_git.merging import merged_branches
 from synapse_git.repo import checkout, git, refs
 from synapse_git.repo.checkout import Checkout
 
+MERGED_INSTEAD = "it contains merges, whose resolutions a rebase would drop, so it is merged instead"
+
 _TEMPORARY = "synapse-git-land-"
-_MAX_LATER_COMMITS = 20
 _LIST_CONFLICTS = "git diff-files -z --name-only --diff-filter=U"
 # An abort resets every file, so what somebody has saved during the rebase is taken along as a patch.
 _REBASE = f"""
 git -c rebase.updateRefs=false -c rebase.rebaseMerges=false \
-    rebase --quiet --merge --no-autostash --no-autosquash --no-rerere-autoupdate "$base" >&2 && exit
+    rebase --quiet --merge --no-autostash --no-autosquash --no-rerere-autoupdate --onto "$base" "$last" >&2 && exit
 {_LIST_CONFLICTS}
 git diff-files -0 --patch --binary --diff-filter=MT --ignore-submodules >"$saved"
 if git rebase --abort >/dev/null 2>&1 && [ -s "$saved" ]; then
@@ -37,34 +38,45 @@ if git rebase --abort >/dev/null 2>&1 && [ -s "$saved" ]; then
 fi
 rm -f "$saved"
 false"""
+# After a squash, Git's merge base is older than the last merged commit. A copy of main with that commit as a second
+# parent corrects this. `recommit` then gives the result its real parents.
+_FOR_MERGES = """
+other=$base
+if [ -n "$merged" ]; then other=$(git commit-tree -p "$base" -p "$merged" -m "$title" "$base^{tree}") || exit; fi
+recommit() {
+    sign=$(git config --bool commit.gpgSign)
+    [ "$sign" = true ] && sign=-S || sign=
+    commit=$(git commit-tree $sign "$@" 'HEAD^{tree}') && git update-ref -m "commit (land): $title" HEAD "$commit"
+}
+set_parents() { [ -z "$merged" ] || recommit -p "$1" -p "$2" -m "$(git log -1 --no-show-signature --format=%B)"; }
+"""
 # On a detached HEAD, so that main is the first parent. A squash is that merge without its second parent.
 # A worktree without a branch has no $ref, and stays detached.
 _MERGE = f"""
 attach() {{ [ -z "$ref" ] || git symbolic-ref HEAD "$ref"; }}
-git checkout --quiet --detach --no-overwrite-ignore "$base" || exit
-if git merge --quiet --no-ff --no-edit --no-autostash --no-rerere-autoupdate $unchecked -m "$title" "$tip" >&2 &&
-    squash && {{ [ -z "$ref" ] || git update-ref -m "land: $title" "$ref" HEAD "$tip"; }}
+if git checkout --quiet --detach --no-overwrite-ignore "$other" &&
+    git merge --quiet --no-ff --no-edit --no-autostash --no-rerere-autoupdate $unchecked -m "$title" "$tip" >&2 &&
+    finish && {{ [ -z "$ref" ] || git update-ref -m "land: $title" "$ref" HEAD "$tip"; }}
 then
     attach
 else
     {_LIST_CONFLICTS}
     git reset --quiet --merge
-    git checkout --quiet --detach "$tip" && attach
+    git checkout --quiet --detach "$tip" || git update-ref --no-deref HEAD "$tip"
+    attach
     false
 fi"""
 _MERGE_MAIN = f"""
-git merge --quiet --no-ff --no-edit --no-autostash --no-rerere-autoupdate -m "$title" "$base" >&2 && exit
+git merge --quiet --no-ff --no-edit --no-autostash --no-rerere-autoupdate -m "$title" "$other" >&2 &&
+    set_parents "$tip" "$base" && exit
 {_LIST_CONFLICTS}
-git reset --quiet --merge
+git reset --quiet --merge "$tip" --
 false"""
-_NO_SQUASH = "squash() { true; }"
+_NO_SQUASH = 'finish() { set_parents "$base" "$tip"; }'
 _SQUASH = """
-squash() {
-    sign=$(git config --bool commit.gpgSign)
-    [ "$sign" = true ] && sign=-S || sign=
+finish() {
     export GIT_AUTHOR_NAME="$name" GIT_AUTHOR_EMAIL="$email"
-    commit=$(git commit-tree $sign -p "$base" -F "$message" 'HEAD^{tree}') &&
-        git update-ref --no-deref -m "commit (squash): $title" HEAD "$commit"
+    recommit -p "$base" -F "$message"
 }"""
 
 
@@ -109,17 +121,19 @@ def combine(here: Checkout, steps: Steps, branch: Branch, main: Branch, method: 
 def _run_git(here: Checkout, steps: Steps, branch: Branch, main: Branch, method: Method) -> str:
     """Returns the branch's new commit. Raises: NotLanded."""
     given = {"base": main.commit, "tip": branch.commit, "ref": "" if branch.is_detached else branch.ref}
+    part = merged_branches.merged_part(here.common_dir, branch.commit, main.commit)
+    given |= {"last": part.last, "merged": part.last if part.is_rewritten else ""}
     title = f"Merge commit '{branch.commit[:10]}'" if branch.is_detached else f"Merge branch '{branch.name}'"
     saved = f"{state.folder(here)}/saved-{os.urandom(4).hex()}.patch"
     if method is Method.REBASE:
         done = steps.run(branch.root, _REBASE, **given, saved=saved)
     elif method is Method.MERGE_MAIN:
-        done = steps.run(branch.root, _MERGE_MAIN, **given, title=f"Merge branch '{main.name}'")
+        done = steps.run(branch.root, _FOR_MERGES + _MERGE_MAIN, **given, title=f"Merge branch '{main.name}'")
     elif method is Method.MERGE:
-        done = steps.run(branch.root, _NO_SQUASH + _MERGE, **given, title=title, unchecked="")
+        done = steps.run(branch.root, _FOR_MERGES + _NO_SQUASH + _MERGE, **given, title=title, unchecked="")
     else:
-        given |= _squash_details(here, branch, main)
-        done = steps.run(branch.root, _SQUASH + _MERGE, **given, title=title, unchecked="--no-verify")
+        given |= _squash_details(here, branch, main, part.last)
+        done = steps.run(branch.root, _FOR_MERGES + _SQUASH + _MERGE, **given, title=title, unchecked="--no-verify")
     if done.ok:
         return refs.head(checkout.at(branch.root))
     if os.path.lexists(saved):
@@ -128,38 +142,40 @@ def _run_git(here: Checkout, steps: Steps, branch: Branch, main: Branch, method:
         raise NotLanded(Reason.GIT, detail, fix)
     if paths := sorted(set(os.fsdecode(done.printed).split("\0")[:-1])):
         raise _conflict(here, branch, main, method, paths)
-    raise NotLanded(Reason.GIT, f"Git could not combine it with {main.shown}", output=done.errors)
+    fix = partial_checkout.put_back(here, steps, branch.root, branch.commit, main.commit)
+    raise NotLanded(Reason.GIT, f"Git could not combine it with {main.shown}", fix, output=done.errors)
+
+
+def is_temporary(root: str) -> bool:
+    return os.path.basename(root).startswith(_TEMPORARY)
+
+
+def rebase_command(here: Checkout, branch: Branch, main: Branch) -> str:
+    """The command that puts the branch's unmerged commits on top of main. Raises: CheckoutError."""
+    part = merged_branches.merged_part(here.common_dir, branch.commit, main.commit)
+    if part.is_rewritten or part.is_reverted:
+        return in_its_worktree(here, branch, f"git rebase --onto {texts.shell(main.name)} {part.last[:10]}")
+    return in_its_worktree(here, branch, f"git rebase {texts.shell_operand(main.name)}")
 
 
 def in_its_worktree(here: Checkout, branch: Branch, command: str) -> str:
     """``command`` as whoever is in ``here`` has to type it. A temporary worktree will be gone by then."""
-    is_temporary = os.path.basename(branch.root).startswith(_TEMPORARY)
     is_here = os.path.realpath(branch.root) == os.path.realpath(here.root)
-    return command if is_temporary or is_here else f"cd {texts.shell(branch.root)} && {command}"
+    return command if is_temporary(branch.root) or is_here else f"cd {texts.shell(branch.root)} && {command}"
 
 
 def _conflict(here: Checkout, branch: Branch, main: Branch, method: Method, paths: Sequence[str]) -> NotLanded:
-    verb = "rebase" if method is Method.REBASE else "merge"
-    what, command = "Resolve that on the branch", f"git {verb} {texts.shell_operand(main.name)}"
-    if merged := _last_merged_commit(here, branch, main):
-        what = f"Its commits up to {merged[:10]} are merged already. Keep only the later ones"
-        command = f"git rebase --onto {texts.shell_operand(main.name)} {merged[:10]}"
+    is_partly_merged = merged_branches.merged_part(here.common_dir, branch.commit, main.commit).is_rewritten
+    if method is Method.REBASE or (is_partly_merged and method is not Method.MERGE_MAIN):
+        command = rebase_command(here, branch, main)
+    else:
+        command = in_its_worktree(here, branch, f"git merge {texts.shell_operand(main.name)}")
     return NotLanded(
         Reason.CONFLICT,
         f"it conflicts with {main.shown} in {texts.few([*map(repo_paths.show, paths)], 10)}",
-        f"{what}, then land again: {in_its_worktree(here, branch, command)}",
+        f"Resolve that on the branch, then land again: {command}",
         paths=paths,
     )
-
-
-def _last_merged_commit(here: Checkout, branch: Branch, main: Branch) -> str:
-    """Where ``branch`` was when ``main`` got it by a squash, if work on it went on afterwards. Otherwise ''."""
-    options = ("--first-parent", "--skip=1", f"--max-count={_MAX_LATER_COMMITS}")
-    earlier = git.output(here.common_dir, "rev-list", *options, f"{main.commit}..{branch.commit}", "--").split()
-    for commit in earlier:
-        if merged_branches.has_changes_of(here.common_dir, main.commit, commit):
-            return commit
-    return ""
 
 
 def put_back(steps: Steps, branch: Branch, combined: str) -> bool:
@@ -169,11 +185,6 @@ def put_back(steps: Steps, branch: Branch, combined: str) -> bool:
     if not branch.is_checked_out_at(combined):
         return False
     return steps.run(branch.root, 'git reset --quiet --keep "$tip" --', tip=branch.commit).ok
-
-
-def detach(steps: Steps, root: str, commit: str) -> bool:
-    """Check out ``commit`` without a branch. False if a file is in the way."""
-    return steps.run(root, 'git checkout --quiet --detach --no-overwrite-ignore "$commit"', commit=commit).ok
 
 
 def attach(steps: Steps, root: str, ref: str) -> bool:
@@ -204,7 +215,7 @@ def add_temporary_worktree(here: Checkout, steps: Steps, branch: Branch) -> Bran
 def remove_temporary_worktrees(here: Checkout, steps: Steps) -> None:
     """Also those of a landing that was killed."""
     for git_dir in checkout.every(here.common_dir)[1:]:
-        if os.path.basename(git_dir).startswith(_TEMPORARY):
+        if is_temporary(git_dir):
             try:
                 root = checkout.linked(git_dir)
             except OSError as error:
@@ -225,10 +236,10 @@ def _protect_ignored(here: Checkout, branch: Branch, main: Branch) -> None:
         raise NotLanded(Reason.IN_THE_WAY, detail, "Move them away, then land again", paths=paths)
 
 
-def _squash_details(here: Checkout, branch: Branch, main: Branch) -> dict[str, str]:
-    """The author of the first commit, and a file with the messages of all."""
+def _squash_details(here: Checkout, branch: Branch, main: Branch, last: str) -> dict[str, str]:
+    """The author of the first commit after ``last``, and a file with the messages of all those."""
     options = ("--reverse", "--no-merges", "--no-show-signature", "-z", "--format=%an%n%ae%n%B")
-    listed = git.output(here.common_dir, "log", *options, f"{main.commit}..{branch.commit}", "--")
+    listed = git.output(here.common_dir, "log", *options, f"{main.commit}..{branch.commit}", f"^{last}", "--")
     commits = [one.split("\n", 2) for one in listed.split("\0") if one] or [["synapse-git", "", branch.name]]
     message = f"{state.folder(here)}/message"
     with open(message, "wb") as file:

@@ -25,34 +25,44 @@ class Candidate(NamedTuple):
     own_steps: Steps
 
 
-class Destination(Protocol):
-    """Methods may raise `NotLanded` and `CheckoutError`."""
-
-    @property
-    def name(self) -> str:
-        """That of the branch to combine with, such as ``main`` or ``origin/main``."""
+class Destinations(Protocol):
+    """Gives each branch its `Destination`. Methods may raise `NotLanded` and `CheckoutError`."""
 
     @property
     def local_name(self) -> str:
-        """That of the local main."""
+        """The name of `main` as a local branch, which may not exist."""
 
     @property
     def by_pr(self) -> bool: ...
 
     def main(self) -> Branch:
-        """The branch to combine with, as this repository has it now."""
+        """Where a branch goes unless it has a base of its own, as this repository has it now."""
 
-    def fetch(self, branch: Branch, steps: Steps) -> None:
-        """Bring `main` up to date, and all else that delivering ``branch`` depends on."""
+    def plan(self, branch: Branch) -> Destination:
+        """Where the branch would go. This changes nothing, and does not use the network."""
 
-    def has(self, branch: Branch, main: Branch) -> bool:
-        """Is nothing of ``branch`` left to deliver?"""
+    def fetch(self, branch: Branch, steps: Steps) -> Destination:
+        """Where the branch goes, with all that this depends on brought up to date."""
+
+
+class Destination(Protocol):
+    """Where one branch goes. Methods may raise `NotLanded` and `CheckoutError`."""
+
+    @property
+    def notes(self) -> Sequence[str]:
+        """What the user should know about this choice."""
+
+    def main(self) -> Branch:
+        """The branch to combine with, such as ``main`` or ``origin/main``."""
+
+    def is_pushed(self, branch: Branch) -> bool:
+        """Would delivering it be a push without any new commit of its own?"""
 
     def check_branch(self, branch: Branch) -> None:
         """Refuse a branch that may not go there, before anything is changed."""
 
-    def method(self, branch: Branch, main: Branch, wanted: Method, notes: list[str]) -> Method:
-        """How to combine them. If that is not what was ``wanted``, ``notes`` gets the reason."""
+    def method(self, branch: Branch, main: Branch, wanted: Method, notes: list[str]) -> Method | None:
+        """How to combine them; None if there is no need. For another method than ``wanted``, add a note."""
 
     def check_paths(self, main: Branch, paths: Sequence[str], people: Sequence[str]) -> None:
         """Refuse if changing ``paths`` there would hurt somebody."""

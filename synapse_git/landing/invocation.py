@@ -7,6 +7,8 @@ from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Protocol
 
+from synapse_git.base import durations
+from synapse_git.base.errors import UsageError
 from synapse_git.client.worktree_registry import WorktreeRegistry
 from synapse_git.landing.outcome import Outcome
 from synapse_git.repo import checkout, guard_settings
@@ -31,7 +33,7 @@ class Reporter(Protocol):
     def progress(self) -> AbstractContextManager[Progress]:
         """Show one test run while the block lasts."""
 
-    def outcome(self, outcome: Outcome, main_name: str) -> None:
+    def outcome(self, outcome: Outcome) -> None:
         """Show what became of a branch."""
 
     def spelled(self, conflicts: Sequence[Conflict]) -> Sequence[Conflict]:
@@ -59,6 +61,17 @@ class Invocation:
     def test_command(self) -> str:
         """Empty if none is set."""
         return self.checkout.settings.get(guard_settings.LAND_TEST, "").strip()
+
+    def test_timeout_s(self) -> float:
+        """How long one test run may take; infinite by default. Raises: UsageError, for an invalid setting."""
+        key = guard_settings.LAND_TIMEOUT
+        value = self.checkout.settings.get(key, "").strip()
+        if value.lower() in ("", "0", "none", "off"):
+            return float("inf")
+        try:
+            return durations.parse(value)
+        except ValueError as error:
+            raise UsageError(f"{key}: {error}. For example: git config {key} 20m") from error
 
     def checkout_at(self, root: str) -> Checkout:
         """Another worktree of the same repository."""

@@ -11,16 +11,17 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.interruptions import uninterrupted
 from synapse_git.isolation import missing
-from synapse_git.landing import branches, claims, combine, results, state, submodules
+from synapse_git.landing import activity, branches, claims, combine, remarks, results, state, submodules
 from synapse_git.landing.branches import Branch
-from synapse_git.landing.checks import check_finished
+from synapse_git.landing.checks import check_finished, nothing_to_push
 from synapse_git.landing.combine import Method
-from synapse_git.landing.destination import Candidate, Destination
+from synapse_git.landing.destination import Candidate, Destination, Destinations
 from synapse_git.landing.invocation import Invocation
 from synapse_git.landing.outcome import NotLanded, Outcome, Reason, Status
 from synapse_git.landing.people import people_in, tell
 from synapse_git.landing.steps import Steps
-from synapse_git.landing.tester import Tester
+from synapse_git.landing.tester import RedTests, Tester
+from synapse_git.merging import merged_branches
 from synapse_git.repo import guard_settings
 
 _MAX_ROUNDS = 10
@@ -31,8 +32,8 @@ _HEADLINES = {Reason.CONFLICT: "it has conflicts", Reason.TESTS: "the tests fail
 class Lander:
     """Lands branches one after the other. The caller has the turn in the queue, and ``lock``."""
 
-    def __init__(self, invocation: Invocation, lock: int, method: Method, destination: Destination) -> None:
-        self._destination = destination
+    def __init__(self, invocation: Invocation, lock: int, method: Method, destinations: Destinations) -> None:
+        self._destinations = destinations
         self._invocation = invocation
         self._here = invocation.checkout
         self._method = method
@@ -48,30 +49,46 @@ class Lander:
         combine.remove_temporary_worktrees(self._here, self.steps)
         claims.release_abandoned(self._invocation)
 
-    def land(self, name: str) -> Outcome:
-        """Raises: HubUnreachable, Refused, KeyboardInterrupt; the branch is put back first."""
+    def land(self, name: str, *, is_named: bool) -> Outcome:
+        """Land one branch. ``is_named``: the user has asked for this one, and not for all.
+
+        Raises: HubUnreachable, Refused, KeyboardInterrupt; the branch is put back first.
+        """
         outcome = Outcome(name, "")
         try:
             branch = branches.current(self._here, name)
             outcome.root = branch.root
             people = people_in(self._invocation, branch.root)
             try:
-                check_finished(self._invocation, branch, self._state)
-                self._destination.fetch(branch, self.steps)
-                main = self._destination.main()
-                if self._destination.has(branch, main):
-                    outcome.status = Status.ALREADY
-                else:
-                    self._destination.check_branch(branch)
-                    with self._workplace(branch, people) as (checked_out, own_steps):
-                        self._land(checked_out, main, own_steps, people, outcome)
+                with activity.announced(self._here.common_dir, self._invocation.caller.agent, name, branch.root):
+                    self._check_and_land(branch, people, outcome, is_named=is_named)
             except NotLanded as failure:
                 outcome.failure = failure
             self._remember(branch, outcome, people)
         except CheckoutError as error:  # other branches may still land
             outcome.failure = outcome.failure or NotLanded(Reason.GIT, texts.said(error, most=None))
-        results.record(self._here.common_dir, outcome, self._destination.name, by_pr=self._destination.by_pr)
+        results.record(self._here.common_dir, outcome, by_pr=self._destinations.by_pr)
         return outcome
+
+    def _check_and_land(self, branch: Branch, people: Sequence[str], outcome: Outcome, *, is_named: bool) -> None:
+        if not self._destinations.by_pr:
+            outcome.into = self._destinations.local_name
+        check_finished(self._invocation, branch, self._state)
+        destination = self._destinations.fetch(branch, self.steps)
+        main = destination.main()
+        outcome.into = main.name
+        if branches.is_merged(self._here, branch, main):
+            outcome.status = Status.ALREADY
+        elif not is_named and destination.is_pushed(branch):
+            outcome.status, outcome.failure = Status.SKIPPED, nothing_to_push(branch)
+        else:
+            destination.check_branch(branch)
+            with self._workplace(branch, people) as (checked_out, own_steps):
+                try:
+                    self._land(checked_out, destination, own_steps, people, outcome)
+                except RedTests as failure:
+                    self._explain_red_tests(failure, checked_out, destination.main(), outcome)
+                    raise
 
     @contextmanager
     def _workplace(self, branch: Branch, people: Sequence[str]) -> Iterator[tuple[Branch, Steps]]:
@@ -85,50 +102,49 @@ class Lander:
             holder = stack.enter_context(claims.worktree_held(self._invocation, branch, people)) if claimed else ""
             yield branch, self.steps.acting_for(holder) if holder else self.steps
 
-    def _land(self, branch: Branch, main: Branch, own_steps: Steps, people: Sequence[str], outcome: Outcome) -> None:
+    def _land(
+        self, branch: Branch, destination: Destination, own_steps: Steps, people: Sequence[str], outcome: Outcome
+    ) -> None:
         """``branch.commit`` is pinned: every round starts from it, and commits that arrive later do not land."""
         for _ in range(_MAX_ROUNDS):
-            combined = branch.commit
-            outcome.notes.clear()
+            main, combined = destination.main(), branch.commit
+            outcome.notes = [*destination.notes]
+            method = self._choose_method(branch, main, destination, outcome)
             try:
                 with uninterrupted():
-                    combined = self._combine(branch, main, own_steps, outcome)
+                    if method:
+                        combined = self._combine(branch, main, method, own_steps, outcome)
                     outcome.notes += submodules.follow(self._here, own_steps, branch.root, branch.commit)
                 if combined == main.commit:
                     outcome.status = Status.ALREADY
                     return
                 changes = branches.changes(self._here, main.commit, combined)
-                self._destination.check_paths(main, [*changes], people)
+                destination.check_paths(main, [*changes], people)
                 if self._has_tests:
-                    self._tester.run_together(branch, main, outcome)
+                    self._tester.run_together(branch, main, combined, outcome)
                 candidate = Candidate(branch, main, combined, changes, people, own_steps)
-                if self._destination.deliver(candidate, self.steps, outcome):
+                if destination.deliver(candidate, self.steps, outcome):
                     if outcome.tested and outcome.status is Status.LANDED:
                         self._tester.remember_green(combined)
                     return
-            except NotLanded as failure:
-                if failure.reason is Reason.TESTS:
-                    self._explain_red_tests(failure, branch, main, combined, outcome)
-                raise
             finally:
                 with uninterrupted():
                     if outcome.status is Status.FAILED:
                         self._put_back(branch, main, combined, own_steps, outcome)
             self._invocation.reporter.message(f"{main.shown} has moved meanwhile")
-            main = self._destination.main()
             if self._has_tests:
                 check_finished(self._invocation, branch, self._state)
         raise NotLanded(Reason.BUSY, f"{main.shown} moved during each of {_MAX_ROUNDS} test runs", "Land again later")
 
-    def _explain_red_tests(
-        self, failure: NotLanded, branch: Branch, main: Branch, combined: str, outcome: Outcome
-    ) -> None:
+    def _explain_red_tests(self, failure: NotLanded, branch: Branch, main: Branch, outcome: Outcome) -> None:
         """In a worktree without its environment, the tests fail on any commit. So main is blamed only after that."""
         if advice := outcome.root and missing.advice(outcome.root, self._invocation.caller.env):
             failure.fix = f"This may be because {advice}"
-        elif self._tester.is_red_alone(branch, main, combined):
+        elif self._tester.is_red_alone(branch, main, outcome.notes):
             outcome.notes.append(f"{main.shown} itself is red: the tests fail without this branch too")
             failure.fix = f"Mend {main.shown} or {guard_settings.LAND_TEST} first, then land again"
+            return
+        outcome.notes += remarks.new_commits(self._here, branch, main)
 
     def _put_back(self, branch: Branch, main: Branch, combined: str, own_steps: Steps, outcome: Outcome) -> None:
         if combine.put_back(own_steps, branch, combined):
@@ -136,22 +152,21 @@ class Lander:
         else:
             outcome.notes.append(f"it has changed, so it stays on top of {main.shown}. It was at {branch.commit[:10]}")
 
-    def _combine(self, branch: Branch, main: Branch, own_steps: Steps, outcome: Outcome) -> str:
+    def _choose_method(self, branch: Branch, main: Branch, destination: Destination, outcome: Outcome) -> Method | None:
+        part = merged_branches.merged_part(self._here.common_dir, branch.commit, main.commit)
+        if not part.base:
+            fix = "A shallow clone needs: git fetch --unshallow"
+            raise NotLanded(Reason.GIT, f"it has no history in common with {main.shown}", fix)
+        if part.is_rewritten:
+            outcome.notes.append(f"its commits up to {part.last[:10]} were merged earlier, so only later ones count")
+        if part.is_reverted:
+            outcome.notes.append(f"{main.shown} had reverted changes of this branch. They are included again")
+        method = destination.method(branch, main, self._method, outcome.notes)
         if not branch.is_checked_out_at(branch.commit):
-            raise NotLanded(Reason.BUSY, f"both it and {main.shown} have changed meanwhile", "Land again")
-        method = self._destination.method(branch, main, self._method, outcome.notes)
-        apart = branches.divergence(self._here, branch, main)
-        if method in (Method.REBASE, Method.MERGE_MAIN) and not apart.behind:
-            return branch.commit
-        if apart.unrelated:
-            raise NotLanded(
-                Reason.GIT,
-                f"it has no history in common with {main.shown}",
-                "A shallow clone needs: git fetch --unshallow",
-            )
-        if method is Method.REBASE and apart.has_merges:
-            method = self._destination.method(branch, main, Method.MERGE, outcome.notes)
-            outcome.notes.append("it contains merges, whose resolutions a rebase would drop, so it is merged instead")
+            raise NotLanded(Reason.BUSY, "it has changed meanwhile", "Land again")
+        return method
+
+    def _combine(self, branch: Branch, main: Branch, method: Method, own_steps: Steps, outcome: Outcome) -> str:
         combined, changelogs = combine.combine(self._here, own_steps, branch, main, method)
         outcome.notes += [
             f"kept both its new entries and those of {main.shown} in {repo_paths.show(path)}" for path in changelogs
@@ -170,7 +185,7 @@ class Lander:
             headline = f"{branch.shown} did not land: {_HEADLINES[failure.reason]}"
             lines = [headline, failure.detail, *outcome.notes, *failure.lines()]
             told = tell(self._invocation, people, "\n".join(lines))
-            by_pr = self._destination.by_pr
+            by_pr = self._destinations.by_pr
             self._state.failures[branch.name] = state.Failure(branch.commit, time.time(), failure.detail, told, by_pr)
         self._state.leftovers = {
             root: left for root, left in self._state.leftovers.items() if left and os.path.isdir(root)

@@ -8,7 +8,7 @@ from contextlib import suppress
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError, SynapseError
 from synapse_git.base.interruptions import uninterrupted
-from synapse_git.landing import branches, move_main, remarks, submodules
+from synapse_git.landing import branches, combine, move_main, partial_checkout, remarks, submodules
 from synapse_git.landing.branches import Branch
 from synapse_git.landing.checks import check_main
 from synapse_git.landing.combine import Method
@@ -20,26 +20,40 @@ from synapse_git.landing.steps import Steps
 
 
 class LocalMain:
+    """It is the same for all branches, and so is its own `Destinations`."""
+
     by_pr = False
+    notes = ()
 
     def __init__(self, invocation: Invocation, name: str) -> None:
         self._invocation = invocation
         self._here = invocation.checkout
-        self.name = self.local_name = name
+        self.local_name = name
 
     def main(self) -> Branch:
-        return branches.current(self._here, self.name)
+        return branches.current(self._here, self.local_name)
 
-    def fetch(self, branch: Branch, steps: Steps) -> None:
-        """A local landing does not use the network."""
+    def plan(self, branch: Branch) -> LocalMain:  # noqa: ARG002
+        return self
 
-    def has(self, branch: Branch, main: Branch) -> bool:
-        return not branches.count(self._here, f"{main.commit}..{branch.commit}")
+    def fetch(self, branch: Branch, steps: Steps) -> LocalMain:  # noqa: ARG002
+        return self
+
+    def is_pushed(self, branch: Branch) -> bool:  # noqa: ARG002
+        return False
 
     def check_branch(self, branch: Branch) -> None:
         """Any branch may land."""
 
-    def method(self, branch: Branch, main: Branch, wanted: Method, notes: list[str]) -> Method:  # noqa: ARG002
+    def method(self, branch: Branch, main: Branch, wanted: Method, notes: list[str]) -> Method | None:
+        if wanted is not Method.REBASE:
+            return wanted
+        apart = branches.divergence(self._here, branch, main)
+        if not apart.behind:
+            return None
+        if apart.has_merges:
+            notes.append(combine.MERGED_INSTEAD)
+            return Method.MERGE
         return wanted
 
     def check_paths(self, main: Branch, paths: Sequence[str], people: Sequence[str]) -> None:
@@ -69,7 +83,8 @@ class LocalMain:
         done = move_main.fast_forward(self._here, steps, main, candidate.commit)
         if done.ok or self.main() != main:
             return done.ok
-        raise NotLanded(Reason.GIT, f"Git could not move {main.shown}", output=done.errors)
+        fix = main.root and partial_checkout.put_back(self._here, steps, main.root, main.commit, candidate.commit)
+        raise NotLanded(Reason.GIT, f"Git could not move {main.shown}", fix, output=done.errors)
 
     def _announce(self, candidate: Candidate) -> None:
         branch, main = candidate.branch, candidate.main

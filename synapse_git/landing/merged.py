@@ -5,10 +5,12 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import NamedTuple
 
-from synapse_git.landing import own_commits
+from synapse_git.landing import branches, own_commits
 from synapse_git.landing.branches import Branch
 from synapse_git.merging import merged_branches
-from synapse_git.repo import git
+from synapse_git.repo import git, remotes
+from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.remotes import RemoteBranch
 
 
 class Commit(NamedTuple):
@@ -20,6 +22,7 @@ class Graph:
     """The commits of ``heads`` that ``base`` lacks. One Git process lists those of all. Raises: CheckoutError."""
 
     def __init__(self, common_dir: str, heads: Collection[str], base: str) -> None:
+        self._common_dir = common_dir
         self.base = base
         self.commits: dict[str, Commit] = {}
         wanted = set(heads) - {"", base}
@@ -40,9 +43,21 @@ class Graph:
                 waiting += self.commits[commit].parents
         return seen
 
+    def unmerged(self, head: str) -> set[str]:
+        """`ahead`, without the commits that ``base`` got by a squash or a rebase. Raises: CheckoutError."""
+        ahead = self.ahead(head)
+        if not ahead or self.is_on_top(head):
+            return ahead
+        return ahead - self.ahead(merged_branches.merged_part(self._common_dir, head, self.base).last)
+
     def is_on_top(self, head: str) -> bool:
         """Does ``head`` contain ``base``, and more?"""
         return any(self.base in self.commits[commit].parents for commit in self.ahead(head))
+
+
+def remote_main(here: Checkout, known: dict[str, Branch]) -> RemoteBranch | None:
+    """`branches.remote_main`, or else the counterpart of a local main with an unusual name. Raises: CheckoutError."""
+    return branches.remote_main(here, known) or remotes.counterpart(here.common_dir, branches.main_name(here, known))
 
 
 def find(common_dir: str, candidates: Collection[Branch], graph: Graph) -> set[str]:
@@ -60,7 +75,7 @@ def _was_rewritten_into(common_dir: str, branch: Branch, main: str) -> bool:
     """By a squash or a rebase, perhaps after reviewers added commits to it on the remote."""
     if merged_branches.has_changes_of(common_dir, main, branch.commit):
         return True
-    if not branch.upstream.startswith("refs/remotes/") or not branch.upstream.endswith(f"/{branch.name}"):
+    if not branch.upstream.startswith("refs/remotes/"):
         return False
     options = ("--format=%(objectname)", "--contains", branch.commit)
     reviewed = git.output(common_dir, "for-each-ref", *options, branch.upstream).split()

@@ -6,6 +6,7 @@ Unlike a `Steps` script it can be interrupted, and it may ask for a password if 
 from __future__ import annotations
 
 import os
+import re
 import signal
 import subprocess
 import tempfile
@@ -14,6 +15,7 @@ from contextlib import suppress
 
 from synapse_git.base import texts
 from synapse_git.landing import steps
+from synapse_git.landing.outcome import NotLanded, Reason
 from synapse_git.landing.steps import Done
 from synapse_git.repo import git
 from synapse_git.repo.remotes import RemoteBranch
@@ -22,6 +24,7 @@ _FETCH_TIMEOUT_S = 120.0
 # A pre-push hook may run a test suite.
 _PUSH_TIMEOUT_S = 900.0
 _KILL_AFTER_S = 2.0
+_WANTS_LOGIN = re.compile(r"terminal prompts disabled|Permission denied \(|Host key verification|/dev/tty")
 _NO_PROMPTS = {"GIT_TERMINAL_PROMPT": "0", "GCM_INTERACTIVE": "never"}
 
 
@@ -75,11 +78,24 @@ class Network:
         """The same, but the ref is deleted if the remote has no such branch. Only a pattern may match nothing."""
         return self._fetch(directory, branch.remote, f"+refs/heads/{branch.name}*:{branch.ref}*", "--prune")
 
-    def push(self, directory: str, commit: str, target: RemoteBranch, expected: str) -> Done:
-        """Move ``target`` to ``commit`` if it is at ``expected``, which is '' for a new branch."""
+    def fetch_commits(self, directory: str, url: str, ref: str) -> Done:
+        """Fetch the commits of ``ref`` from an address. No local ref changes."""
+        return self._fetch(directory, url, ref)
+
+    def list_refs(self, directory: str, remote: str, *refs: str) -> Done:
+        return self._git(directory, _FETCH_TIMEOUT_S, "ls-remote", "--symref", "--", remote, *refs)
+
+    def push(self, directory: str, source: str, target: RemoteBranch, expected: str) -> Done:
+        """Move ``target`` to the ref or commit ``source`` if it is at ``expected``, which is '' for a new branch."""
         ref = f"refs/heads/{target.name}"
         options = ("--quiet", "--no-follow-tags", f"--force-with-lease={ref}:{expected}")
-        return self._git(directory, _PUSH_TIMEOUT_S, "push", *options, "--", target.remote, f"{commit}:{ref}")
+        return self._git(directory, _PUSH_TIMEOUT_S, "push", *options, "--", target.remote, f"{source}:{ref}")
+
+    def failure(self, done: Done, detail: str, fix: str) -> NotLanded:
+        """The error for a failed call. Where Git wanted a password, that advice replaces ``fix``."""
+        if not self._attended and any(map(_WANTS_LOGIN.search, done.errors)):
+            fix = "Git cannot ask for a password here. Land in a terminal, or use a credential helper or ssh-agent"
+        return NotLanded(Reason.REMOTE, detail, fix, output=done.errors)
 
     def _fetch(self, directory: str, remote: str, refspec: str, prune: str = "--no-prune") -> Done:
         options = ("--quiet", "--no-tags", "--no-write-fetch-head", "--no-auto-maintenance", prune)

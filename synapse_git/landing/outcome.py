@@ -5,6 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from synapse_git.landing.set_aside import Entry
 
 
 class Status(StrEnum):
@@ -54,6 +58,7 @@ class Outcome:
     """``root``: the branch's worktree, '' if it has none. ``commit``: what main was moved to, or what was pushed.
 
     ``pushed_to``: such as ``origin/one``. ``pull_request``: its URL. ``opened``: it is new.
+    ``into``: the branch that it goes into, '' if that was not found out. ``set_aside``: what its removal has kept.
     """
 
     branch: str
@@ -65,5 +70,7 @@ class Outcome:
     pushed_to: str = ""
     pull_request: str = ""
     opened: bool = False
+    into: str = ""
+    set_aside: Entry | None = None
     failure: NotLanded | None = None
     notes: list[str] = field(default_factory=list)

@@ -1,4 +1,4 @@
-"""Tell a worktree whose work is merged from a new one, whose work has not begun. Only the reflogs can."""
+"""What only the reflogs tell of a branch: where it began, and which commits were made on it."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from synapse_git.landing.branches import Branch
 from synapse_git.repo import git
 
 _COMMITS = ("commit", "cherry-pick", "revert", "am:")
+_CREATED = "branch: Created from "
 _JUMPS = ("reset:", "checkout:", "branch:")
 
 
@@ -28,6 +29,22 @@ def having_any(common_dir: str, candidates: Collection[Branch]) -> set[str]:
     logged_in = {branch.name: {branch.ref, heads.get(branch.root, branch.ref)} for branch in candidates}
     logs = _read(common_dir, set().union(*logged_in.values()))
     return {name for name, refs in logged_in.items() if any(_leads_to_commit(logs[ref]) for ref in refs)}
+
+
+def made_on(common_dir: str, branch: Branch) -> set[str]:
+    """The commits that were made on the branch, and not only reached by a reset or a pull. Raises: CheckoutError."""
+    made = set()
+    for commit, message in _read(common_dir, [branch.ref])[branch.ref]:
+        is_rebased = "(finish)" in message and not message.endswith(commit)
+        if is_rebased or message.startswith((*_COMMITS, "land: Merge")) or ": Merge made by " in message:
+            made.add(commit)
+    return made
+
+
+def start_of(common_dir: str, branch: Branch) -> str:
+    """What the branch was created from, as it was typed; '' if that is not known. Raises: CheckoutError."""
+    log = _read(common_dir, [branch.ref])[branch.ref]
+    return log[-1].message.removeprefix(_CREATED) if log and log[-1].message.startswith(_CREATED) else ""
 
 
 def _read(common_dir: str, refs: Collection[str]) -> defaultdict[str, list[_Entry]]:

@@ -9,22 +9,22 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.landing import branches, order, own_commits, state
 from synapse_git.landing.branches import Branch
-from synapse_git.landing.checks import check_finished
-from synapse_git.landing.destination import Destination
+from synapse_git.landing.checks import check_finished, nothing_to_push
+from synapse_git.landing.destination import Destination, Destinations
 from synapse_git.landing.invocation import Invocation
 from synapse_git.landing.outcome import NotLanded, Outcome, Reason, Status
 from synapse_git.landing.people import people_in
 from synapse_git.repo import git
 
 
-def plan(invocation: Invocation, chosen: Sequence[str], destination: Destination, *, predict: bool) -> list[Outcome]:
+def plan(invocation: Invocation, chosen: Sequence[str], destinations: Destinations, *, predict: bool) -> list[Outcome]:
     """What would become of ``chosen``, or of all worktrees. ``predict``: note the conflicts that are to be expected."""
     here = invocation.checkout
-    known, main = branches.read(here), destination.main()
+    known, main = branches.read(here), destinations.main()
     if chosen:
-        outcomes = _of_chosen(invocation, [branches.pick(known, name) for name in chosen], destination)
+        outcomes = _of_chosen(invocation, [branches.pick(known, name) for name in chosen], destinations)
     else:
-        outcomes = _of_all(invocation, known, destination)
+        outcomes = _of_all(invocation, known, destinations, predict=predict)
     names = [name for name, outcome in outcomes.items() if outcome.status is Status.PLANNED]
     try:
         rivals = order.predicted_conflicts(here, main, [known[name] for name in names])
@@ -34,37 +34,49 @@ def plan(invocation: Invocation, chosen: Sequence[str], destination: Destination
     names = names if chosen else order.fewest_conflicts_first(names, main.name, rivals)
     landed = {main.name}
     for name in names if predict else ():
-        if against := sorted(rivals[name] & landed):
+        destination = destinations.plan(known[name])
+        if outcomes[name].into == main.name and (against := sorted(rivals[name] & landed)):
             outcomes[name].notes.append(f"it will conflict with {' and '.join(map(repo_paths.show, against))}")
-        elif obstacle := _obstacle(invocation, known[name], main, destination):
+        elif obstacle := _obstacle(invocation, known[name], destination):
             outcomes[name].notes.append(f"not now: {obstacle}")
-        elif not destination.by_pr:  # pull requests do not build on each other
+        elif not destinations.by_pr:  # pull requests do not build on each other
             landed.add(name)
     return [outcomes[name] for name in dict.fromkeys([*names, *outcomes])]
 
 
-def _of_chosen(invocation: Invocation, chosen: Sequence[Branch], destination: Destination) -> dict[str, Outcome]:
-    main, remembered = destination.main(), state.read(invocation.checkout)
+def _of_chosen(invocation: Invocation, chosen: Sequence[Branch], destinations: Destinations) -> dict[str, Outcome]:
+    remembered = state.read(invocation.checkout)
     outcomes = {}
     for branch in chosen:
-        outcome = Outcome(branch.name, branch.root, Status.ALREADY if destination.has(branch, main) else Status.PLANNED)
+        outcome = Outcome(branch.name, branch.root, Status.PLANNED)
         try:
             check_finished(invocation, branch, remembered)
+            main = destinations.plan(branch).main()
+            outcome.into = main.name
+            if branches.is_merged(invocation.checkout, branch, main):
+                outcome.status = Status.ALREADY
         except NotLanded as failure:
             outcome.status, outcome.failure = Status.FAILED, failure
         outcomes[branch.name] = outcome
     return outcomes
 
 
-def _of_all(invocation: Invocation, known: dict[str, Branch], destination: Destination) -> dict[str, Outcome]:
+def _of_all(
+    invocation: Invocation, known: dict[str, Branch], destinations: Destinations, *, predict: bool
+) -> dict[str, Outcome]:
     """Left out are worktrees whose work has not begun, and detached ones that only show some commit."""
-    others = [branch for branch in known.values() if branch.root and branch.name != destination.local_name]
+    others = [branch for branch in known.values() if branch.root and branch.name != destinations.local_name]
     begun = own_commits.having_any(invocation.checkout.common_dir, others)
     candidates = [branch for branch in others if branch.name in begun or not branch.is_detached]
     outcomes = {}
-    for name, outcome in _of_chosen(invocation, candidates, destination).items():
+    for name, outcome in _of_chosen(invocation, candidates, destinations).items():
+        is_in_doubt = outcome.failure is not None and outcome.failure.reason is Reason.REMOTE
+        if is_in_doubt and not predict and name not in branches.USUAL_MAINS:  # the remote may settle it
+            outcome.status, outcome.failure = Status.PLANNED, None
         if outcome.status is Status.PLANNED:
             outcome.failure = _in_first_checkout(known[name])
+            if predict and destinations.plan(known[name]).is_pushed(known[name]):
+                outcome.failure = nothing_to_push(known[name])
         if outcome.failure:
             outcome.status = Status.SKIPPED
         if outcome.status is not Status.ALREADY or name in begun:
@@ -80,8 +92,9 @@ def _in_first_checkout(branch: Branch) -> NotLanded | None:
     return NotLanded(Reason.BUSY, f"it is in the repository's first checkout. To land it, name it: {typed}")
 
 
-def _obstacle(invocation: Invocation, branch: Branch, main: Branch, destination: Destination) -> str:
+def _obstacle(invocation: Invocation, branch: Branch, destination: Destination) -> str:
     """What at the destination would stop the branch now, '' for nothing."""
+    main = destination.main()
     try:
         destination.check_branch(branch)
         paths = branches.changes(invocation.checkout, "--merge-base", main.commit, branch.commit)

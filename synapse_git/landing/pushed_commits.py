@@ -8,19 +8,17 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.landing import branches, combine
 from synapse_git.landing.branches import Branch
 from synapse_git.landing.outcome import NotLanded, Reason
+from synapse_git.landing.push_target import Target
 from synapse_git.merging import merged_branches
 from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
-from synapse_git.repo.remotes import RemoteBranch
 
 _MAX_REFLOG_ENTRIES = 1000
 
 
-def check_replaceable(
-    here: Checkout, branch: Branch, main: Branch, target: RemoteBranch, env: Mapping[str, str]
-) -> None:
+def check_replaceable(here: Checkout, branch: Branch, main: Branch, target: Target, env: Mapping[str, str]) -> None:
     """Raises NotLanded unless ``branch`` has all of ``target``, or had it and has rewritten only the user's commits."""
-    tip = git.commit_id(here.common_dir, target.ref)
+    tip = target.tip
     if not tip or not branches.count(here, f"{branch.commit}..{tip}"):
         return
     dropped = ("--cherry-pick", "--right-only", f"{branch.commit}...{tip}", f"^{main.commit}")
@@ -31,7 +29,8 @@ def check_replaceable(
         detail = f"{shown} is an earlier branch of that name, which is merged"
         fix = f"Rename yours, then land again: git branch -m {texts.shell(branch.name)} NEW_NAME"
         raise NotLanded(Reason.REMOTE, detail, fix)
-    command = combine.in_its_worktree(here, branch, f"git merge {texts.shell_operand(target.short)}")
+    revision = texts.shell_operand(target.short) if target.is_tracked else tip
+    command = combine.in_its_worktree(here, branch, f"git merge {revision}")
     detail = f"{shown} has commits that it lacks, and a push would overwrite them"
     raise NotLanded(Reason.REMOTE, detail, f"Bring them in, then land again: {command}")
 

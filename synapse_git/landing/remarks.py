@@ -2,24 +2,20 @@
 
 from __future__ import annotations
 
-import os
-import re
 from collections.abc import Iterator, Mapping, Sequence
-from itertools import islice
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.isolation import leads_back
-from synapse_git.landing import branches, uncommitted_files
+from synapse_git.landing import branches, own_sources, uncommitted_files
 from synapse_git.landing.branches import Branch
 from synapse_git.landing.destination import Candidate
 from synapse_git.landing.invocation import Invocation
 from synapse_git.landing.outcome import Outcome, Status
 from synapse_git.merging import numbered_files
-from synapse_git.repo import checkout, guard_settings, refs
+from synapse_git.repo import checkout, git, guard_settings, refs
+from synapse_git.repo.checkout import Checkout
 
 _DONE = (Status.LANDED, Status.PUSHED)
-_PYTHONPATH = re.compile(r"""\bPYTHONPATH=['"]?([^\s'";&]+)""")
-_WORKING_DIRECTORY = re.compile(r"\$PWD\b|\$\{PWD\}|\$\(pwd\)")
+_NAMED_COMMITS = 10
 
 
 def on_landed(
@@ -50,7 +46,7 @@ def _on_tests(invocation: Invocation, branch: Branch, outcome: Outcome) -> Itera
     if later := moved and branches.count(invocation.checkout, f"{outcome.commit}..{branch.ref}"):
         yield f"{later} commit{'s' * (later > 1)} arrived during the tests, and did not land"
     yield from changed_by_tests(outcome.root, {})
-    yield from _wrong_sources(invocation, outcome)
+    yield from own_sources.warnings(invocation, outcome)
 
 
 def _on_numbered_files(
@@ -80,16 +76,19 @@ def on_all(invocation: Invocation, main: Branch, outcomes: Sequence[Outcome]) ->
         notes.append(f"{main.shown} is {behind} commit{'s' * (behind > 1)} behind {upstream}. Pull before you push")
     for outcome in outcomes:
         if outcome.tested and outcome.status not in _DONE:
-            notes += _wrong_sources(invocation, outcome)
+            notes += own_sources.warnings(invocation, outcome)
     return notes
 
 
-def _wrong_sources(invocation: Invocation, outcome: Outcome) -> Iterator[str]:
-    """A worktree that uses the main checkout's environment may have tested the sources of that one."""
-    main_root = os.path.realpath(checkout.work_tree(invocation.checkout.common_dir, os.environ))
-    if outcome.root and (root := os.path.realpath(outcome.root)) != main_root:
-        env = dict(os.environ)
-        if search_paths := _PYTHONPATH.findall(invocation.test_command):
-            env["PYTHONPATH"] = _WORKING_DIRECTORY.sub(".", ":".join(search_paths))
-        for warning in islice(leads_back.warnings(main_root, root, env), 1):
-            yield f"the tests of {repo_paths.show(outcome.branch)} may have run the wrong code: {warning}"
+def new_commits(here: Checkout, branch: Branch, main: Branch) -> Iterator[str]:
+    """Name the commits of main that the branch lacks, since one of them may be why its tests fail."""
+    revisions = ("--no-merges", f"{branch.commit}..{main.commit}")
+    total = branches.count(here, *revisions)
+    if not total:
+        return
+    yield f"{main.shown} has {texts.count(total, 'commit')} that the branch lacks:"
+    options = ("--no-commit-header", "--format=%h %s", f"--max-count={_NAMED_COMMITS}")
+    for line in git.output(here.common_dir, "rev-list", *options, *revisions, "--").split("\n"):
+        yield f"  {texts.said(line, most=100)}"
+    if total > _NAMED_COMMITS:
+        yield f"  For all of them: git log --oneline {branch.commit[:10]}..{main.commit[:10]}"

@@ -2,21 +2,20 @@
 
 from __future__ import annotations
 
-import filecmp
 import os
 import re
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
+from typing import NamedTuple
 
 import psutil
 
 from synapse_git.base import files, process_table, processes, repo_paths, texts
-from synapse_git.history.storage import selection
-from synapse_git.isolation import prepared_state
-from synapse_git.landing import uncommitted_files
+from synapse_git.base.interruptions import uninterrupted
+from synapse_git.landing import own_files, set_aside, uncommitted_files
 from synapse_git.landing.branches import Branch
+from synapse_git.landing.set_aside import Entry
 from synapse_git.landing.steps import Steps
-from synapse_git.merging import worktree_changes
 from synapse_git.repo import checkout, git, refs
 from synapse_git.repo.checkout import Checkout
 
@@ -33,21 +32,51 @@ _PID = re.compile(rb"\bpid[ :=]+([1-9]\d{0,8})\b", re.IGNORECASE)
 _MAX_LOCK_BYTES = 4096
 
 
-def obstacle(here: Checkout, branch: Branch, main_root: str, people: Sequence[str]) -> str:
-    """Why the worktree of a merged branch must stay, '' if it need not. Raises: CheckoutError, OSError.
+class Verdict(NamedTuple):
+    """``kept``: why the branch and its worktree stay, '' if they go.
+
+    ``doubtful``: the files to move out of the worktree first. ``set_aside``: where they are afterwards.
+    """
+
+    branch: Branch
+    kept: str = ""
+    doubtful: Sequence[str] = ()
+    set_aside: Entry | None = None
+
+
+def judge(here: Checkout, branch: Branch, main_root: str, people: Sequence[str]) -> Verdict:
+    """May the worktree of a merged branch go? Raises: CheckoutError, OSError.
 
     ``main_root``: the checkout of main, '' for the first one. ``people``: who is at work in the worktree.
     """
     if not branch.root:
-        return ""
+        return Verdict(branch)
     if not os.path.isdir(branch.root):
-        return "its worktree is gone. Forget it: git worktree prune"
-    main_root = main_root or checkout.work_tree(here.common_dir, os.environ)
-    return _in_use(here, branch.root, people) or _has_work(branch.root, main_root)
+        return Verdict(branch, "its worktree is gone. Forget it: git worktree prune")
+    if why := _in_use(here, branch.root, people):
+        return Verdict(branch, why)
+    return _judge_content(branch, main_root or checkout.work_tree(here.common_dir, os.environ))
 
 
-def remove(here: Checkout, steps: Steps, branch: Branch) -> str:
-    """Remove a branch that has no `obstacle`, with its worktree. Returns why they are kept, '' if they are gone."""
+def carry_out(here: Checkout, steps: Steps, verdict: Verdict) -> Verdict:
+    """Remove what may go, and return what became of it. Git may still refuse."""
+    if verdict.kept:
+        return verdict
+    branch = verdict.branch
+    with uninterrupted():
+        try:
+            entry = set_aside.move(here.common_dir, branch.root, verdict.doubtful) if verdict.doubtful else None
+        except OSError as error:
+            why = f"{_listed(verdict.doubtful)} cannot be moved to the git dir ({error.strerror})"
+            return Verdict(branch, f"{why}. Move or delete that yourself, then run this again")
+        kept = _remove(here, steps, branch)
+        if kept and entry and os.path.lexists(f"{branch.root}/.git") and set_aside.move_back(entry):
+            entry = None
+    return Verdict(branch, kept, set_aside=entry)
+
+
+def _remove(here: Checkout, steps: Steps, branch: Branch) -> str:
+    """Returns why the branch or its worktree is still there, '' if both are gone."""
     given = {"root": branch.root, "ref": branch.ref, "tip": branch.commit}
     unlock = "yes" if branch.root and _has_stale_lock(branch.root) else ""
     done = steps.run(here.common_dir, _REMOVE, **given, name="" if branch.is_detached else branch.name, unlock=unlock)
@@ -81,13 +110,24 @@ def _has_stale_lock(root: str) -> bool:
     return bool(pids) and not any(processes.is_running(int(pid), "") for pid in pids)
 
 
-def _has_work(root: str, main_root: str) -> str:
-    if why := _has_own_files(root, main_root, "its worktree"):
-        return why
-    submodules = list(_submodules(root))
-    for path in submodules:
-        if why := _has_own_files(f"{root}/{path}", f"{main_root}/{path}", f"its submodule {repo_paths.show(path)}"):
-            return why
+def _judge_content(branch: Branch, main_root: str) -> Verdict:
+    submodules = list(_submodules(branch.root))
+    doubtful = []
+    for path in ("", *submodules):
+        place = f"its submodule {repo_paths.show(path)}" if path else "its worktree"
+        root = os.path.normpath(f"{branch.root}/{path}")
+        if operation := uncommitted_files.operation(root):
+            return Verdict(branch, f"a {operation} is unfinished in {place}")
+        found = own_files.find(root, os.path.normpath(f"{main_root}/{path}"))
+        if found.work:
+            return Verdict(branch, f"{place} has files that exist nowhere else: {_listed(found.work)}")
+        doubtful += [os.path.join(path, inner) for inner in found.doubtful]
+    if why := _has_submodule_commits(branch.root, main_root, submodules):
+        return Verdict(branch, why)
+    return Verdict(branch, doubtful=sorted(doubtful))
+
+
+def _has_submodule_commits(root: str, main_root: str, submodules: Sequence[str]) -> str:
     # The repositories of its submodules go with it, also of those that are no longer checked out.
     modules = f"{checkout.at(root)}/modules"
     inner = {checkout.at(f"{root}/{path}") for path in submodules}
@@ -127,41 +167,5 @@ def _has_own_commits(git_dir: str, other_git_dir: str) -> bool:
     return not set(listed(other_git_dir, "--all")).issuperset(unpushed)
 
 
-def _has_own_files(root: str, main_root: str, place: str) -> str:
-    if operation := uncommitted_files.operation(root):
-        return f"a {operation} is unfinished in {place}"
-    changed = [one.path for one in worktree_changes.find(root) if one.mode is not None]
-    # Edits that `git status` hides: skip-worktree is S, assume-unchanged is in lower case.
-    listed = git.output(root, "ls-files", "-z", "-v").split("\0")[:-1]
-    hidden = [entry[2:] for entry in listed if entry[0] != "H" and os.path.lexists(f"{root}/{entry[2:]}")]
-    unique = (path for path in (*hidden, *_untracked(root)) if not _has_twin(root, main_root, path))
-    if paths := [*changed, *unique]:
-        return f"{place} has files that exist nowhere else: {texts.few([*map(repo_paths.show, paths)])}"
-    return ""
-
-
-def _untracked(root: str) -> Iterator[str]:
-    """Untracked and ignored files, without those that tools make again."""
-    chosen = selection.Selection.read(root)
-    options = ("ls-files", "-z", "--others", "--exclude-standard")
-    for path in git.output(root, *options).split("\0")[:-1]:
-        if not selection.is_compiled(path):
-            yield path
-    waiting = git.output(root, *options, "--ignored", "--directory").split("\0")[:-1]
-    while waiting:
-        path = waiting.pop().removesuffix("/")
-        full = f"{root}/{path}"
-        if selection.is_compiled(path) or selection.is_generated(path) or os.path.islink(full):
-            continue
-        if not os.path.isdir(full):
-            yield path
-        elif not chosen.looks_rebuildable(root, path):
-            waiting += [f"{path}/{name}" for name in os.listdir(full)]
-
-
-def _has_twin(root: str, main_root: str, path: str) -> bool:
-    """Has main's checkout the same file, or is it still the copy that `prepare` has made of that?"""
-    with suppress(OSError):
-        if filecmp.cmp(f"{root}/{path}", f"{main_root}/{path}", shallow=False):
-            return True
-    return prepared_state.is_as_carried(root, path)
+def _listed(paths: Sequence[str]) -> str:
+    return texts.few([*map(repo_paths.show, paths)])

@@ -53,14 +53,14 @@ def _result(row: Mapping[str, Any]) -> Result:
     return result._replace(by_pr=bool(row.get("by_pr")), pull_request=str(row.get("pull_request", "")))
 
 
-def record(common_dir: str, outcome: Outcome, into: str, *, by_pr: bool = False) -> None:
+def record(common_dir: str, outcome: Outcome, *, by_pr: bool = False) -> None:
     """Best effort: the landing is over, whatever fails here. The caller has the landing lock."""
-    if outcome.status not in (Status.LANDED, Status.PUSHED) and not outcome.failure:
+    if outcome.status in (Status.ALREADY, Status.SKIPPED):
         return
     failure = outcome.failure.detail[:_MAX_DETAIL_CHARACTERS] if outcome.failure else ""
     with suppress(CheckoutError, OSError):
         tip = branches.tip(common_dir, outcome.branch)
-        latest = Result(outcome.branch, into, tip, time.time(), failure, by_pr, outcome.pull_request)
+        latest = Result(outcome.branch, outcome.into, tip, time.time(), failure, by_pr, outcome.pull_request)
         results = [*read(common_dir), latest]
         _FORMAT.write(path(common_dir), {"results": [result._asdict() for result in results[-_MAX_RESULTS:]]})
 

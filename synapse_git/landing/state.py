@@ -18,7 +18,7 @@ _MAX_BYTES = 64 << 20
 
 
 class Running(NamedTuple):
-    """Tests of the branch ``ref`` run in ``root``. ``detached_at``: main's commit, while that is tested alone."""
+    """Tests of the branch ``ref`` run in ``root``. ``detached_at``: only earlier releases set it."""
 
     root: str
     ref: str
@@ -42,26 +42,28 @@ class Failure(NamedTuple):
 class State:
     """``green``: the last commit of main known to pass, and the test command; ``failures``: by branch.
 
-    ``leftovers``: by worktree, the untracked files that tests left there, each with its modification time in ns.
+    ``leftovers``: by worktree, the untracked files that appeared during tests, with their modification times in ns.
+    ``test_output``: the untracked files that the tests are known to make, because they did so in a private copy.
     """
 
     running: Running | None = None
     green: list[str] = field(default_factory=list)
     failures: dict[str, Failure] = field(default_factory=dict)
     leftovers: dict[str, dict[str, int]] = field(default_factory=dict)
+    test_output: list[str] = field(default_factory=list)
 
 
 def folder(here: Checkout) -> str:
     return f"{here.common_dir}/synapse/land"
 
 
-def log_file(here: Checkout, *, main_alone: bool) -> str:
+def log_file(here: Checkout, *, in_copy: bool) -> str:
     """The output of the last such test run. It is touched for as long as the tests are watched."""
-    return f"{folder(here)}/{'main' if main_alone else 'tests'}.log"
+    return f"{folder(here)}/{'main' if in_copy else 'tests'}.log"
 
 
 def last_tested_at(here: Checkout) -> float:
-    return max(files.written_at(log_file(here, main_alone=alone)) for alone in (False, True))
+    return max(files.written_at(log_file(here, in_copy=in_copy)) for in_copy in (False, True))
 
 
 def read(here: Checkout) -> State:
@@ -73,7 +75,7 @@ def read(here: Checkout) -> State:
             raise CheckoutError(f"a newer synapse-git wrote {path}. Install that again, or delete the file")
         running = Running(*stored["running"]) if stored["running"] else None
         failures = {name: Failure(*fields) for name, fields in stored["failures"].items()}
-        return State(running, stored["green"], failures, dict(stored["leftovers"]))
+        return State(running, stored["green"], failures, dict(stored["leftovers"]), [*stored.get("test_output", ())])
     except (OSError, ValueError, KeyError, TypeError, AttributeError):
         return State()
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import os
 import subprocess
 import time
-from collections.abc import Mapping
-from typing import NamedTuple
+from collections.abc import Callable, Mapping
+from typing import IO, NamedTuple
 
 from synapse_git.base import files
 from synapse_git.landing import steps
@@ -28,9 +28,22 @@ _ANNOUNCED = 'echo $$ >&0 && exec /bin/sh -c "$1" </dev/null'
 class Result(NamedTuple):
     status: int
     output: list[str]
+    is_timed_out: bool
+
+    @property
+    def is_green(self) -> bool:
+        return not self.status and not self.is_timed_out
 
 
-def run(command: str, root: str, env: Mapping[str, str], log: str, lock: int, progress: Progress) -> Result:
+class Watch(NamedTuple):
+    """``on_output`` is called whenever the tests have printed something. After ``timeout_s`` they are ended."""
+
+    progress: Progress
+    on_output: Callable[[], None]
+    timeout_s: float
+
+
+def run(command: str, root: str, env: Mapping[str, str], log: str, lock: int, watch: Watch) -> Result:
     """Run ``command`` in ``root`` with its output in ``log``. The watchdog holds ``lock`` until they end."""
     reading, writing = os.pipe()
     null = subprocess.DEVNULL
@@ -43,7 +56,6 @@ def run(command: str, root: str, env: Mapping[str, str], log: str, lock: int, pr
         open(writing, "wb", buffering=0) as to_watchdog,
     ):
         os.close(reading)
-        began = time.monotonic()
         with subprocess.Popen(
             ["/bin/sh", "-c", _ANNOUNCED, "sh", command],
             cwd=root,
@@ -54,15 +66,31 @@ def run(command: str, root: str, env: Mapping[str, str], log: str, lock: int, pr
             start_new_session=True,
         ) as tests:
             try:
-                while not _ends_soon(tests):
-                    os.utime(log)
-                    progress(time.monotonic() - began, "".join(steps.last_lines(shown)[-1:]))
-                to_watchdog.write(b"done\n")
+                has_ended = _wait(tests, shown, watch)
+                if has_ended:
+                    to_watchdog.write(b"done\n")
             finally:
                 to_watchdog.close()
                 tests.wait()
                 os.utime(log)
-        return Result(tests.returncode, steps.last_lines(shown))
+        return Result(tests.returncode, steps.last_lines(shown), not has_ended)
+
+
+def _wait(tests: subprocess.Popen[bytes], log: IO[bytes], watch: Watch) -> bool:
+    """Report on the tests until they end. False if their time runs out first."""
+    began, printed_bytes = time.monotonic(), -1
+    while not _ends_soon(tests):
+        os.utime(log.name)
+        size = os.fstat(log.fileno()).st_size
+        if size != printed_bytes:
+            printed_bytes = size
+            watch.on_output()
+        elapsed_s = time.monotonic() - began
+        if elapsed_s >= watch.timeout_s:
+            return False
+        watch.progress(elapsed_s, "".join(steps.last_lines(log)[-1:]))
+    watch.on_output()
+    return True
 
 
 def _ends_soon(tests: subprocess.Popen[bytes]) -> bool:

@@ -5,32 +5,27 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple
 
-from synapse_git.base import texts
+from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.landing import branches, merged, own_commits, removal
 from synapse_git.landing.branches import Branch
-from synapse_git.landing.steps import Steps
-from synapse_git.repo import git, remotes
+from synapse_git.landing.removal import Verdict
+from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
 
 
 class Merged(NamedTuple):
     """The worktrees that ``into`` has, such as ``origin/main``.
 
-    ``begun``: the names of those with a commit of their own. ``main_root``: the checkout of the local main, or ''.
+    ``begun``: the names of those with a commit of their own. ``main``: the local one.
+    ``landed``: the worktrees that only the local main has.
     """
 
     into: str
     branches: list[Branch]
     begun: set[str]
-    main_root: str
-
-
-class Verdict(NamedTuple):
-    """``kept``: why it stays, '' if it goes."""
-
-    branch: Branch
-    kept: str
+    main: Branch
+    landed: list[Branch]
 
 
 def find(here: Checkout) -> Merged:
@@ -38,15 +33,21 @@ def find(here: Checkout) -> Merged:
     known = branches.read(here)
     main = known[branches.main_name(here, known)]
     into, base = main.name, main.commit
-    remote = remotes.counterpart(here.common_dir, main.name)
+    remote = merged.remote_main(here, known)
     if remote and (fetched := git.commit_id(here.common_dir, remote.ref)):
         into, base = remote.short, fetched
-    long_lived = (main.name, *branches.USUAL_MAINS)
+    long_lived = (remote.name if remote else main.name, main.name, *branches.USUAL_MAINS)
     others = [branch for branch in known.values() if branch.root and branch.name not in long_lived]
-    graph = merged.Graph(here.common_dir, [branch.commit for branch in others], base)
-    names = merged.find(here.common_dir, others, graph)
-    found = [branch for branch in others if branch.name in names]
-    return Merged(into, found, own_commits.having_any(here.common_dir, found), main.root)
+    found = _merged_into(here, others, base)
+    rest = [branch for branch in others if branch not in found]
+    landed = _merged_into(here, rest, main.commit) if base != main.commit else []
+    return Merged(into, found, own_commits.having_any(here.common_dir, found), main, landed)
+
+
+def _merged_into(here: Checkout, candidates: Sequence[Branch], base: str) -> list[Branch]:
+    graph = merged.Graph(here.common_dir, [branch.commit for branch in candidates], base)
+    names = merged.find(here.common_dir, candidates, graph)
+    return [branch for branch in candidates if branch.name in names]
 
 
 def judge(here: Checkout, found: Merged, people_in: Callable[[str], Sequence[str]]) -> Iterator[Verdict]:
@@ -56,12 +57,11 @@ def judge(here: Checkout, found: Merged, people_in: Callable[[str], Sequence[str
             yield Verdict(branch, "it has had no commit of its own")
             continue
         try:
-            kept = removal.obstacle(here, branch, found.main_root, people_in(branch.root))
+            verdict = removal.judge(here, branch, found.main.root, people_in(branch.root))
         except (CheckoutError, OSError) as error:
-            kept = texts.said(error)
-        yield Verdict(branch, kept)
-
-
-def carry_out(here: Checkout, steps: Steps, verdict: Verdict) -> Verdict:
-    """What became of it. Git may still refuse."""
-    return verdict if verdict.kept else verdict._replace(kept=removal.remove(here, steps, verdict.branch))
+            verdict = Verdict(branch, texts.said(error))
+        yield verdict
+    for branch in found.landed:
+        why = f"it has landed on {found.main.shown}, but {repo_paths.show(found.into)} lacks it"
+        command = f"synapse-git land --no-pr --remove {texts.shell_operand(branch.name)}"
+        yield Verdict(branch, f"{why}. Push {found.main.shown} first, or remove it now: {command}")

@@ -4,72 +4,69 @@ from __future__ import annotations
 
 import os
 from collections.abc import Sequence
+from contextlib import ExitStack
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import LANDING_QUEUE
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.interruptions import interruptible
 from synapse_git.client import claiming
-from synapse_git.landing import branches, state
+from synapse_git.landing import branches, set_aside, state, waiting
 from synapse_git.landing.combine import Method
-from synapse_git.landing.destination import Destination
+from synapse_git.landing.destination import Destinations
 from synapse_git.landing.invocation import Invocation
 from synapse_git.landing.lander import Lander
-from synapse_git.landing.outcome import Outcome, Status
+from synapse_git.landing.outcome import NotLanded, Outcome, Status
 from synapse_git.landing.people import people_in
-
-_WAITING = "another landing is under way. This one goes on by itself afterwards, so leave it running"
 
 
 def land_all(
-    invocation: Invocation, chosen: Sequence[str], destination: Destination, method: Method, *, remove: bool
+    invocation: Invocation, chosen: Sequence[str], destinations: Destinations, method: Method, *, remove: bool
 ) -> list[Outcome]:
     """``chosen``: empty for every finished worktree. Those are looked for when the turn has come."""
-
-    def say(waiting: str) -> None:
-        invocation.reporter.message(_WAITING)
-        invocation.reporter.message(waiting)
-
-    note = " ".join(["land", *map(repo_paths.show, chosen)])
-    with (
-        interruptible(),
-        claiming.name_held(invocation.caller, LANDING_QUEUE, os.getpid(), note, say),
-        state.locked(invocation.checkout, lambda: say("waiting for the last landing to end …")) as lock,
-    ):
-        lander = Lander(invocation, lock, method, destination)
+    here, note = invocation.checkout, " ".join(["land", *map(repo_paths.show, chosen)])
+    with interruptible(), ExitStack() as stack:
+        with waiting.reported(here.common_dir, invocation.reporter.message) as say:
+            stack.enter_context(claiming.name_held(invocation.caller, LANDING_QUEUE, os.getpid(), note, say))
+            lock = stack.enter_context(state.locked(here, lambda: say("waiting for the last landing to end …")))
+        set_aside.remove_expired(here.common_dir)
+        lander = Lander(invocation, lock, method, destinations)
         lander.recover()
-        plan = [Outcome(name, "", Status.PLANNED) for name in chosen] or _plan_all(invocation, destination)
+        plan = [Outcome(name, "", Status.PLANNED) for name in chosen] or _plan_all(invocation, destinations)
         outcomes = []
         for planned in plan:
-            outcome = lander.land(planned.branch) if planned.status is Status.PLANNED else planned
+            outcome = (
+                lander.land(planned.branch, is_named=bool(chosen)) if planned.status is Status.PLANNED else planned
+            )
             if remove and outcome.status in (Status.LANDED, Status.ALREADY):
-                _remove(invocation, lander, outcome, destination)
+                _remove(invocation, lander, outcome, destinations)
             elif remove and outcome.status is Status.PUSHED:
                 outcome.notes.append("not removed until it is merged. Then: synapse-git tidy")
-            invocation.reporter.outcome(outcome, destination.name)
+            invocation.reporter.outcome(outcome)
             outcomes.append(outcome)
         return outcomes
 
 
-def _plan_all(invocation: Invocation, destination: Destination) -> list[Outcome]:
+def _plan_all(invocation: Invocation, destinations: Destinations) -> list[Outcome]:
     from synapse_git.landing import planning  # loads pygit2
 
-    return planning.plan(invocation, (), destination, predict=False)
+    return planning.plan(invocation, (), destinations, predict=False)
 
 
-def _remove(invocation: Invocation, lander: Lander, outcome: Outcome, destination: Destination) -> None:
+def _remove(invocation: Invocation, lander: Lander, outcome: Outcome, destinations: Destinations) -> None:
     from synapse_git.landing import removal
 
     here = invocation.checkout
     try:
         branch = branches.current(here, outcome.branch)
-        main = destination.main()
-        if destination.has(branch, main):
-            why = removal.obstacle(here, branch, main.root, people_in(invocation, branch.root))
-            why = why or removal.remove(here, lander.steps, branch)
+        main = destinations.plan(branch).main()
+        if branches.is_merged(here, branch, main):
+            verdict = removal.judge(here, branch, main.root, people_in(invocation, branch.root))
+            verdict = removal.carry_out(here, lander.steps, verdict)
+            why, outcome.set_aside = verdict.kept, verdict.set_aside
         else:
             why = f"it has commits that {main.shown} lacks"
-    except (CheckoutError, OSError) as error:
+    except (NotLanded, CheckoutError, OSError) as error:
         why = texts.said(error)
     outcome.removed = not why
     if why:

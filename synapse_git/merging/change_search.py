@@ -53,8 +53,8 @@ class ChangeSearch:
         if not touching or not all(touching):
             return None
         start = max(start, *map(min, touching))
-        for position in sorted(set[int]().union(*touching)):
-            if position >= start and self.is_at(old, new, position, squashed_from=old):
+        for position in sorted({start}.union(*touching)):
+            if start <= position < len(self._log.commits) and self.is_at(old, new, position, squashed_from=old):
                 return position
         return None
 

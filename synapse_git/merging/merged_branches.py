@@ -41,8 +41,7 @@ def merged_part(common_dir: str, tip: str, main: str) -> MergedPart:
     from synapse_git.merging.change_search import ChangeSearch  # `status` starts sooner without it
 
     with closing(ChangeSearch(common_dir, base, tip, main)) as search:
-        arrivals = _arrivals(common_dir, search, base, tip) if search.has_commits else []
-        part = _without_reverted(search, base, arrivals)
+        part = _prove(common_dir, search, base, tip) if search.has_commits else MergedPart(base, base)
     if not search.failures:
         merged_cache.put(common_dir, tip, main, part)
     return part
@@ -72,7 +71,22 @@ def main_tips(root: str) -> list[str]:
     return [*dict.fromkeys(git.output(root, "for-each-ref", "--format=%(objectname)", *patterns).split())]
 
 
-def _arrivals(common_dir: str, search: ChangeSearch, base: str, tip: str) -> list[_Arrival]:
+def _prove(common_dir: str, search: ChangeSearch, base: str, tip: str) -> MergedPart:
+    """Find what has arrived in main. After each revert, search again from there: it may have been merged anew."""
+    arrivals = _arrivals(common_dir, search, base, tip, 0)
+    furthest = arrivals[-1].new if arrivals else base
+    earlier_failures, reverted_at = search.failures, -1
+    while revert := _first_revert(search, arrivals, reverted_at + 1):
+        index, reverted_at = revert
+        arrivals[index:] = _arrivals(common_dir, search, arrivals[index].old, tip, reverted_at)
+    if search.failures > earlier_failures:  # a revert cannot be ruled out
+        return MergedPart(base, base)
+    last = arrivals[-1].new if arrivals else base
+    is_reverted = last != furthest and bool(git.output(common_dir, "rev-list", "-1", f"{last}..{furthest}", "--"))
+    return MergedPart(base, last, is_reverted)
+
+
+def _arrivals(common_dir: str, search: ChangeSearch, base: str, tip: str, start: int) -> list[_Arrival]:
     """Walk the branch oldest first, and look in main for each commit's change since the last merged one.
 
     A miss does not end the walk: a squash has only the end result of a commit and its correction.
@@ -87,7 +101,7 @@ def _arrivals(common_dir: str, search: ChangeSearch, base: str, tip: str) -> lis
         descendants.add(commit)
         if number >= _MAX_COMMITS and commit != tip:
             continue
-        latest = arrivals[-1] if arrivals else _Arrival(base, base, -1)
+        latest = arrivals[-1] if arrivals else _Arrival(base, base, start - 1)
         if arrivals and search.is_at(latest.new, commit, latest.position, squashed_from=latest.old):
             arrivals[-1] = latest._replace(new=commit)
         elif (position := search.find(latest.new, commit, latest.position + 1)) is not None:
@@ -98,28 +112,19 @@ def _arrivals(common_dir: str, search: ChangeSearch, base: str, tip: str) -> lis
     return arrivals
 
 
-def _without_reverted(search: ChangeSearch, base: str, arrivals: Sequence[_Arrival]) -> MergedPart:
-    """The merged part ends before the first arrival that main has reverted, alone or with all later ones."""
-    if not arrivals:
-        return MergedPart(base, base)
-    last = arrivals[-1]
-    earlier_failures = search.failures
-    for arrival in arrivals:
-        is_reverted = _is_reverted(search, _Arrival(arrival.old, last.new, last.position))
-        if not is_reverted and arrival != last and _is_reverted(search, arrival):
+def _first_revert(search: ChangeSearch, arrivals: Sequence[_Arrival], start: int) -> tuple[int, int] | None:
+    """Find the first arrival that main has undone, alone or with all later ones.
+
+    Returns its index, and the position of the revert, which is ``start`` or later.
+    """
+    for index, arrival in enumerate(arrivals):
+        last = arrivals[-1]
+        position = search.find(last.new, arrival.old, max(start, last.position))
+        if position is not None:
+            return index, position
+        if arrival != last:
+            position = search.find(arrival.new, arrival.old, max(start, arrival.position))
             # It is no revert if the branch itself has taken that change back.
-            is_reverted = search.contains(last.new, arrival.old, arrival.new)
-        if is_reverted or search.failures > earlier_failures:
-            return MergedPart(base, arrival.old, is_reverted)
-    return MergedPart(base, last.new)
-
-
-def _is_reverted(search: ChangeSearch, arrival: _Arrival) -> bool:
-    """Has main undone the change, and not applied it again?"""
-    old, new, start = arrival
-    while (undone := search.find(new, old, start)) is not None:
-        redone = search.find(old, new, undone + 1)
-        if redone is None:
-            return True
-        start = redone
-    return False
+            if position is not None and search.contains(last.new, arrival.old, arrival.new):
+                return index, position
+    return None

@@ -56,6 +56,7 @@ HISTORY_EXCLUDE = "synapse.history.exclude"
 HISTORY_REBUILDABLE = "synapse.history.rebuildable"
 LAND_BY = "synapse.land.by"
 LAND_TEST = "synapse.land.test"
+LAND_TIMEOUT = "synapse.land.timeout"
 PREPARE_RUN = "synapse.prepare.run"
 SETUP_EXCLUDE = "synapse.setup.exclude"
 _OTHER_KEYS = (
@@ -68,6 +69,7 @@ _OTHER_KEYS = (
     HISTORY_REBUILDABLE,
     LAND_BY,
     LAND_TEST,
+    LAND_TIMEOUT,
 )
 
 

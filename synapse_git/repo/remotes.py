@@ -55,25 +55,37 @@ def counterpart(directory: str, main: str) -> RemoteBranch | None:
         ref, remote, remote_ref = row.split(" ", 2)
         if ref == _HEADS + main and remote not in ("", ".") and remote_ref.startswith(_HEADS):
             return RemoteBranch(remote, remote_ref.removeprefix(_HEADS))
+    remote = primary(directory)
+    return RemoteBranch(remote, main) if remote else None
+
+
+def primary(directory: str) -> str:
+    """``origin``, or else the only remote; '' if there is neither. Raises: CheckoutError."""
     known = names(directory)
     if _ORIGIN in known:
-        return RemoteBranch(_ORIGIN, main)
-    return RemoteBranch(known[0], main) if len(known) == 1 else None
+        return _ORIGIN
+    return known[0] if len(known) == 1 else ""
 
 
-def push_target(directory: str, branch: str, main: RemoteBranch) -> RemoteBranch:
-    """Where ``branch`` is pushed for a pull request into ``main``. Raises: CheckoutError.
+def upstream(directory: str, branch: str) -> RemoteBranch | None:
+    """The branch that ``branch`` tracks. Its remote may be an address, or ``.``. Raises: CheckoutError."""
+    ref = setting(directory, f"branch.{branch}.merge")
+    remote = setting(directory, f"branch.{branch}.remote") if ref.startswith(_HEADS) else ""
+    return RemoteBranch(remote, ref.removeprefix(_HEADS)) if remote else None
 
-    It keeps its name there. Its upstream may be the branch that it began at, which must not be pushed to.
-    """
-    keys = [f"branch.{branch}.pushRemote", "remote.pushDefault"]
-    if _setting(directory, f"branch.{branch}.merge") == _HEADS + branch:
-        keys.append(f"branch.{branch}.remote")
-    known = names(directory)
-    for remote in (*(_setting(directory, key) for key in keys), _ORIGIN):
-        if remote in known:
-            return RemoteBranch(remote, branch)
-    return RemoteBranch(main.remote, branch)
+
+def parse(directory: str, name: str) -> RemoteBranch | None:
+    """Split ``origin/main`` or ``refs/remotes/origin/main``. None if it names no remote. Raises: CheckoutError."""
+    short = name.removeprefix(_REMOTES)
+    for remote in sorted(names(directory), key=len, reverse=True):
+        if short.startswith(f"{remote}/"):
+            return RemoteBranch(remote, short.removeprefix(f"{remote}/"))
+    return None
+
+
+def url(directory: str, remote: str) -> str:
+    """The address from which ``remote`` fetches. Raises: CheckoutError."""
+    return git.output(directory, "remote", "get-url", "--", remote)
 
 
 def default_branch(directory: str, remote: str) -> str:
@@ -82,5 +94,6 @@ def default_branch(directory: str, remote: str) -> str:
     return git.output(directory, "symbolic-ref", "--quiet", f"{prefix}HEAD", ok=(0, 1)).removeprefix(prefix)
 
 
-def _setting(directory: str, key: str) -> str:
+def setting(directory: str, key: str) -> str:
+    """A value of Git's configuration, '' if it is not set. Raises: CheckoutError."""
     return git.output(directory, "config", "--get", key, ok=(0, 1))

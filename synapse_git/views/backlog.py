@@ -13,7 +13,7 @@ from synapse_git.agents import agent_names
 from synapse_git.base import files, repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history.storage import location
-from synapse_git.landing import branches, results, state
+from synapse_git.landing import activity, branches, results, state
 from synapse_git.landing.results import Result
 from synapse_git.repo import checkout
 from synapse_git.repo.checkout import Checkout
@@ -33,7 +33,7 @@ def read(env: Mapping[str, str], repository: str, reader: Reader, known: Branche
     ``repository``: its shared git dir. ``known``: gives the states of its branches, if the caller has them.
     """
     states = known or cache(lambda: branch_states.read(repository))
-    seen, items = marks.SEEN.read(env), list[Item]()
+    seen, items = marks.SEEN.read(env), [*_stalled_landing(repository)]
     with suppress(CheckoutError):
         items += _failed_landings(env, repository, states)
     with suppress(CheckoutError):
@@ -45,7 +45,8 @@ def stamp(env: Mapping[str, str], repository: str) -> object:
     """Changes whenever `read` may give something else, except that losses also expire. It starts no process."""
     history = location.stamp(location.folder(env, repository))
     live = [session.name for session in agent_names.sessions(env) if not agent_names.is_over(session)]
-    return history, branch_states.stamp(repository), files.written_at(marks.SEEN.path(env)), sorted(live)
+    landings = branch_states.stamp(repository), activity.stalled(repository)
+    return history, landings, files.written_at(marks.SEEN.path(env)), sorted(live)
 
 
 def unseen_losses(env: Mapping[str, str], store: Store) -> list[Loss]:
@@ -125,6 +126,16 @@ def _finished(repository: str, unseen: list[UnseenTurn]) -> Item:
         turns=tuple(turn.turn.number for turn in unseen),
         marks={turn.key: turn.at for turn in unseen},
     )
+
+
+def _stalled_landing(repository: str) -> Iterator[Item]:
+    """The running landing, if it has printed nothing for a long time. It holds up all others."""
+    if running := activity.stalled(repository):
+        key, at = marks.key("stalled landing", repository, running.since), running.printed_at
+        text = f"the landing of {repo_paths.show(running.branch)} may hang: it went silent"
+        advice = f"To end it: kill {running.pid}" if running.pid else f"To end it, stop {texts.said(running.agent)}"
+        agents = (running.agent,)
+        yield Item(Kind.STALLED_LANDING, key, at, repository, running.root, text, advice, agents, marks={key: at})
 
 
 def _failed_landings(env: Mapping[str, str], repository: str, states: Branches) -> Iterator[Item]:

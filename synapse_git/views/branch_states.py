@@ -16,7 +16,7 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.landing import branches, merged, results, state
 from synapse_git.landing.branches import Branch
 from synapse_git.landing.results import Result
-from synapse_git.repo import checkout, git, refs, remotes
+from synapse_git.repo import checkout, git, refs
 from synapse_git.repo.checkout import Checkout
 
 _OPERATIONS = {
@@ -94,7 +94,7 @@ def read(common_dir: str) -> dict[str, BranchState]:
         branch = known.get(name) or Branch(name, "", root, "", "")
         checked_out[root] = branch._replace(commit=refs.head(git_dir), root=root)
     main = _main(first, known)
-    progress = _Progress(common_dir, checked_out.values(), main) if main else None
+    progress = _Progress(first, known, checked_out.values(), main) if main else None
     landings = last_landings(first)
     states = {}
     for root, branch in checked_out.items():
@@ -109,7 +109,10 @@ def read(common_dir: str) -> dict[str, BranchState]:
 class _Progress:
     """Compares all worktrees with main and the remote at once, in few Git processes. Raises: CheckoutError."""
 
-    def __init__(self, common_dir: str, checked_out: Collection[Branch], main: Branch) -> None:
+    def __init__(
+        self, first: Checkout, known: dict[str, Branch], checked_out: Collection[Branch], main: Branch
+    ) -> None:
+        common_dir = first.common_dir
         self._main = main
         others = [branch for branch in checked_out if branch.commit and branch.name != main.name]
         heads = [branch.commit for branch in others]
@@ -117,7 +120,7 @@ class _Progress:
         self._remote: merged.Graph | None = None
         self._merged = set[str]()
         self._unpushed = set[str]()
-        counterpart = remotes.counterpart(common_dir, main.name) if others else None
+        counterpart = merged.remote_main(first, known) if others else None
         if counterpart and (fetched := git.commit_id(common_dir, counterpart.ref)):
             self._remote = self._local if fetched == main.commit else merged.Graph(common_dir, heads, fetched)
             self._merged = merged.find(common_dir, others, self._remote)
@@ -129,9 +132,9 @@ class _Progress:
             return shown._replace(is_main=True)
         if branch.name in self._merged:
             return shown._replace(remote=OnRemote.MERGED)
-        ahead = self._local.ahead(branch.commit)
+        ahead = self._local.unmerged(branch.commit)
         if self._remote:
-            ahead &= self._remote.ahead(branch.commit)
+            ahead &= self._remote.unmerged(branch.commit)
         if not ahead:
             return shown
         shown = shown._replace(ahead=len(ahead), subject=self._local.commits[branch.commit].subject)

@@ -16,6 +16,7 @@ class Kind(StrEnum):
     QUESTION = "question"
     ERROR = "error"
     LOSS = "loss"
+    STALLED_LANDING = "stalled_landing"
     FAILED_LANDING = "failed_landing"
     CONFLICT = "conflict"
     FINISHED = "finished"

@@ -133,7 +133,7 @@ class History:
         return dict(enumerate(done.stdout.split(), 1))
 
 
-@pytest.mark.parametrize("seed", variants([*range(300)], short=[*range(16)]))
+@pytest.mark.parametrize("seed", variants([*range(300)], short=[*range(6), 31, 87, 209, 217]))
 def test_exactly_what_was_merged_counts_as_merged(box, seed):
     history, root = History(seed), box.init()
     ids = history.write(root, box.env)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Sequence
 
 from synapse_git.agents import agent_names
@@ -11,6 +12,7 @@ from synapse_git.history import sharing
 from synapse_git.history.lines import line_owners
 from synapse_git.history.recording.recorder import Recorder
 from synapse_git.history.storage.records import FileState
+from synapse_git.landing import forges
 from synapse_git.merging import changelogs, hunks
 from synapse_git.repo import checkout, guard_settings, remotes
 from synapse_git.repo.checkout import Checkout
@@ -76,8 +78,13 @@ def _landing_advice(here: Checkout) -> str:
     """'' unless a setting shows that the user finishes branches with `land`."""
     has_tests = bool(here.settings.get(guard_settings.LAND_TEST, "").strip())
     if remotes.uses_pull_requests(here.settings):
-        steps = f"rebases your commits, {'runs the tests, ' * has_tests}pushes them and opens or updates one"
-        return f"Branches here end in pull requests. If the user wants one, this {steps}:  synapse-git land --pr"
+        steps = "rebases your commits, runs the tests" if has_tests else "rebases your commits"
+        text = "Branches here end in pull requests. "
+        if forges.is_any_installed(os.environ):
+            text += f"If the user wants one, this {steps}, pushes them and opens or updates one"
+        else:
+            text += f"If the user wants your branch pushed, this {steps} and pushes it"
+        return f"{text}:  synapse-git land --pr"
     if not has_tests:
         return ""
     text = "If the user wants your commits in the main branch, do not merge by hand. "
@@ -86,7 +93,8 @@ def _landing_advice(here: Checkout) -> str:
         text += ". It needs the user's yes, as a merge by hand does"
     text += ":  synapse-git land"
     if any(key.startswith("remote.") for key in here.settings):
-        text += "\nFor a pull request instead:  synapse-git land --pr"
+        purpose = "For a pull request" if forges.is_any_installed(os.environ) else "To push the branch"
+        text += f"\n{purpose} instead:  synapse-git land --pr"
     return text
 
 

@@ -11,7 +11,7 @@ ADOPT = "synapse-git adopt"
 
 def own_step(words: list[Word], directory: str) -> Step:
     """``words``: those after the program's name."""
-    given = arguments(words, "C agent hub into")
+    given = arguments(words, "C agent hub into title body-file")
     there = given.values.get("C")
     directory = joined(directory, there) if there and directory else directory
     match given.operands if given.options.isdisjoint(("h", "help", "n", "dry-run")) else []:

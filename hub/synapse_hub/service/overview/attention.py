@@ -12,7 +12,7 @@ from itertools import chain
 from synapse_git.agents import agent_names, agent_tasks, pending_calls
 from synapse_git.base import files, layout, texts
 from synapse_git.base.repo_paths import from_wire
-from synapse_git.landing import results
+from synapse_git.landing import activity, results
 from synapse_git.views import backlog, branch_states, needs_you
 from synapse_git.views.branch_states import BranchState
 from synapse_git.views.items import Item
@@ -120,6 +120,6 @@ class Attention:
         return self._branches[repository][1]
 
 
-def _signs_on_disk(repositories: Iterable[str]) -> list[float]:
-    landings = [files.written_at(results.path(repository)) for repository in sorted(repositories)]
+def _signs_on_disk(repositories: Iterable[str]) -> list[object]:
+    landings = [(files.written_at(results.path(one)), activity.stalled(one)) for one in sorted(repositories)]
     return [agent_tasks.stamp(os.environ), pending_calls.stamp(os.environ), *landings]

@@ -1,0 +1,61 @@
+"""Read the options of ``land`` that name its base and describe its pull request. All raise `UsageError`."""
+
+from __future__ import annotations
+
+import os
+
+import click
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import UsageError
+from synapse_git.cli.common.context import Context
+from synapse_git.landing import branches, proposal, selection
+from synapse_git.landing.branches import Branch
+from synapse_git.repo import remotes
+from synapse_git.repo.remotes import RemoteBranch
+
+
+def local_base(context: Context, known: dict[str, Branch], into: str) -> str:
+    """The name of the local branch that ``--into`` means."""
+    branch = selection.named(known, into, context.directory)
+    if branch.is_detached:
+        raise UsageError(f"--into needs a branch, and {branch.shown} is on none. See: git branch")
+    return branch.name
+
+
+def remote_base(context: Context, known: dict[str, Branch], into: str) -> RemoteBranch:
+    """The remote's branch that ``--into`` means. It need not exist here."""
+    common_dir = context.checkout.common_dir
+    main = branches.remote_main(context.checkout, known)
+    name = into
+    if selection.find(known, into, context.directory):
+        name = local_base(context, known, into)
+        upstream = remotes.upstream(common_dir, name)
+        # A branch that was created from origin/main tracks that, without being main.
+        if upstream and upstream.remote != "." and (upstream != main or name in branches.USUAL_MAINS):
+            return upstream
+    elif named := remotes.parse(common_dir, into):
+        return named
+    remote = main.remote if main else remotes.primary(common_dir)
+    if not remote:
+        raise UsageError(f"name the remote too: --into REMOTE/{texts.said(name)}    See: git remote -v")
+    return RemoteBranch(remote, name)
+
+
+def for_pull_request(context: Context, title: str | None, body_file: str | None, *, draft: bool) -> proposal.Options:
+    one_line = " ".join((title or "").split())
+    if title is not None and not 0 < len(one_line) <= proposal.MAX_TITLE_CHARACTERS:
+        raise UsageError(f"--title needs 1 to {proposal.MAX_TITLE_CHARACTERS} characters")
+    return proposal.Options(one_line, None if body_file is None else _read_body(context, body_file), draft)
+
+
+def _read_body(context: Context, name: str) -> str:
+    try:
+        with click.open_file(name if name == "-" else os.path.join(context.directory, name), "rb") as file:
+            content = file.read(proposal.MAX_BODY_BYTES + 1)
+    except OSError as error:
+        raise UsageError(f"--body-file: cannot read {repo_paths.show(name)}: {error.strerror}") from error
+    body = proposal.decode(content)
+    if max(len(content), len(body.encode())) > proposal.MAX_BODY_BYTES:
+        raise UsageError(f"--body-file: a description may have {proposal.MAX_BODY_BYTES:,} bytes. Shorten it")
+    return body

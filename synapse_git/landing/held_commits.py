@@ -1,0 +1,55 @@
+"""Refuse to rewrite commits that a tag, or another unmerged remote branch, holds."""
+
+from __future__ import annotations
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.landing import branches
+from synapse_git.landing.branches import Branch
+from synapse_git.landing.outcome import NotLanded, Reason
+from synapse_git.landing.remote_view import RemoteView
+from synapse_git.merging import merged_branches
+from synapse_git.repo import git, remotes
+from synapse_git.repo.checkout import Checkout
+
+
+def check_tags(here: Checkout, branch: Branch, main: Branch) -> None:
+    """Raises: NotLanded, CheckoutError."""
+    if tags := _holders(here, branch, main, "refs/tags"):
+        tag = repo_paths.show(tags[0].removeprefix("refs/tags/"))
+        detail = f"the tag {tag} holds commits of it that {main.shown} lacks, so it may belong to a release"
+        raise NotLanded(Reason.REMOTE, detail, _fix(branch, main, "BRANCH"))
+
+
+def check_remote_branches(here: Checkout, branch: Branch, main: Branch, pushed_as: str, view: RemoteView) -> None:
+    """A remote branch named ``pushed_as`` is the branch's own copy. Raises: NotLanded, CheckoutError."""
+    for ref in _holders(here, branch, main, "refs/remotes"):
+        holder = remotes.parse(here.common_dir, ref)
+        if holder is None or holder.name in (pushed_as, "HEAD"):
+            continue
+        tip = view.fetch(holder)  # it may have been deleted or rebased since the last fetch
+        if not tip or not _holders(here, branch, main, ref):
+            continue
+        if not merged_branches.has_changes_of(here.common_dir, main.commit, tip):
+            detail = f"putting it on {main.shown} would rewrite commits that {repo_paths.show(holder.short)} has too"
+            may_be_base = branches.count(here, f"{tip}..{branch.commit}")
+            raise NotLanded(Reason.REMOTE, detail, _fix(branch, main, holder.short if may_be_base else ""))
+
+
+def _holders(here: Checkout, branch: Branch, main: Branch, pattern: str) -> list[str]:
+    """The refs that contain an unmerged commit of the branch."""
+    last = merged_branches.merged_part(here.common_dir, branch.commit, main.commit).last
+    listed = git.output(here.common_dir, "rev-list", "--parents", branch.commit, f"^{last}", f"^{main.commit}", "--")
+    rows = [row.split() for row in listed.splitlines()]
+    unmerged = {row[0] for row in rows}
+    oldest = [f"--contains={commit}" for commit, *parents in rows if unmerged.isdisjoint(parents)]
+    if not oldest:
+        return []
+    return git.output(here.common_dir, "for-each-ref", "--format=%(refname)", *oldest, pattern).splitlines()
+
+
+def _fix(branch: Branch, main: Branch, other_base: str) -> str:
+    name = texts.shell_operand(branch.name)
+    fix = f"To merge {main.shown} into it instead: synapse-git land --pr --merge {name}"
+    if other_base:
+        fix += f"    For another base: synapse-git land --pr --into {texts.shell(other_base)} {name}"
+    return fix

@@ -1,0 +1,85 @@
+"""The title and the description of a new pull request."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import NamedTuple
+
+from synapse_git.repo import git
+
+# GitHub's limit in characters. As bytes, it also fits into one argument of a command.
+MAX_BODY_BYTES = 65_536
+MAX_TITLE_CHARACTERS = 250
+_MAX_MESSAGE_BYTES = 30_000
+_MAX_TEMPLATE_BYTES = 30_000
+
+
+class Options(NamedTuple):
+    """What the user has asked for with ``--title``, ``--body-file`` and ``--draft``."""
+
+    title: str = ""
+    body: str | None = None
+    is_draft: bool = False
+
+
+class Proposal(NamedTuple):
+    """A pull request into the branch ``base``, which is at ``base_commit``. ``messages``: see `messages`."""
+
+    common_dir: str
+    base: str
+    base_commit: str
+    messages: Sequence[str]
+    options: Options
+
+    @property
+    def title(self) -> str:
+        return self.options.title or self.messages[0].partition("\n")[0][:MAX_TITLE_CHARACTERS] or "Untitled"
+
+    def body(self, templates: Sequence[str]) -> str:
+        """The user's text, or else the commits' messages followed by the project's template.
+
+        ``templates``: where the forge looks for that, in lower case and without the extension.
+        """
+        if self.options.body is not None:
+            return self.options.body
+        if len(self.messages) == 1:
+            summary = self.messages[0].partition("\n")[2]
+        else:
+            summary = "\n".join("- " + message.replace("\n", "\n  ") for message in self.messages)
+        summary = _cut(summary.strip(), _MAX_MESSAGE_BYTES)
+        with suppress(git.GitFailed):  # a partial clone may lack the template
+            return f"{summary}\n\n{_cut(self._template(templates), _MAX_TEMPLATE_BYTES)}".strip()
+        return summary
+
+    def _template(self, places: Sequence[str]) -> str:
+        for place in places:
+            folder = os.path.dirname(place)
+            paths = [f"{folder}/"] if folder else []
+            for row in git.output(self.common_dir, "ls-tree", "-z", self.base_commit, "--", *paths).split("\0"):
+                facts, _, path = row.partition("\t")
+                if facts.startswith("100") and path.lower() in (place, f"{place}.md", f"{place}.txt"):
+                    words = ["-C", self.common_dir, "cat-file", "blob", facts.split()[2]]
+                    return decode(git.run(words, git.scrubbed(os.environ)))
+        return ""
+
+
+def messages(common_dir: str, *revisions: str) -> list[str]:
+    """The messages of the commits to merge, oldest first. There is at least one. Raises: CheckoutError."""
+    options = ("--reverse", "--no-merges", "--no-show-signature", "-z", "--format=%B")
+    listed = git.output(common_dir, "log", *options, *revisions, "--")
+    return [message.strip() for message in listed.split("\0")[:-1]] or [""]
+
+
+def decode(content: bytes) -> str:
+    """The text of a file as editors save it: UTF-8, UTF-16 with a byte order mark, or Windows-1252."""
+    try:
+        text = content.decode("utf-16" if content[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig")
+    except UnicodeDecodeError:
+        text = content.decode("cp1252", "replace")
+    return text.replace("\r\n", "\n").replace("\0", "").strip("\n")
+
+
+def _cut(text: str, max_bytes: int) -> str:
+    return text.encode("utf-8", "replace")[:max_bytes].decode("utf-8", "ignore")

@@ -1,0 +1,115 @@
+"""Keep the doubtful files of a removed worktree for two weeks, in ``synapse/set-aside/`` of the git dir."""
+
+from __future__ import annotations
+
+import os
+import tempfile
+import time
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.versioned_files import Format, NewerFormat
+from synapse_git.isolation import mirror
+
+KEPT_DAYS = 14
+
+_KEPT_S = KEPT_DAYS * 86_400
+_FORMAT = Format(version=1, max_bytes=64 << 20)
+
+
+class Entry(NamedTuple):
+    """``paths`` of the worktree ``root`` were moved into ``folder`` at ``at``, in Unix seconds."""
+
+    folder: str
+    root: str
+    paths: Sequence[str]
+    at: float
+
+    @property
+    def place(self) -> str:
+        """The directory that has ``paths`` now."""
+        return f"{self.folder}/files"
+
+    def describe(self) -> str:
+        names = texts.few([*map(repo_paths.show, self.paths)])
+        until = time.strftime("%Y-%m-%d", time.localtime(self.at + _KEPT_S))
+        return f"moved {names} to {repo_paths.show(self.place)}, kept until {until}"
+
+    def document(self) -> dict[str, Any]:
+        return {
+            "worktree": repo_paths.to_wire(self.root),
+            "place": repo_paths.to_wire(self.place),
+            "paths": repo_paths.paths_to_wire(self.paths),
+            "at": int(self.at),
+            "expires_at": int(self.at + _KEPT_S),
+        }
+
+
+def folder(common_dir: str) -> str:
+    return f"{common_dir}/synapse/set-aside"
+
+
+def move(common_dir: str, root: str, paths: Sequence[str]) -> Entry:
+    """Move all of ``paths`` out of the worktree, or none. Raises: OSError, also if it is on another file system."""
+    os.makedirs(folder(common_dir), mode=0o700, exist_ok=True)
+    made = tempfile.mkdtemp(prefix=f"{os.path.basename(root)[:40]}-", dir=folder(common_dir))
+    entry = Entry(made, root, sorted(paths), time.time())
+    try:
+        # The record comes first, so that the files are listed even if this process is killed.
+        _FORMAT.write(f"{made}/entry.json", {"root": root, "paths": entry.paths, "at": entry.at})
+        for path in entry.paths:
+            _rename(f"{root}/{path}", f"{entry.place}/{path}")
+    except OSError:
+        move_back(entry)
+        raise
+    return entry
+
+
+def move_back(entry: Entry) -> bool:
+    """Undo `move`. False if some of the files have to stay where they are."""
+    moved = [path for path in entry.paths if os.path.lexists(f"{entry.place}/{path}")]
+    if any(os.path.lexists(f"{entry.root}/{path}") for path in moved):
+        return False
+    try:
+        for path in moved:
+            _rename(f"{entry.place}/{path}", f"{entry.root}/{path}")
+        mirror.remove(entry.folder)
+    except OSError:
+        return False
+    return True
+
+
+def entries(common_dir: str) -> list[Entry]:
+    """Newest first. One whose record cannot be read is left out, and so is never deleted."""
+    found = []
+    with suppress(OSError):
+        for name in os.listdir(folder(common_dir)):
+            place = f"{folder(common_dir)}/{name}"
+            with suppress(NewerFormat, LookupError, TypeError, ValueError):
+                stored = _FORMAT.read(f"{place}/entry.json")
+                found.append(Entry(place, str(stored["root"]), [*map(str, stored["paths"])], float(stored["at"])))
+    return sorted(found, key=lambda entry: -entry.at)
+
+
+def remove_expired(common_dir: str) -> None:
+    for entry in entries(common_dir):
+        if entry.at + _KEPT_S < time.time():
+            with suppress(OSError):
+                mirror.remove(entry.place)  # before the record, so that a failure is tried again
+                mirror.remove(entry.folder)
+
+
+def size_bytes(common_dir: str) -> int:
+    total = 0
+    for directory, _, names in os.walk(folder(common_dir)):
+        for name in names:
+            with suppress(OSError):
+                total += os.lstat(f"{directory}/{name}").st_size
+    return total
+
+
+def _rename(source: str, target: str) -> None:
+    os.makedirs(os.path.dirname(target), exist_ok=True)
+    os.rename(source, target)
