@@ -40,11 +40,19 @@ class TurnWork(Work):
         for number in numbers:
             turn_review.find(work.store, agent, number)
         self._whole = work
-        self._agent = agent
+        self.agent = agent
         self.numbers = numbers
         self._turns = turns.of(work.store, agent)
         self._versions = FileVersions(work.store, work.tree)
         self._known: dict[tuple[str, str, str], Ownership] = {}
+
+    def chosen_entries(self) -> list[Stored]:
+        """The changes that the chosen turns made in this checkout, oldest first."""
+        entries = []
+        for turn in self._turns:
+            if turn.number in self.numbers:
+                entries += turn_review.entries_of(self.store, self.agent, turn.start, turn.end)
+        return [stored for stored in entries if stored.worktree == self.worktree]
 
     def replay(self, path: str) -> list[Line] | None:
         """The lines of a changed text file by turn, with the worktree's line ends. None if they are unknown."""
@@ -60,7 +68,7 @@ class TurnWork(Work):
     def _relabelled(self, path: str, state: FileState) -> FileState:
         key = (path, state.base, state.copy.blob)
         if key not in self._known:
-            file = self._whole.file(path) if any(map(by(self._agent), state.ownership.owners)) else None
+            file = self._whole.file(path) if any(map(by(self.agent), state.ownership.owners)) else None
             self._known[key] = self._by_turn(file) if file else state.ownership
         return replace(state, ownership=self._known[key])
 
@@ -82,7 +90,7 @@ class TurnWork(Work):
             return self._given_to(ownership, next(iter(own)))
         if not file.mode and not self._is_renamed(file) and writes and writes[-1].writer in own:
             return self._given_to(ownership, writes[-1].writer)  # a deletion is its writer's alone
-        return Ownership(None, own | file.others(by(self._agent)))
+        return Ownership(None, own | file.others(by(self.agent)))
 
     def _replayed(self, file: FileWork, first: Blob, writes: Sequence[Write]) -> list[Line] | None:
         """Against the present HEAD. None for a file that is one piece, or if a version was not kept."""
@@ -103,12 +111,12 @@ class TurnWork(Work):
         return ownership.with_text(line_owners.current(lines)).lines or lines
 
     def _given_to(self, ownership: Ownership, turn: Writer) -> Ownership:
-        is_agents = by(self._agent)
+        is_agents = by(self.agent)
         return ownership.relabelled(lambda writer: turn if is_agents(writer) else writer)
 
     def _turns_among(self, writers: Iterable[Writer]) -> Writers:
         """Those that stand for the agent."""
-        own = (Writer((self._agent,)), _NO_TURN)
+        own = (Writer((self.agent,)), _NO_TURN)
         return frozenset(writer for writer in writers if writer in own or turn_number(writer.name))
 
     def _is_renamed(self, deleted: FileWork) -> bool:
@@ -127,7 +135,7 @@ class TurnWork(Work):
     def _writer(self, stored: Stored | None) -> Writer:
         if stored is None or stored.entry.undone:
             return PERSON
-        if not turn_review.is_by(self._agent, stored.entry):
+        if not turn_review.is_by(self.agent, stored.entry):
             return stored.entry.writer
         for turn in self._turns:
             if turn.start <= stored.entry.at < turn.end:
@@ -135,7 +143,7 @@ class TurnWork(Work):
         return _NO_TURN
 
     def _of_turn(self, number: int) -> Writer:
-        return Writer((self._agent if number in self.numbers else f"{_PREFIX}{number}",))
+        return Writer((self.agent if number in self.numbers else f"{_PREFIX}{number}",))
 
     def _writes(self, file: FileWork, entries: Sequence[Stored]) -> tuple[Blob | None, list[Write]]:
         """The version before ``entries``, and the writes that have led from it to the file, with Git's line ends."""
@@ -153,7 +161,7 @@ class TurnWork(Work):
         writes = []
         for change in changes:
             entry = change.stored.entry if change.stored else Entry(at=0.0)
-            undoes = frozenset(self._of_turn(number) for agent, number in entry.undone_turns if agent == self._agent)
+            undoes = frozenset(self._of_turn(number) for agent, number in entry.undone_turns if agent == self.agent)
             writes.append(Write(self._writer(change.stored), load(change.after), entry.places, undoes))
         return first, writes if first is None else file_versions.without_detours(first, writes)
 
@@ -163,7 +171,7 @@ class TurnWork(Work):
         is_explained = line_owners.owners(lines).isdisjoint(line_owners.FRESH)
         if not is_explained or line_owners.current(lines) != line_owners.current(recorded):
             return False
-        return line_owners.with_only(lines, own.__contains__) == line_owners.with_only(recorded, by(self._agent))
+        return line_owners.with_only(lines, own.__contains__) == line_owners.with_only(recorded, by(self.agent))
 
 
 def _last_to_set_mode(first: Blob, writes: Sequence[Write]) -> Writer:

@@ -11,9 +11,9 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError, Refused, UsageError
 from synapse_git.base.interruptions import interruptible
 from synapse_git.changes import commit as committing
-from synapse_git.changes import commit_plan, index, moves
+from synapse_git.changes import commit_plan, index, moves, turn_gaps
 from synapse_git.changes.commit import Invocation, Outcome, Overtaken, Part
-from synapse_git.changes.turn_work import TurnWork
+from synapse_git.changes.turn_work import TurnWork, turn_number
 from synapse_git.changes.work import Work, by, names_of
 from synapse_git.cli import commit_left_overs, commit_refusal
 from synapse_git.cli.commit_refusal import typed_command
@@ -154,6 +154,8 @@ def _plan(context: Context, work: Work, names: Sequence[str], pathspecs: Sequenc
     takes_whole_files = not work_access.acting_agent(context) and not isinstance(work, TurnWork)
     asked = commit_plan.Request(names, pathspecs, force=force, takes_whole_files=takes_whole_files)
     plan = commit_plan.plan(work, asked)
+    if isinstance(work, TurnWork) and not plan.ties:
+        _check_whole_turns(work, pathspecs)
     if not plan.parts:
         work_access.mention_uncertain(work, names, pathspecs, f"{typed_command(names)} -m TEXT")
         work_access.mention_submodules(work, names, typed_command(names))
@@ -166,6 +168,21 @@ def _plan(context: Context, work: Work, names: Sequence[str], pathspecs: Sequenc
     if plan.ties:
         raise commit_refusal.refusal(context, work, asked, plan)
     return plan.parts
+
+
+def _check_whole_turns(work: TurnWork, pathspecs: Sequence[str]) -> None:
+    """Name the files in which nothing of the turns is left. Raises: Refused, if a part was moved to another file."""
+    gaps = turn_gaps.find(work, pathspecs)
+    if gaps.moved:
+        places = [f"from {repo_paths.show(one.path)} to {repo_paths.show(one.destination)}" for one in gaps.moved]
+        detail = f"a later change has moved a part of the chosen turns {texts.few(places)}. Nothing was committed"
+        numbers = sorted({turn_number(mover.name) for one in gaps.moved for mover in one.movers})
+        if not all(numbers):
+            raise _refused(detail, "Leave out --turn to commit all of the agent's work, or name only the other files")
+        options = " ".join(f"--turn {number}" for number in numbers)
+        raise _refused(detail, f"Add {options} to commit them together, or name only the other files")
+    if gaps.gone:
+        output.message(f"Left out, since a later change has removed what the turn wrote: {output.listed(gaps.gone)}")
 
 
 def _called(context: Context, writers: Writers) -> str:
