@@ -10,6 +10,8 @@ from synapse_git.changes.undo_request import Left, Updated
 from synapse_git.changes.undo_steps import Proposal, Span, Step, load
 from synapse_git.changes.undo_turns import ChosenTurns
 from synapse_git.changes.work import Work, matches
+from synapse_git.history.recovery import databases
+from synapse_git.history.storage import versions
 from synapse_git.history.storage.records import Entry
 from synapse_git.history.storage.store import Stored
 
@@ -50,8 +52,13 @@ def propose(work: Work, chosen: ChosenTurns, pathspecs: Collection[str], proposa
             continue
         is_alone = all(chosen.includes(stored) or _is_back(stored, history) for stored in history)
         is_known = state.ignored if state else not os.path.lexists(work.tree.full(path))
-        if not (is_alone and is_known and any(map(_destroys, entries))):
-            updated.append(Updated(path, earlier.at if work.store.blobs.is_intact(earlier.blob) else 0.0))
+        # Only `recover` writes a database together with its log.
+        lost = versions.before(work.store, work.tree.root, history[0])
+        logged_at = databases.logged_at(work.store, lost, max(chosen.start, earlier.at))
+        has_log = logged_at or databases.standing_logs(lost.full)
+        if has_log or not (is_alone and is_known and any(map(_destroys, entries))):
+            is_kept = work.store.blobs.is_intact(earlier.blob)
+            updated.append(Updated(path, max(earlier.at, logged_at) if is_kept else 0.0))
         elif target := load(work, earlier):
             proposal.add(Step(path, state, target, raw=True, heir=min(entries[0].owners, default=None)))
             proposal.earlier[path] = Span(0.0, entries[0].at)

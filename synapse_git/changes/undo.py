@@ -26,7 +26,7 @@ from synapse_git.history.recording.working_tree import git_mode
 from synapse_git.history.recovery import backups
 from synapse_git.history.storage import replacing
 from synapse_git.history.storage.file_owners import Ownership
-from synapse_git.history.storage.records import Copy, Entry, FileState, Stamp
+from synapse_git.history.storage.records import UNDO_CALL, Copy, Entry, FileState, Stamp
 from synapse_git.history.storage.replacing import Changed, Replacer, Snapshot
 from synapse_git.repo import refs
 
@@ -75,7 +75,7 @@ def undo(recorder: Recorder, request: Request, cause_of: CauseOf) -> Outcome:
         unstaging.begin([write.step for write in writes])
         exact = {write.step.path: _with_exact_owners(write.step, files.get(write.step.path)) for write in writes}
         written = _write(work, writes, left)
-        _record(recorder, request, written, copies, cause_of, outcome.turns)
+        undo_id = _record(recorder, request, written, copies, cause_of, outcome.turns)
         for step in (*written, *relabelled):
             _set_owners(work, exact.get(step.path, step))
         unstaging.end([step.path for step in written])
@@ -84,7 +84,7 @@ def undo(recorder: Recorder, request: Request, cause_of: CauseOf) -> Outcome:
         done.append(Done(path, _result(work, path), _is_kept(copies[path]), _writers(work, path), path in plan.guessed))
         if path in unstaging.kept_at:
             unstaged.append(Unstaged(path, unstaging.kept_at[path]))
-    return outcome._replace(done=done, left=_sorted(left), unstaged=unstaged)
+    return outcome._replace(done=done, left=_sorted(left), unstaged=unstaged, id=undo_id if done else "")
 
 
 def _outcome_so_far(work: Work, request: Request, plan: Plan) -> Outcome:
@@ -284,10 +284,11 @@ def _record(
     copies: Mapping[str, Copy],
     cause_of: CauseOf,
     turns: Sequence[int],
-) -> None:
-    """Each file gets one entry, marked as an undo."""
+) -> str:
+    """Give each file one entry, marked as an undo. Returns the id of the undo."""
     store, by_path = recorder.store, {step.path: step for step in steps}
-    call, reason = f"undo-{os.urandom(6).hex()}", f"undo of {request.writer}"
+    undo_id = os.urandom(4).hex()
+    call, reason = UNDO_CALL + undo_id, f"undo of {request.writer}"
     writer = PERSON if request.writer == YOU else Writer((request.writer,))
 
     def cause(reading: Reading) -> Cause:
@@ -308,6 +309,7 @@ def _record(
             )
             entry = replace(entry, undone_turns=tuple((request.writer, number) for number in turns))
             store.put_entry(recorder.id, step.path, entry, replaces=own.id if own else None)
+    return undo_id
 
 
 def _with_exact_owners(step: Step, file: FileWork | None) -> Step:

@@ -28,9 +28,11 @@ from synapse_git.changes.undo_request import Left, Request, Updated
 from synapse_git.changes.undo_steps import Proposal, Step
 from synapse_git.changes.undo_turns import ChosenTurns
 from synapse_git.changes.work import Work, names_of
+from synapse_git.history.recovery import databases
 
 _MAX_SEARCHED_TURNS = 20
 _UNCONVERTED = "it has a filter, and the hub runs none in a submodule. To discard all changes in it, use git restore"
+_HAS_LOG = "this database has changes in its log. Stop the program that uses it, or open and close it once"
 _HIDES = "it has content that its clean filter keeps out of Git. To discard that too, add --force"
 
 
@@ -71,6 +73,7 @@ def plan(work: Work, request: Request) -> Plan:
         undo_rewinds.apply(work, request, strip, proposal)
         undo_newest.apply(work, strip, proposal)
     _check_filters(work, proposal, force=request.force)
+    _check_databases(work, proposal)
     if request.force:
         proposal.obstacles = [obstacle for obstacle in proposal.obstacles if obstacle.why != "unverified"]
     elif not _is_rewind(work, proposal):
@@ -112,6 +115,16 @@ def _check_filters(work: Work, proposal: Proposal, *, force: bool) -> None:
     if not force:
         for path in hidden_content.among(work.tree, sorted(proposal.from_git.intersection(proposal.steps))):
             proposal.obstacles.append(Left(path, "filtered", detail=_HIDES))
+
+
+def _check_databases(work: Work, proposal: Proposal) -> None:
+    """A SQLite database is corrupt if it goes back to an earlier version while its log stays."""
+    for path in list(proposal.steps):
+        full = work.tree.full(path)
+        staying = [suffix for suffix in databases.standing_logs(full) if path + suffix not in proposal.steps]
+        if staying and databases.is_database(full):
+            del proposal.steps[path]
+            proposal.obstacles.append(Left(path, "failed", detail=_HAS_LOG))
 
 
 def _is_rewind(work: Work, proposal: Proposal) -> bool:

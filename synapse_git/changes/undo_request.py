@@ -114,7 +114,7 @@ class Outcome(NamedTuple):
 
     ``turns``: the numbers of the chosen ones. ``earlier_turn``: if those had nothing to undo, the last one before
     them that has; else 0. ``preview``: for a dry run, what it would do. ``done`` is empty then.
-    ``refused``: nothing is undone, for the reasons in ``left``.
+    ``refused``: nothing is undone, for the reasons in ``left``. ``id``: names this undo for `recover --undo`.
     """
 
     done: list[Done]
@@ -125,3 +125,4 @@ class Outcome(NamedTuple):
     earlier_turn: int = 0
     preview: Preview | None = None
     refused: bool = False
+    id: str = ""

@@ -7,7 +7,7 @@ import sys
 import time
 from collections.abc import Iterator, Sequence
 from datetime import datetime, timedelta
-from typing import Any
+from functools import partial
 
 import click
 
@@ -15,18 +15,16 @@ from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import EXIT_CHECKOUT, CheckoutError, UsageError
 from synapse_git.cli.common import output, patterns
-from synapse_git.cli.common.command import command
+from synapse_git.cli.common.command import command, text
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.history_access import Opened, OpenHistories, current_directory, history_at
-from synapse_git.history.recording.git_objects import GITLINK
-from synapse_git.history.recovery.recover import Archive, Outcome, Recovered
-from synapse_git.history.storage import activity, legacy_versions, periods, selection, upkeep
-from synapse_git.history.storage.store import FileSet
-from synapse_git.history.storage.versions import Version
+from synapse_git.cli.recover_listing import document_of, list_lost, list_versions, moment, versions_at, whence
+from synapse_git.history.recovery import databases
+from synapse_git.history.recovery.recover import Archive, Outcome, Progress, Recovered, UndoneAgain
+from synapse_git.history.storage import activity, legacy_versions, upkeep
 
 _TIMES = ("%H:%M", "%H:%M:%S", "%Y-%m-%dT%H:%M:%S", "%Y-%m-%d %H:%M:%S", "%Y-%m-%d %H:%M", "%Y-%m-%d")
 _SHOWN = 30
-_SHOWN_GAPS = 3
 _MAX_TYPED_PATHS = 10
 _PROGRESS_EVERY = 200
 
@@ -37,21 +35,31 @@ _PROGRESS_EVERY = 200
     "--at", type=click.DateTime(_TIMES), metavar="TIME", help="As it was at 14:05:12, or 2026-08-14T14:05:12."
 )
 @click.option("--list", "only_list", is_flag=True, help="Change nothing: list every content that PATH had.")
-@click.option("--force", is_flag=True, help="Replace what was written after the loss, instead of merging it.")
+@click.option("--undo", metavar="ID", type=text, help="Reverse this undo, not the last loss. `undo` prints the ID.")
+@click.option("--force", is_flag=True, help="Replace the whole file, instead of merging the lost lines into it.")
 @click.option("--forget", is_flag=True, help="Erase all copies of PATH, for example of a secret.")
 def recover(
-    context: Context, paths: tuple[str, ...], at: datetime | None, only_list: bool, force: bool, forget: bool
+    context: Context,
+    paths: tuple[str, ...],
+    at: datetime | None,
+    only_list: bool,
+    undo: str | None,
+    force: bool,
+    forget: bool,
 ) -> None:
     """Bring back work that was lost: overwritten, deleted, reset or stashed before it was committed.
 
     Without PATH, list what was lost, newest first, in all worktrees of this repository. With a file, bring it back;
-    with a directory, all that was lost in it last. Later work in a file stays, and a copy of the file is kept first.
+    with a directory, all that was lost in it last. The lost lines are added to the file as it stands, of which a copy
+    is kept first.
 
     Copies are kept for 14 days, of ignored files such as .env too. They lie outside the repository, so this also works
     after that was deleted.
     """
     if forget and (not paths or at or only_list or force):
         raise UsageError("--forget takes paths, and no other option: synapse-git recover --forget PATH")
+    if undo is not None and (not undo or not paths or at or only_list or forget):
+        raise UsageError("--undo takes paths, and no other option than --force: synapse-git recover PATH --undo ID")
     if at and not paths:
         raise UsageError("--at needs the file or directory to bring back: synapse-git recover PATH --at TIME")
     for given in paths:
@@ -59,11 +67,11 @@ def recover(
     if forget:
         _forget(context, paths)
     elif not paths:
-        _list_lost(context)
+        list_lost(context)
     elif only_list:
-        _list_versions(context, paths)
+        list_versions(context, paths)
     else:
-        _bring_back(context, paths, _instant(at), force=force)
+        _bring_back(context, paths, _instant(at), undo or "", force=force)
 
 
 def _refuse_pattern(context: Context, given: str) -> None:
@@ -72,7 +80,7 @@ def _refuse_pattern(context: Context, given: str) -> None:
         patterns.refuse("recover", given, current_directory(context))
     except UsageError:
         with history_at(context, given) as opened:
-            if not _versions(opened):
+            if not versions_at(opened):
                 raise
 
 
@@ -82,83 +90,24 @@ def _archive(opened: Opened) -> Archive:
     return opened.archive
 
 
-def _list_lost(context: Context) -> None:
-    with history_at(context, ".") as opened:
-        found = opened.archive.lost() if opened.archive else []
-        recorded, uncopied = _coverage(opened)
-    gaps = periods.gaps(recorded, ongoing=opened.recording)
-    if found:
-        lines = ["Lost or changed since, newest first:", *_rows(found, opened.root, lost=True)]
-        lines.append("Bring one back: synapse-git recover PATH")
-    elif recorded and not gaps and not uncopied:
-        lines = [f"Nothing was lost here since {_moment(recorded[0].start)}, when recording began."]
-    else:
-        lines = ["No loss is on record."]
-    if not recorded:
-        lines.append(
-            "This checkout was not being recorded: that happens while an agent or a claim is in the repository."
-        )
-    elif gaps:
-        spans = [f"from {_moment(gap.start)} to {_moment(gap.end)}" for gap in reversed(gaps)]
-        lines.append(f"Not recorded: before {_moment(recorded[0].start)}, and {texts.few(spans, _SHOWN_GAPS)}.")
-    if uncopied:
-        lines.append(f"No copy is kept of {texts.few([*map(repo_paths.show, uncopied)])}: over a limit, or excluded.")
-    if not found:
-        lines.append("Earlier contents of a file: synapse-git recover --list PATH")
-    document = {
-        "lost": [_document(one) for one in found],
-        "recorded_since": recorded[0].start if recorded else None,
-        "gaps": [gap._asdict() for gap in gaps],
-        "uncopied": repo_paths.paths_to_wire(uncopied),
-    }
-    context.answer(document, "\n".join(lines))
-
-
-def _coverage(opened: Opened) -> tuple[list[periods.Period], list[str]]:
-    """When the worktree was recorded, and the files of which there is no copy."""
-    if opened.archive is None:
-        return [], []
-    store = opened.archive.store
-    worktree = next((one.id for one in store.worktrees() if one.root == opened.root), 0)
-    uncopied = store.files(worktree, FileSet.UNCOPIED)
-    precious = [path for path, state in uncopied.items() if not (state.ignored and selection.is_generated(path))]
-    return store.periods(worktree), sorted(precious)
-
-
-def _list_versions(context: Context, paths: Sequence[str]) -> None:
-    rows, documents = list[str](), list[dict[str, Any]]()
-    with OpenHistories(context) as histories:
-        for opened in map(histories.at, paths):
-            found = _versions(opened)
-            rows += _rows(found, opened.root, lost=False)
-            documents += map(_document, found)
-    lines = ["As it was, newest first:", *rows, "Bring one back: synapse-git recover PATH --at TIME"]
-    context.answer({"versions": documents}, "\n".join(lines) if rows else "No copy is kept of that.")
-
-
-def _versions(opened: Opened) -> list[Version]:
-    """Every content of a file; of a directory, what was lost in it."""
-    if opened.archive is None:
-        return []
-    of_file = opened.archive.versions(opened.root, opened.path)
-    return of_file or opened.archive.lost(
-        lambda one: one.root == opened.root and repo_paths.covers(opened.path, one.path)
-    )
-
-
-def _bring_back(context: Context, paths: Sequence[str], at: float, *, force: bool) -> None:
-    def progress(done: int, total: int) -> None:
-        if done and not done % _PROGRESS_EVERY and output.on_terminal(sys.stderr, context.env):
-            output.message(f"{done} of {total} files\x1b[A")
-
+def _bring_back(context: Context, paths: Sequence[str], at: float, undo: str, *, force: bool) -> None:
+    progress = partial(_show_progress, context)
     outcomes, problems, places = list[Outcome](), list[str](), list[Opened]()
     with OpenHistories(context) as histories:
         for given in paths:
             try:
                 opened = histories.at(given)
-                archive = _archive(opened)
+                _archive(opened)
                 places.append(opened)
-                outcomes.append(archive.bring_back(opened.root, opened.path, at, progress, force=force))
+            except CheckoutError as error:
+                problems.append(str(error))
+        for group in _groups(places, by_worktree=bool(undo)):
+            place = group[0]
+            try:
+                if undo:
+                    outcomes.append(_reverse_undo(group, undo, progress, force=force))
+                elif not _came_with_database(place, outcomes):
+                    outcomes.append(_archive(place).bring_back(place.root, place.path, at, progress, force=force))
             except CheckoutError as error:
                 problems.append(str(error))
         recovered = [one for outcome in outcomes for one in outcome.recovered]
@@ -167,7 +116,7 @@ def _bring_back(context: Context, paths: Sequence[str], at: float, *, force: boo
         if recovered:
             histories.record_changes()
             _record_activity(context, places, recovered)
-        deleted = [(one, _still_deleted(one, recovered)) for one in places if not at]
+        deleted = [(one, _still_deleted(one, recovered)) for one in places if not at and not undo]
     hints = [_restore_hint(place, files) for place, files in deleted if files]
     failed = [one for outcome in outcomes for one in outcome.failed]
     problems += [f"{repo_paths.show(one.path)} is not back: {why}" for one, why in failed]
@@ -176,8 +125,10 @@ def _bring_back(context: Context, paths: Sequence[str], at: float, *, force: boo
     if not recovered:
         raise CheckoutError("\n".join([*problems, *hints]))
     document = {
-        "recovered": [_document(one.version) | {"kept_at": one.kept_at, "merged": one.is_merged} for one in recovered],
-        "missing": [_document(one) | {"why": why} for one, why in failed],
+        "recovered": [
+            document_of(one.version) | {"kept_at": one.kept_at, "merged": one.is_merged} for one in recovered
+        ],
+        "missing": [document_of(one) | {"why": why} for one, why in failed],
         "deleted": repo_paths.paths_to_wire([path for _, files in deleted for path in files]),
     }
     earlier = sum(outcome.earlier for outcome in outcomes)
@@ -185,6 +136,38 @@ def _bring_back(context: Context, paths: Sequence[str], at: float, *, force: boo
     if problems:
         output.message("\n".join(problems))
         raise click.exceptions.Exit(EXIT_CHECKOUT)
+
+
+def _show_progress(context: Context, done: int, total: int) -> None:
+    if done and not done % _PROGRESS_EVERY and output.on_terminal(sys.stderr, context.env):
+        output.message(f"{done} of {total} files\x1b[A")
+
+
+def _groups(places: Sequence[Opened], *, by_worktree: bool) -> list[list[Opened]]:
+    """The places that are recovered in one step. A database comes before its sidecars."""
+    groups: dict[tuple[str, str], list[Opened]] = {}
+    for place in sorted(places, key=lambda place: bool(databases.main_path(place.path))):
+        groups.setdefault((place.root, "" if by_worktree else place.path), []).append(place)
+    return list(groups.values())
+
+
+def _came_with_database(place: Opened, outcomes: Sequence[Outcome]) -> bool:
+    if not databases.main_path(place.path):
+        return False
+    sidecars = (sidecar for outcome in outcomes for one in outcome.recovered for sidecar in one.sidecars)
+    return any((sidecar.root, sidecar.path) == (place.root, place.path) for sidecar in sidecars)
+
+
+def _reverse_undo(places: Sequence[Opened], undo: str, progress: Progress, *, force: bool) -> Outcome:
+    """``places``: all in one worktree. Raises: CheckoutError."""
+    root, paths = places[0].root, [place.path for place in places]
+    try:
+        return _archive(places[0]).reverse_undo(root, paths, undo, progress, force=force)
+    except UndoneAgain as error:
+        first = f"synapse-git recover {_typed(root)} --undo {texts.shell(error.undo)}"
+        raise CheckoutError(
+            f"{error}. To replace the files anyway, add --force.\nReverse that one first: {first}"
+        ) from None
 
 
 def _record_activity(context: Context, places: Sequence[Opened], recovered: Sequence[Recovered]) -> None:
@@ -203,14 +186,17 @@ def _still_deleted(place: Opened, recovered: Sequence[Recovered]) -> list[str]:
 def _recovered_lines(recovered: Sequence[Recovered], earlier: int) -> Iterator[str]:
     for one in recovered[:_SHOWN]:
         version = one.version
-        back = f"is back as it was at {_moment(version.copy.at)}" if version.copy.mode else "is deleted again"
+        back = f"is back as it was at {moment(version.copy.at)}" if version.copy.mode else "is deleted again"
         if one.is_merged:
             back = "has its lost lines back, and keeps the later changes"
-        yield f"{repo_paths.show(version.path)} {back}{_whence(one.root, version)}"
+        yield f"{repo_paths.show(version.path)} {back}{whence(one.root, version)}"
+        for sidecar in one.sidecars:
+            if sidecar.copy.size:
+                yield f"  with {repo_paths.show(sidecar.path)}"
         if version.copy.outdated:
             yield "  it changed after that, but no later copy was kept"
         if one.kept_at:
-            yield f"  what was there is kept: synapse-git recover {_typed(version.full)} --at {_moment(one.kept_at)}"
+            yield f"  what was there is kept: synapse-git recover {_typed(version.full)} --at {moment(one.kept_at)}"
     if len(recovered) > _SHOWN:
         yield f"and {len(recovered) - _SHOWN} more files are back"
     if earlier:
@@ -267,16 +253,6 @@ def _earlier_copies_note(common_dir: str) -> str:
     return f"An earlier release has kept copies too. Erase all of those: rm -rf {' '.join(map(texts.shell, folders))}"
 
 
-def _rows(found: Sequence[Version], root: str, *, lost: bool) -> list[str]:
-    rows = []
-    for one in found[:_SHOWN]:
-        size = "repo" if one.copy.mode == GITLINK else texts.size(one.copy.size) if one.copy.mode else "deletion"
-        state = "  (no copy)" if not one.is_kept else "  (an earlier copy)" if one.copy.outdated else ""
-        moment = _moment(one.until if lost else one.copy.at)
-        rows.append(f"  {moment}  {size:>8}  {repo_paths.show(one.path)}{_whence(root, one)}{state}")
-    return rows + [f"  and {len(found) - _SHOWN} more: add --json"] * (len(found) > _SHOWN)
-
-
 def _instant(at: datetime | None) -> float:
     """The end of the second that was named, 0 for none. A time without a date is the last such time."""
     if at is None:
@@ -286,34 +262,3 @@ def _instant(at: datetime | None) -> float:
         at = at.replace(year=now.year, month=now.month, day=now.day)
         at -= timedelta(days=at > now)
     return at.timestamp() + 0.999999
-
-
-def _moment(instant: float) -> str:
-    then = time.localtime(instant)
-    return time.strftime("%H:%M:%S" if then[:3] == time.localtime()[:3] else "%Y-%m-%dT%H:%M:%S", then)
-
-
-def _whence(root: str, version: Version) -> str:
-    """What happened next to it, and in which worktree it was, if that is another one."""
-    why = f"  ({texts.said(version.reason)})" if version.reason else ""
-    if version.root == root:
-        return why
-    branch = f", branch {repo_paths.show(version.branch)}" if version.branch else ""
-    gone = "" if os.path.isdir(version.root) else ", which is gone"
-    return f"  (in {repo_paths.show(os.path.relpath(version.root, root))}{gone}{branch}){why}"
-
-
-def _document(version: Version) -> dict[str, Any]:
-    return {
-        "path": repo_paths.to_wire(version.path),
-        "since": version.copy.at,
-        "until": version.until,
-        "size": version.copy.size,
-        "worktree": repo_paths.to_wire(version.root),
-        "branch": version.branch,
-        "reason": version.reason,
-        "kept": version.is_kept,
-        "by": version.writer,
-        "owners": version.owners,
-        "loss": bool(version.stored and version.stored.entry.victims),
-    }

@@ -52,7 +52,10 @@ def lines(context: Context, work: Work, writer: str, answer: Mapping[str, Any], 
     if is_dry:
         report.append("This was a dry run. Nothing was changed.")
     elif kept := [repo_paths.from_wire(file["path"]) for file in done if file["kept"]]:
-        report.append(f"Reverse it: {_recover(context, work, kept)}")
+        command = _recover(context, work, kept)
+        if undo_id := answer.get("id"):  # a hub of an earlier release sends none
+            command += f" --undo {texts.shell(undo_id)}"
+        report.append(f"Reverse it: {command}")
     return report
 
 

@@ -74,5 +74,6 @@ def test_apply_does_not_write_through_a_link(place, name):
 def test_recover_lists_it_and_brings_it_back(place, name):
     assert [one["path"] for one in place.synapse("recover", "--json").json()["lost"]] == ["src/a.py"]
     assert "bob" in place.synapse("recover", "--list", "src/a.py").out
-    place.done("synapse-git", "recover", "src/a.py")
+    assert "--force" in place.synapse("recover", "src/a.py").err
+    place.done("synapse-git", "recover", "src/a.py", "--force")
     assert (place.cwd / "src/a.py").read_text() == "by bob \x1b[2J\n"

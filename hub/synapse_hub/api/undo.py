@@ -65,6 +65,7 @@ async def ask(host: Host, services: Services, request: Request) -> Response:
         "turns": outcome.turns,
         "earlier_turn": outcome.earlier_turn or None,
         "refused": outcome.refused,
+        "id": outcome.id or None,
     }
     if outcome.preview:
         document["patch"] = repo_paths.to_wire(repo_paths.from_bytes(outcome.preview.patch))

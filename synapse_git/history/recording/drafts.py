@@ -114,7 +114,25 @@ def _step(
     step = file_owners.next_write(
         owned, old, new, cause.writer, exact=cause.exact, judge_swap=judge_swap, committed=moved
     )
+    if cause.exact and is_shared:
+        step = step._replace(undone=[*step.undone, *_dropped_conflict_sides(owned, old, new, cause)])
     return step._replace(undone=[] if old.mode == GITLINK else _without_markers(step.undone, old))
+
+
+def _dropped_conflict_sides(owned: Owned, old: Content, new: Content, cause: Cause) -> list[Undone]:
+    """The lines of other writers that an edit drops when it resolves a conflict.
+
+    The edit has to quote both sides, so that is no sign that its writer knew one of them to be uncommitted work.
+    """
+    if owned.lines is None or old.texts is None or new.texts is None or b"<<<<<<<" not in b"".join(old.texts):
+        return []
+    in_conflict = conflict_markers.scaffolding(old.texts, with_sides=True)
+    dropped = []
+    for hunk in line_owners.write(owned.lines, cause.writer, new.texts).undone:
+        texts = tuple(text for text in hunk.added if text in in_conflict)
+        if texts and any(owner.how != "git" and not owner.overlaps(cause.writer) for owner in hunk.owners):
+            dropped.append(Undone(hunk.owners, texts))
+    return dropped
 
 
 def _without_markers(undone: list[Undone], old: Content) -> list[Undone]:

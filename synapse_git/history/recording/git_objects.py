@@ -35,6 +35,11 @@ class TreeEntry(NamedTuple):
     mode: int
     id: str
 
+    @property
+    def key(self) -> str:
+        """The form in which the history stores it."""
+        return f"{self.mode:o} {self.id}"
+
 
 class GitObjects:
     """Safe for several threads. Every lookup may raise `git.GitFailed` or `git.GitTimeout`."""

@@ -7,22 +7,25 @@ from collections.abc import Iterable
 
 from synapse_git.history.recording.reading import Reading
 from synapse_git.history.storage.blobs import blob_id
-from synapse_git.history.storage.store import Store
+from synapse_git.history.storage.store import Store, Stored
 from synapse_git.history.storage.versions import Version
 
 _KIND = "recovery"
+_ENTRIES = "recovered entries"
 
 
 def announce(store: Store, versions: Iterable[Version]) -> None:
-    """These are about to replace exactly what their losses left."""
+    """These are about to be written, each to reverse the loss that its steps made."""
     with store.transaction():
         for version in versions:
             store.put_fact(_KIND, _key(version.full), version.copy.blob.encode())
+            store.put_fact(_ENTRIES, _key(version.full), b" ".join(b"%d" % step.id for step in version.steps))
 
 
 def withdraw(store: Store) -> None:
     """All that was announced is recorded by now."""
     store.delete_facts(_KIND)
+    store.delete_facts(_ENTRIES)
 
 
 def is_announced(store: Store, full: str, reading: Reading) -> bool:
@@ -30,6 +33,15 @@ def is_announced(store: Store, full: str, reading: Reading) -> bool:
     if blob is None or bool(blob) != bool(reading.mode):
         return False
     return reading.raw is None or blob_id(reading.raw) == blob.decode()
+
+
+def reversed_entries(store: Store, full: str, reading: Reading) -> list[Stored]:
+    """The entries of the loss that this content was announced to reverse, oldest first."""
+    if not is_announced(store, full, reading):
+        return []
+    numbers = (store.fact(_ENTRIES, _key(full)) or b"").split()
+    entries = (store.entry(store.decode(int, number)) for number in numbers)
+    return [stored for stored in entries if stored and stored.status]
 
 
 def _key(full: str) -> str:

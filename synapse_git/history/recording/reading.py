@@ -64,7 +64,7 @@ class Reading:
 
     @property
     def base_key(self) -> str:
-        return f"{self.base.mode:o} {self.base.id}" if self.base else ""
+        return self.base.key if self.base else ""
 
     @property
     def blob(self) -> str:
@@ -202,7 +202,8 @@ class Reader:
         old = one.old
         if not old or not old.copy.blob or one.path in self._named or old.copy.at < time.time() - SAMPLE_EVERY_S:
             return False
-        if one.ignored and selection.is_generated(one.path):
+        # SQLite's write-ahead log holds data, and is copied as often as its database.
+        if one.ignored and selection.is_generated(one.path.removesuffix("-wal")):
             return True
         return one.size > _SAMPLED_ABOVE_BYTES and old.ownership.runs is None and old.streak >= _SAMPLED_FROM_STREAK
 

@@ -17,12 +17,13 @@ from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_matching import is_significant
 from synapse_git.history.lines.line_owners import Undone
 from synapse_git.history.lines.writers import NOBODY
+from synapse_git.history.recording import pending_recoveries
 from synapse_git.history.recording.drafts import Draft, recorded_content
 from synapse_git.history.recording.rewinds import REWIND
 from synapse_git.history.recording.survival import divide
 from synapse_git.history.recording.working_tree import WorkingTree, git_mode
 from synapse_git.history.storage import file_owners
-from synapse_git.history.storage.records import Copy
+from synapse_git.history.storage.records import UNDO_CALL, Copy
 from synapse_git.history.storage.store import Status, Store, Stored
 
 # Earlier removals whose lines are looked for when a file gains some: from that path, and lately from any other.
@@ -73,7 +74,11 @@ class Returns:
 
     def follow(self, draft: Draft) -> None:
         """Give the lines that ``draft`` brings back to their earlier owners."""
+        if draft.cause.restores and self._follow_recovery(draft):
+            return
         earlier, renamed = [*self._earlier(draft.path)], [*self._stashed_under_old_name(draft)]
+        if draft.cause.call.startswith(UNDO_CALL):  # it reverses no other undo, also if the file is as before that
+            earlier = [stored for stored in earlier if not stored.entry.undone]
         if not (earlier or renamed):
             return
         added, removed = file_owners.fresh_change(draft.owned, draft.new)
@@ -84,8 +89,6 @@ class Returns:
         if undo and not _is_typed_over_undo(draft, added, removed):
             self._reverse(undo, draft)
             return
-        if draft.cause.restores and earlier and self._is_merged_reversal(earlier[0], draft):
-            return
         is_put_back = any(one.path == draft.path and _has_content(draft, one.entry.before) for one in earlier)
         for stored in earlier:
             stored = self.reduced.get(stored.id, stored)
@@ -93,18 +96,27 @@ class Returns:
                 continue  # the same line by chance: only who has cut it can paste it
             if stored.status:
                 self._follow(draft, stored, added, removed if stored.path == draft.path else Counter())
-        if draft.cause.restores:
-            self._close_later_steps(draft, [one for one in earlier if one.path == draft.path])
 
-    def _close_later_steps(self, draft: Draft, earlier: Sequence[Stored]) -> None:
-        """What the destroyer discarded after the recovered loss must not be what the next `recover` brings back."""
-        recovered = next((one for one in earlier if _has_content(draft, one.entry.before)), None)
-        if recovered is None:
-            return
-        for one in earlier:
-            is_later = one.id > recovered.id and one.worktree == self._worktree
-            if is_later and not one.entry.victims and not one.entry.stash:
-                self.reduced[one.id] = one._replace(status=Status.CLOSED)
+    def _follow_recovery(self, draft: Draft) -> bool:
+        """If ``draft`` is an announced recovery, close exactly the loss that it reverses."""
+        steps = pending_recoveries.reversed_entries(self._store, self._tree.full(draft.path), draft.reading)
+        if not steps or steps[0].worktree != self._worktree:
+            return False
+        added, removed = file_owners.fresh_change(draft.owned, draft.new)
+        if _is_reversed(steps[0], draft):
+            self._reverse(steps[0], draft)
+        elif state := steps[0].entry.undone:
+            lines = state.ownership.with_text(recorded_content(state, self._store.blobs).texts).lines or ()
+            draft.returned += [*line_owners.added_hunks(lines), *line_owners.removed_hunks(lines)]
+        else:
+            for stored in steps:
+                self._follow(draft, stored, added, removed)
+            draft.returned += steps[0].entry.lost
+        same_content = [one for one in self._earlier(draft.path) if _has_content(draft, one.entry.before)]
+        for stored in (*steps, *same_content):
+            if stored.path == draft.path and (stored in steps or not stored.entry.undone):
+                self.reduced[stored.id] = stored._replace(status=Status.CLOSED)
+        return True
 
     def save(self) -> None:
         """An entry keeps its record when it is closed. One that is back in part stays open for the rest."""
@@ -121,16 +133,6 @@ class Returns:
         if old is None or old.copy.blob == undo.entry.after.blob:  # only what the undo had put there goes
             draft.undone = []
         self.reduced[undo.id] = undo._replace(status=Status.CLOSED)
-
-    def _is_merged_reversal(self, last: Stored, draft: Draft) -> bool:
-        """If `recover` has merged the lines of this undo with later work, give them back to their owners."""
-        state = last.entry.undone
-        if state is None or last.path != draft.path:
-            return False
-        lines = state.ownership.with_text(recorded_content(state, self._store.blobs).texts).lines or ()
-        draft.returned += [*line_owners.added_hunks(lines), *line_owners.removed_hunks(lines)]
-        self.reduced[last.id] = last._replace(status=Status.CLOSED)
-        return True
 
     def _follow(self, draft: Draft, stored: Stored, added: Counter[bytes], removed: Counter[bytes]) -> None:
         entry = stored.entry

@@ -68,7 +68,8 @@ def keep(recorders: Sequence[Recorder], entry: str, cause: Cause) -> None:
         lost = survival.not_committed(path, lost, base.parts(), commit.at, content.whole)
         if any(hunk.size for hunk in lost):
             mode = stashed.mode if stat.S_ISREG(stashed.mode) else stashed.mode | 0o777
-            _record(home, path, Copy(mode, len(raw), home.store.blobs.put(raw), commit.at), lost, owner, cause)
+            copy = Copy(mode, len(raw), home.store.blobs.put(raw), commit.at)
+            _record(home, path, copy, commit, lost, cause)
 
 
 def _was_made_in(recorder: Recorder, commit: Commit) -> bool:
@@ -108,10 +109,11 @@ def _not_in_file(recorder: Recorder, path: str, changes: list[Undone], base: Con
     return divide(changes, fingerprints(present.parts() - base.parts()), Counter()).missing
 
 
-def _record(recorder: Recorder, path: str, copy: Copy, lost: list[Undone], owner: Writer, cause: Cause) -> None:
+def _record(recorder: Recorder, path: str, copy: Copy, stash: Commit, lost: list[Undone], cause: Cause) -> None:
     """The file itself stays as it is, so the entry ends with its present state."""
     state = recorder.store.file(recorder.id, path)
-    committed = _content(recorder, recorder.tree.objects.entry(recorder.head, path))
+    base, at_head = (recorder.tree.objects.entry(commit, path) for commit in (stash.parent, recorder.head))
+    committed = _content(recorder, at_head)
     now = time.time()
     entry = Entry(
         at=now,
@@ -121,9 +123,12 @@ def _record(recorder: Recorder, path: str, copy: Copy, lost: list[Undone], owner
         before=copy,
         after=state.copy if state else Copy(committed.mode, committed.size, committed.blob, now),
         clean=state is None,
-        owners=frozenset({owner}),
+        owners=lost[0].owners,
         removal=True,
         lost=tuple(lost),
+        rebased=base != at_head,
+        base=base.key if base else "",
+        at_head=at_head.key if at_head else "",
         late=True,
     )
     recorder.store.put_entry(recorder.id, path, entry)

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from functools import partial
 
 from synapse_git.base import texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.read_access import ReadAccess
-from synapse_git.history.recovery.recover import Archive, Outcome
+from synapse_git.history.recovery.recover import Archive
 from synapse_git.history.storage.store import Store
 from synapse_git.history.storage.versions import Version
 
@@ -29,9 +29,6 @@ class ReadableArchive(Archive):
 
     def versions(self, root: str, path: str) -> list[Version]:
         return [*map(self._guarded, super().versions(root, path))]
-
-    def _write_all(self, chosen: Sequence[Version], progress: Callable[[int, int], None]) -> Outcome:
-        return super()._write_all([*map(self._guarded, chosen)], progress)
 
     def _guarded(self, version: Version) -> Version:
         return version._replace(load=partial(self._load, version))

@@ -5,23 +5,24 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import closing, suppress
+from contextlib import closing, contextmanager, suppress
 from functools import partial
 from typing import NamedTuple
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.base.errors import CheckoutError
-from synapse_git.base.files import open_file
 from synapse_git.history.recording import pending_recoveries
 from synapse_git.history.recording.calls import Calls
-from synapse_git.history.recording.git_objects import GITLINK, GitObjects, TreeEntry
-from synapse_git.history.recording.reading import Reading, has_content
+from synapse_git.history.recording.git_objects import GITLINK, GitObjects
+from synapse_git.history.recording.reading import Reading
 from synapse_git.history.recording.recorder import Cause, Recorder
 from synapse_git.history.recording.working_tree import WorkingTree
-from synapse_git.history.recovery import later_work
+from synapse_git.history.recovery import databases
+from synapse_git.history.recovery.reversal import Reversals
 from synapse_git.history.recovery.write_back import replacer_for, write_back
 from synapse_git.history.storage import legacy_versions, selection, versions
+from synapse_git.history.storage.records import UNDO_CALL
+from synapse_git.history.storage.replacing import Replacer
 from synapse_git.history.storage.store import FileSet, HistoryError, Store
 from synapse_git.history.storage.versions import Version
 from synapse_git.repo import checkout, git, uncommitted
@@ -29,22 +30,26 @@ from synapse_git.repo import checkout, git, uncommitted
 # Removals by one writer that follow each other within this time are one loss.
 _SAME_LOSS_S = 30.0
 _SAME_MISHAP_S = 600.0
-_TOUCHES_LATER_WORK = (
-    "it has changed since, and the two cannot be merged. To replace the present content, of which a copy is kept, "
-    "add --force"
-)
+_FORCE = "To replace the present content, of which a copy is kept, add --force"
+_OVERWRITTEN = f"other content came with the loss, and stands in the place of what was lost. {_FORCE}"
+_CHANGED_SINCE = f"it has changed since, and the two cannot be merged. {_FORCE}"
+_HAS_LATER_LOG = f"the log beside this database has later changes. {_FORCE}"
+
+Progress = Callable[[int, int], None]
+"""Is told how many files are done, and of how many."""
 
 
 class Recovered(NamedTuple):
     """``version`` stands in the worktree at ``root`` again. ``kept_at``: when what stood there was copied, else 0.
 
-    ``is_merged``: the file also has the work that was done in it after the loss.
+    ``is_merged``: the file also has what came with the loss, or after it. ``sidecars``: those of a database.
     """
 
     version: Version
     root: str
     kept_at: float
     is_merged: bool = False
+    sidecars: Sequence[Version] = ()
 
 
 class Outcome(NamedTuple):
@@ -53,6 +58,14 @@ class Outcome(NamedTuple):
     recovered: list[Recovered]
     failed: list[tuple[Version, str]]
     earlier: int = 0
+
+
+class UndoneAgain(CheckoutError):
+    """An undo cannot be reversed in ``path`` before the later one with the id ``undo``."""
+
+    def __init__(self, path: str, undo: str) -> None:
+        super().__init__(f"a later undo has changed the same lines of {repo_paths.show(path)}. Nothing was changed")
+        self.undo = undo
 
 
 class Archive:
@@ -79,15 +92,12 @@ class Archive:
 
         ``generated``: also of the ignored files that programs write.
         """
-        latest: dict[str, Version] = {}
+        by_file: dict[str, list[Version]] = {}
         every = filter(wanted, [*versions.removed(self.store, generated=generated), *self._lost_earlier()])
         for version in sorted(every, key=lambda one: -one.until):
-            newer = latest.get(version.full)
-            if newer is None:
-                latest[version.full] = version
-            elif _is_first_step(version, newer):
-                latest[version.full] = version._replace(left=newer.left)
-        found = [version for version in latest.values() if not version.stands_at(version.full)]
+            by_file.setdefault(version.full, []).append(version)
+        with self._reversals() as reversals:
+            found = [last for of_file in by_file.values() if (last := _last_open(of_file, reversals))]
         committed = self._committed(found)
         found = [
             version for version in found if version.was_undone or (version.path, version.copy.blob) not in committed
@@ -101,16 +111,14 @@ class Archive:
         found += [version for version, _ in self._earlier() if version.path == path]
         return sorted([one for one in found if one.root == root] or found, key=lambda one: -one.copy.at)
 
-    def bring_back(
-        self, root: str, path: str, at: float, progress: Callable[[int, int], None], *, force: bool = False
-    ) -> Outcome:
+    def bring_back(self, root: str, path: str, at: float, progress: Progress, *, force: bool = False) -> Outcome:
         """A file, or the last loss beneath a directory. With ``at`` (Unix seconds): as it was then.
 
-        What was written after the loss stays, unless ``at`` or ``force`` is given.
+        What came with the loss or after it stays, unless ``at`` or ``force`` is given.
         """
         target = f"{root}/{os.fsdecode(repo_paths.to_bytes(path))}".rstrip("/")
         if at:
-            return self._write_all(self._as_of(root, path, target, at), progress)
+            return self._write_all(self._as_of(root, path, target, at), progress, at=at, force=True)
         lost = self.lost(lambda one: repo_paths.covers(target, one.full) or repo_paths.covers(path, one.path))
         beneath = [one for one in lost if repo_paths.covers(target, one.full)]
         if not beneath and path:
@@ -128,23 +136,59 @@ class Archive:
         outcome = self._reverse(last, progress, force=force)
         return outcome._replace(earlier=0 if one_file else len(beneath) - len(last))
 
-    def _reverse(self, lost: Sequence[Version], progress: Callable[[int, int], None], *, force: bool) -> Outcome:
-        untouched, merged, replaced, failed = [], {}, [], []
-        for version in lost:
-            if not _has_changed_since(version):
-                untouched.append(version)
-            elif force:
-                replaced.append(version)
-            elif combined := later_work.combined(self.store, self.common_dir, version):
-                merged[combined.full] = combined
-            else:
-                failed.append((version, _TOUCHES_LATER_WORK))
-        reversals = [version for version in (*untouched, *merged.values()) if version.stored and version.is_kept]
+    def reverse_undo(self, root: str, paths: Sequence[str], undo: str, progress: Progress, *, force: bool) -> Outcome:
+        """Bring back what the undo with this id took at or beneath ``paths``. Raises: UndoneAgain, CheckoutError."""
+        undone = [one for one in versions.removed(self.store, generated=True) if one.root == root and one.was_undone]
+        named = []
+        for version in undone:
+            if _undo_id(version) == undo and any(repo_paths.covers(path, version.path) for path in paths):
+                named.append(self._guarded(version))
+        with self._reversals() as reversals:
+            if not force:
+                _check_order(named, undone, reversals)
+            chosen = [version for version in named if not reversals.is_back(version)]
+        if not chosen:
+            raise CheckoutError(
+                f"the undo {texts.said(undo)} is reversed already, or is not on record for these files. "
+                "See what was lost: synapse-git recover"
+            )
+        return self._reverse(chosen, progress, force=force)
+
+    def _reverse(self, lost: Sequence[Version], progress: Progress, *, force: bool) -> Outcome:
+        placed, replaced, failed = [], [], []
+        merged = set()
+        with self._reversals() as reversals:
+            for version in _without_sidecars(lost):
+                try:
+                    result = reversals.of(version)
+                except CheckoutError as error:
+                    failed.append((version, str(error)))
+                    continue
+                if result and result.copy.blob == version.copy.blob:
+                    placed.append(result)
+                elif force and version.is_as_left():
+                    placed.append(version)
+                elif force:
+                    replaced.append(version)
+                elif result:
+                    placed.append(result)
+                    merged.add(result.full)
+                else:
+                    failed.append((version, _OVERWRITTEN if version.is_as_left() else _CHANGED_SINCE))
         with suppress(HistoryError):  # then the recovery is listed as a removal in its turn
-            pending_recoveries.announce(self.store, reversals)
-        outcome = self._write_all([*untouched, *merged.values(), *replaced], progress)
+            pending_recoveries.announce(self.store, [one for one in placed if one.stored and one.is_kept])
+        outcome = self._write_all([*placed, *replaced], progress, force=force)
         recovered = [one._replace(is_merged=one.version.full in merged) for one in outcome.recovered]
         return Outcome(recovered, [*outcome.failed, *failed])
+
+    @contextmanager
+    def _reversals(self) -> Iterator[Reversals]:
+        with closing(GitObjects(self.common_dir)) as objects:
+            yield Reversals(self.store, objects if self.common_dir else None)
+
+    def _guarded(self, version: Version) -> Version:
+        """A subclass may make loading the version fail."""
+        return version
 
     def deleted_as_committed(self, root: str, within: str) -> list[str]:
         """The committed files at or beneath ``within`` that are missing. Git has them, so the history keeps no copy."""
@@ -171,24 +215,41 @@ class Archive:
         name = repo_paths.show(path)
         if not chosen:
             raise CheckoutError(f"no copy of {name} is kept from that time. See the copies: {_listing(path)}")
-        if all(one.stands_at(one.full) for one in chosen):
+        differing = [one for one in _without_sidecars(chosen) if not self._stands(one, at)]
+        if not differing:
             raise CheckoutError(f"{name} is the same as its copy. Earlier contents: {_listing(path)}")
-        return [one for one in chosen if not one.stands_at(one.full)]
+        return differing
 
-    def _write_all(self, chosen: Sequence[Version], progress: Callable[[int, int], None]) -> Outcome:
+    def _stands(self, version: Version, at: float) -> bool:
+        if not version.stands_at(version.full):
+            return False
+        database = databases.of(self.store, version, at)
+        return database is None or database.stands()
+
+    def _write_all(self, chosen: Sequence[Version], progress: Progress, *, at: float = 0.0, force: bool) -> Outcome:
         outcome = Outcome([], [])
         # Deletions come first: they may clear the place of a file or directory that comes back.
         with replacer_for(self.store) as replacer:
             for done, version in enumerate(sorted(chosen, key=lambda one: bool(one.copy.mode))):
                 progress(done, len(chosen))
                 try:
-                    if not version.is_kept:
-                        raise CheckoutError(f"no copy was kept of {_described(version)}")
-                    kept_at = write_back(self.store, version.root, version, replacer)
-                    outcome.recovered.append(Recovered(version, version.root, kept_at))
+                    outcome.recovered.append(self._write(self._guarded(version), replacer, at, force=force))
                 except CheckoutError as error:
                     outcome.failed.append((version, str(error)))
         return outcome
+
+    def _write(self, version: Version, replacer: Replacer, at: float, *, force: bool) -> Recovered:
+        if not version.is_kept:
+            raise CheckoutError(f"no copy was kept of {_described(version)}")
+        database = databases.of(self.store, version, at)
+        if database is None:
+            databases.check_lone_sidecar(version)
+            return Recovered(version, version.root, write_back(self.store, version.root, version, replacer))
+        if database.has_later_log() and not force:
+            raise CheckoutError(_HAS_LATER_LOG)
+        database = database._replace(sidecars=[*map(self._guarded, database.sidecars)])
+        kept_at = databases.write(self.store, database, replacer)
+        return Recovered(database.main, version.root, kept_at, sidecars=database.sidecars)
 
     def _why_nothing(self, root: str, path: str) -> str:
         name = repo_paths.show(path or root)
@@ -210,9 +271,12 @@ class Archive:
         yield from versions.quarantined(self.common_dir)
         with closing(GitObjects(self.common_dir)) as objects:
             for version, head in legacy_versions.versions(self.common_dir):
-                continued = self.store.has_entries(version.path)
-                if not continued and not selection.is_temporary(version.path) and not _is_in(objects, head, version):
-                    yield version._replace(until=min(version.until, version.copy.at + _SAME_LOSS_S))
+                if self.store.has_entries(version.path) or selection.is_temporary(version.path):
+                    continue
+                base = _committed_key(objects, head, version.path)
+                # A copy that a reset overtook has HEAD's content, which would hide the lost one before it.
+                if not base.endswith(version.copy.blob):
+                    yield version._replace(until=min(version.until, version.copy.at + _SAME_LOSS_S), base=base)
 
     def _committed(self, found: Sequence[Version]) -> set[tuple[str, str]]:
         """Path and blob of what was committed on a branch since the first of ``found`` was written."""
@@ -233,17 +297,56 @@ def _cause(calls: Calls, tree: WorkingTree, synced_at: float, reading: Reading) 
     return calls.cause_of(tree.full(reading.path), tree.root, reading, synced_at)
 
 
-def _is_in(objects: GitObjects, commit: str, version: Version) -> bool:
-    """A copy that a reset overtook has HEAD's content, which would hide the lost one before it."""
+def _committed_key(objects: GitObjects, commit: str, path: str) -> str:
     try:
-        entry = objects.entry(commit, version.path)
+        entry = objects.entry(commit, path)
     except git.GitFailed:
-        return False
-    return entry is not None and entry.id == version.copy.blob
+        return ""
+    return entry.key if entry else ""
+
+
+def _last_open(removed: Sequence[Version], reversals: Reversals) -> Version | None:
+    """The last loss that is not back, of what was ``removed`` from one file, newest first."""
+    while removed:
+        loss, earlier = removed[0], []
+        for version in removed[1:]:
+            if _is_first_step(version, loss):
+                loss = version._replace(steps=version.steps + loss.steps)
+            elif version.stored:  # of an earlier release's copies, only the last counts as lost
+                earlier.append(version)
+        if not reversals.is_back(loss):
+            return loss
+        removed = earlier
+    return None
+
+
+def _undo_id(undone: Version) -> str:
+    return undone.steps[0].entry.call.removeprefix(UNDO_CALL)
+
+
+def _check_order(chosen: Sequence[Version], undone: Sequence[Version], reversals: Reversals) -> None:
+    """Raises: UndoneAgain, if one of ``chosen`` needs what a later one of ``undone`` (newest first) has taken."""
+    by_path = {one.path: one for one in chosen}
+    for later in undone:
+        version = by_path.get(later.path)
+        if version is None or later.until <= version.until or reversals.is_back(later):
+            continue
+        is_deleted_since = version.left and version.left.mode and not os.path.lexists(version.full)
+        if is_deleted_since or reversals.is_back(version) or reversals.of(version) is None:
+            raise UndoneAgain(version.path, _undo_id(later))
+
+
+def _without_sidecars(chosen: Sequence[Version]) -> list[Version]:
+    """Leave out the files that come back with their database."""
+    mains = {databases.main_path(one.full) for one in chosen}
+    found = {one.full for one in chosen if one.full in mains and databases.is_or_replaces_one(one)}
+    return [one for one in chosen if databases.main_path(one.full) not in found]
 
 
 def _is_first_step(older: Version, newer: Version) -> bool:
     """Did a file lose both in one go? Then ``older`` is the content to bring back."""
+    if older.was_undone:
+        return False
     apart_s = newer.until - older.until
     if newer.copy.mode and not newer.copy.size and apart_s < _SAME_LOSS_S:  # emptied, then deleted
         return True
@@ -286,23 +389,6 @@ def _last_loss(lost: Iterable[Version]) -> list[Version]:
                 break
         found.append(one)
     return found
-
-
-def _has_changed_since(version: Version) -> bool:
-    """Has somebody written the file after the loss?"""
-    if version.left is None or not os.path.lexists(version.full):
-        return False
-    return not versions.matches(version.left, version.full) and not _is_as_committed(version)
-
-
-def _is_as_committed(version: Version) -> bool:
-    """Has Git put back the version that the lost changes were made to, as after ``rm -r src; git restore src``?"""
-    base = version.stored.entry.base.partition(" ")[2] if version.stored else ""
-    try:
-        with open_file(version.full) as file:
-            return bool(base) and has_content(TreeEntry(0, base), file.read(HISTORY_MAX_FILE_BYTES))
-    except OSError:
-        return False
 
 
 def _listing(path: str) -> str:

@@ -6,6 +6,7 @@ import os
 import tempfile
 import time
 from contextlib import ExitStack, suppress
+from functools import partial
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
@@ -34,6 +35,8 @@ def write_back(store: Store, root: str, version: Version, replacer: Replacer | N
     _check_way(root, version.path)
     try:
         standing = snapshot(full)
+        if version.replaces not in (None, standing.blob):
+            raise Changed
         kept_at = _keep(store, root, version.path, full, standing) if standing.mode else 0.0
         if version.copy.mode:
             _make_directories(root, version)
@@ -45,6 +48,18 @@ def write_back(store: Store, root: str, version: Version, replacer: Replacer | N
     except OSError as error:
         raise CheckoutError(f"{name} is left as it is: {error}") from error
     return kept_at
+
+
+def keep_present(store: Store, version: Version) -> Version:
+    """Copy what stands in the place of ``version``, and return that. Raises: CheckoutError."""
+    _check_way(version.root, version.path)
+    try:
+        standing = snapshot(version.full)
+        kept_at = _keep(store, version.root, version.path, version.full, standing) if standing.mode else 0.0
+    except OSError as error:
+        raise CheckoutError(f"{repo_paths.show(version.path)} is left as it is: {error}") from error
+    copy = Copy(standing.mode, standing.size, standing.blob, kept_at)
+    return version._replace(copy=copy, load=partial(store.blobs.get, copy.blob))
 
 
 def _check_way(root: str, path: str) -> None:

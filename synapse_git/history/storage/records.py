@@ -13,6 +13,8 @@ from synapse_git.history.storage.file_owners import Ownership
 
 # The reason of an entry for work that was lost from the stash. Whoever dropped it has not changed the file.
 STASH_DROP = "git stash drop"
+# The entries of one undo have this as their call, followed by the id of the undo.
+UNDO_CALL = "undo-"
 
 Place = tuple[int, int, int]
 """A change of a text: the first row and the end of the lines that go, 0-based, and how many take their place."""

@@ -22,7 +22,8 @@ class Version(NamedTuple):
     """What stood at ``path`` in the worktree at ``root`` until the time ``until``. ``load`` gives the content, or None.
 
     ``stored``: the entry that took it away, if it comes from the history.
-    ``left``: what the loss left in its place, which may have taken several entries.
+    ``steps``: all entries of that loss, oldest first. ``base``: HEAD's version before it, as in `FileState`.
+    ``replaces``: if it may be written only over one content, the id of that; '' for no file.
     """
 
     root: str
@@ -33,7 +34,14 @@ class Version(NamedTuple):
     reason: str
     load: Callable[[], bytes | None]
     stored: Stored | None = None
-    left: Copy | None = None
+    steps: tuple[Stored, ...] = ()
+    base: str = ""
+    replaces: str | None = None
+
+    @property
+    def left(self) -> Copy | None:
+        """What the loss left in its place."""
+        return self.steps[-1].entry.after if self.steps else None
 
     @property
     def full(self) -> str:
@@ -57,6 +65,10 @@ class Version(NamedTuple):
     @property
     def owners(self) -> list[str]:
         return [name or YOU for name in names(self.stored.entry.owners)] if self.stored else []
+
+    def is_as_left(self) -> bool:
+        """Has nobody written the file after the loss?"""
+        return self.left is not None and matches(self.left, self.full)
 
     def stands_at(self, full: str) -> bool:
         """Is this what the file has now?"""
@@ -104,7 +116,8 @@ def before(store: Store, root: str, one: Stored) -> Version:
     entry, copy = one.entry, one.entry.before or Copy()
     reason = "put into the stash" if entry.stashed and not entry.lost else _reason(entry)
     load = partial(store.blobs.get, copy.blob)
-    return Version(root, one.path, copy, entry.at, entry.branch, reason, load, one, entry.after)
+    base = entry.base if entry.base or entry.rebased else entry.at_head or ""
+    return Version(root, one.path, copy, entry.at, entry.branch, reason, load, one, (one,), base)
 
 
 def recorded(store: Store, entries: Iterable[Stored], now: float) -> Iterator[Version]:

@@ -88,7 +88,8 @@ def test_recovering_twice_does_not_bring_the_loss_back(box, place):
         box.write(path, f"first line of {path}\nsecond line\n")
     keep(box)
     box.done("sh", "-c", "rm src/a.py && echo something else >src/b.py")
-    recover(box, "src")
+    assert "--force" in refused(box, "src/b.py")
+    recover(box, "src", "--force")
     assert "See what was lost" in refused(box, "src")
     assert (place / "src/a.py").exists() and "first line" in (place / "src/b.py").read_text()
 

@@ -12,8 +12,9 @@ MAY_HOLD_SQL = (
     # These use the journal, which is another database.
     "hub/synapse_hub/journal/",
     "hub/synapse_hub/team/standby_hubs.py",
-    # This copies a project's own databases.
+    # These copy and check a project's own databases.
     "synapse_git/isolation/databases.py",
+    "synapse_git/history/recovery/databases.py",
 )
 SQL = re.compile(
     r"\b(SELECT .*FROM|INSERT .*INTO|UPDATE .*SET|DELETE FROM|CREATE (TABLE|INDEX)|PRAGMA|VACUUM|ORDER BY)\b"

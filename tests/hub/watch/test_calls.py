@@ -218,7 +218,7 @@ def test_recover_works_inside_a_sandbox_whose_mount_points_are_no_loss(box, repo
     claude.heard()
     with claude.calling("Bash", command="synapse-git recover src/a.py notes"):
         assert "src/a.py" in box.done(*sandbox, "synapse-git", "recover", env=claude.shell_env)
-        told = box.done(*sandbox, "synapse-git", "recover", "src/a.py", "notes", env=claude.shell_env)
+        told = box.done(*sandbox, "synapse-git", "recover", "src/a.py", "notes", "--force", env=claude.shell_env)
         (repo / ".bashrc").unlink()
     assert (repo / "src/a.py").read_text() == "by hand\n" and (repo / "notes").read_text() == "by hand too\n"
     assert "what was there is kept: synapse-git recover notes --at" in told

@@ -31,6 +31,14 @@ def test_what_a_script_drops_is_reported_and_comes_back(box, agent):
     assert (box.cwd / "draft.md").read_text() == "a new file\n"
 
 
+def test_it_comes_back_beside_the_work_that_the_file_had_at_the_drop(box, agent):
+    file = box.write("src/a.py", "import os\na = 1\n")
+    agent.run_script("git stash clear")
+    box.done("synapse-git", "recover", "src/a.py")
+    assert file.read_text() == "import os\na = 1\nstashed = 'work'\n"
+    assert "src/a.py" not in lost(box)
+
+
 @pytest.mark.parametrize(
     "script",
     [

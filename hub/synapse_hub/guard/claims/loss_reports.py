@@ -7,15 +7,15 @@ import os
 import threading
 import time
 from collections.abc import Callable, Collection
+from functools import partial
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import MAX_NAMED_CONFLICTS
-from synapse_git.base.errors import CheckoutError, SynapseError
+from synapse_git.base.errors import SynapseError
 from synapse_git.history.attribution.file_writers import EDIT
 from synapse_git.history.recording.rewinds import REWIND
-from synapse_git.history.recovery import losses
+from synapse_git.history.recovery import automatic, losses
 from synapse_git.history.recovery.losses import Loss
-from synapse_git.history.recovery.write_back import replacer_for, write_back
 from synapse_git.history.storage import versions
 from synapse_git.history.storage.store import Status, Stored
 from synapse_git.repo import checkout, guard_settings
@@ -118,22 +118,12 @@ class LossReports:
             entry.reason in (EDIT, REWIND) or entry.writer.seen or entry.rebased for entry in entries
         ):
             return False
-        # Entries are newest first. A file may have lost work in several steps.
-        earliest = {stored.path: versions.before(history.store, loss.root, stored) for stored in loss.entries}
-        latest = {stored.path: stored.entry.after for stored in reversed(loss.entries)}
-
-        def write() -> None:
-            if not all(was.is_kept and versions.matches(latest[path], was.full) for path, was in earliest.items()):
-                raise CheckoutError("a file has changed since, or no copy of it was kept")
-            with replacer_for(history.store) as replacer:
-                for version in earliest.values():
-                    write_back(history.store, loss.root, version, replacer)
-
+        write = partial(automatic.put_back, history.store, one.recorder.tree.objects, loss)
         try:
             here = self._checkouts.at(loss.root)
             if guard_settings.read(here).policy.on_conflict != "restore":
                 return False
-            history.restore(one, [*earliest], write)
+            history.restore(one, loss.paths, write)
         except (SynapseError, OSError) as error:
             log.warning("lost work in %s was not put back: %s", loss.root, error)
             return False

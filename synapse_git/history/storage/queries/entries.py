@@ -58,6 +58,9 @@ class EntryQueries(Connection):
         """The whole table, read as it is needed."""
         return self._paged("1")
 
+    def entry(self, number: int) -> Stored | None:
+        return next(iter(self._entries_where("id = ?", number)), None)
+
     def newest_entry_id(self) -> int:
         """0 if there is none."""
         return int(self._execute("SELECT MAX(id) FROM entries")[0][0] or 0)

@@ -153,9 +153,13 @@ def test_a_fixer_writes_over_new_lines_and_recover_gives_each_back_to_its_owner(
     with fixer.calling("Bash", command=f"npx eslint --fix {FILE}"):
         for agent, number in ((one, 4), (two, 7), (one, 10)):
             agent.edit(FILE, f"line({number})\n", f"line({number})\n\nfunction f{number}() {{\n  go({number})\n}}\n")
-        before = box.synapse("diff", "--json").json()["writers"]
+        whole = (box.cwd / FILE).read_text()
+        before = [box.synapse("diff", agent.name).out for agent in pair]
         box.write(FILE, stale.replace("var", "const"))
 
     assert "rewrote" not in fixer.run(f"synapse-git recover {FILE}").told
-    assert box.synapse("diff", "--json").json()["writers"] == before
+    assert (box.cwd / FILE).read_text() == whole.replace("var", "const")
+    for agent, patch in zip(pair, before, strict=True):
+        hunks = box.synapse("diff", agent.name).out.partition("@@")[2]
+        assert hunks == patch.partition("@@")[2].replace("var", "const")
     assert "synapse-git recover" not in two.heard_by_next_call()

@@ -42,7 +42,7 @@ def test_an_ignored_or_binary_file_of_yours_counts_too(box, repo, agent, content
     box.write(".env", content)
     assert agent.write(".env", "PORT=1\n", check=False).decision == "ask"
     agent.write(".env", "PORT=1\n", yes=True)
-    box.done("synapse-git", "recover", ".env")
+    box.done("synapse-git", "recover", ".env", "--force")
     assert (repo / ".env").read_text() == content
 
 

@@ -44,7 +44,7 @@ def test_the_persons_ignored_and_hidden_files_are_covered(box, repo):
     claude = SimulatedAgent.started(box)
     claude.run_script("echo X=1 >.env; git show HEAD:src/a.py >src/a.py; rm run.log")
     assert "the user: .env, src/a.py." in claude.heard().replace(" and ", ", ")
-    box.done("synapse-git", "recover", ".")
+    box.done("synapse-git", "recover", ".", "--force")
     assert [(repo / path).read_text() for path in (".env", "src/a.py")] == ["mine in .env\n", "mine in src/a.py\n"]
     assert claude.heard_by_next_call() == "" and lost(box) == {}
 
@@ -62,6 +62,17 @@ def test_the_hub_restores_what_an_agent_took_from_another_if_told_to(box, repo, 
     box.done("git", "checkout", "-q", "src")
     assert "Somebody has taken away your uncommitted work in src/a.py" in owner.heard_by_next_call()
     assert (repo / "src/a.py").read_text() == "a = 1\n"
+
+
+def test_the_hub_keeps_the_lines_that_came_with_the_loss(box, repo, pair):
+    box.done("git", "config", "synapse.watch.onConflict", "restore")
+    _, other = pair
+    other.run_script("printf 'import os\\na = 1\\n' >src/a.py")
+    assert (repo / "src/a.py").read_text() == f"import os\n{WORK}"
+    assert "It was put back at once" in other.heard() and lost(box) == {}
+    other.run_script("echo something else >src/a.py")
+    assert (repo / "src/a.py").read_text() == "something else\n"
+    assert "Bring it back" in other.heard()
 
 
 def test_stashed_work_is_lost_only_when_its_entry_is_dropped(box, repo, pair):
@@ -139,7 +150,7 @@ def test_settings_that_a_script_replaces_with_similar_lines_are_lost(box, repo):
     claude = SimulatedAgent.started(box)
     claude.run_script("printf 'DATABASE_PASSWORD=example\\nSERVICE_TOKEN=sk-xxxx\\nPORT=3000\\n' >.env")
     assert "the user: .env" in claude.heard()
-    claude.run("synapse-git recover .env")
+    claude.run("synapse-git recover .env --force")
     assert file.read_text() == mine
     claude.run_script(f"cat >.env <<END\n{mine.replace('3000', '3001')}END")
     assert claude.heard() == "" and lost(box) == {}

@@ -1,0 +1,155 @@
+"""What ``recover`` lists: all that was lost, in one section for each kind, or the contents that a file had."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Callable, Sequence
+from typing import Any, NamedTuple
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.cli.common.context import Context
+from synapse_git.cli.common.history_access import Opened, OpenHistories, history_at
+from synapse_git.history.recording.git_objects import GITLINK
+from synapse_git.history.storage import periods, selection
+from synapse_git.history.storage.store import FileSet
+from synapse_git.history.storage.versions import Version
+
+_SHOWN = 30
+_SHOWN_GAPS = 3
+
+
+class Section(NamedTuple):
+    """One kind of lost work. ``key``, ``documents``: its part of the JSON.
+
+    ``lines``: a heading, the rows, and how to bring one back. They are shown only if there are documents.
+    """
+
+    key: str
+    documents: Sequence[dict[str, Any]]
+    lines: Sequence[str]
+
+
+def _lost_files(opened: Opened) -> Section:
+    found = opened.archive.lost() if opened.archive else []
+    rows = _rows(found, opened.root, lost=True)
+    lines = ["Lost or changed since, newest first:", *rows, "Bring one back: synapse-git recover PATH"]
+    return Section("lost", [*map(document_of, found)], lines)
+
+
+# In the order in which they are shown.
+_SECTIONS: Sequence[Callable[[Opened], Section]] = (_lost_files,)
+
+
+def list_lost(context: Context) -> None:
+    """Print all sections, and then what the history does not cover."""
+    with history_at(context, ".") as opened:
+        sections = [find(opened) for find in _SECTIONS]
+        recorded, uncopied = _coverage(opened)
+    gaps = periods.gaps(recorded, ongoing=opened.recording)
+    caveats = _caveats(recorded, gaps, uncopied)
+    lines: list[str] = []
+    for section in sections:
+        if section.documents:
+            lines += section.lines
+    hint = "Earlier contents of a file: synapse-git recover --list PATH"
+    if lines:
+        lines += caveats
+    elif caveats:
+        lines = ["No loss is on record.", *caveats, hint]
+    else:
+        lines = [f"Nothing was lost here since {moment(recorded[0].start)}, when recording began.", hint]
+    document = {
+        **{section.key: section.documents for section in sections},
+        "recorded_since": recorded[0].start if recorded else None,
+        "gaps": [gap._asdict() for gap in gaps],
+        "uncopied": repo_paths.paths_to_wire(uncopied),
+    }
+    context.answer(document, "\n".join(lines))
+
+
+def _caveats(recorded: Sequence[periods.Period], gaps: Sequence[periods.Period], uncopied: Sequence[str]) -> list[str]:
+    lines = []
+    if not recorded:
+        lines.append(
+            "This checkout was not being recorded: that happens while an agent or a claim is in the repository."
+        )
+    elif gaps:
+        spans = [f"from {moment(gap.start)} to {moment(gap.end)}" for gap in reversed(gaps)]
+        lines.append(f"Not recorded: before {moment(recorded[0].start)}, and {texts.few(spans, _SHOWN_GAPS)}.")
+    if uncopied:
+        lines.append(f"No copy is kept of {texts.few([*map(repo_paths.show, uncopied)])}: over a limit, or excluded.")
+    return lines
+
+
+def _coverage(opened: Opened) -> tuple[list[periods.Period], list[str]]:
+    """When the worktree was recorded, and the files of which there is no copy."""
+    if opened.archive is None:
+        return [], []
+    store = opened.archive.store
+    worktree = next((one.id for one in store.worktrees() if one.root == opened.root), 0)
+    uncopied = store.files(worktree, FileSet.UNCOPIED)
+    precious = [path for path, state in uncopied.items() if not (state.ignored and selection.is_generated(path))]
+    return store.periods(worktree), sorted(precious)
+
+
+def list_versions(context: Context, paths: Sequence[str]) -> None:
+    rows, documents = list[str](), list[dict[str, Any]]()
+    with OpenHistories(context) as histories:
+        for opened in map(histories.at, paths):
+            found = versions_at(opened)
+            rows += _rows(found, opened.root, lost=False)
+            documents += map(document_of, found)
+    lines = ["As it was, newest first:", *rows, "Bring one back: synapse-git recover PATH --at TIME"]
+    context.answer({"versions": documents}, "\n".join(lines) if rows else "No copy is kept of that.")
+
+
+def versions_at(opened: Opened) -> list[Version]:
+    """Every content of a file; of a directory, what was lost in it."""
+    if opened.archive is None:
+        return []
+    of_file = opened.archive.versions(opened.root, opened.path)
+    return of_file or opened.archive.lost(
+        lambda one: one.root == opened.root and repo_paths.covers(opened.path, one.path)
+    )
+
+
+def _rows(found: Sequence[Version], root: str, *, lost: bool) -> list[str]:
+    rows = []
+    for one in found[:_SHOWN]:
+        size = "repo" if one.copy.mode == GITLINK else texts.size(one.copy.size) if one.copy.mode else "deletion"
+        state = "  (no copy)" if not one.is_kept else "  (an earlier copy)" if one.copy.outdated else ""
+        when = moment(one.until if lost else one.copy.at)
+        rows.append(f"  {when}  {size:>8}  {repo_paths.show(one.path)}{whence(root, one)}{state}")
+    return rows + [f"  and {len(found) - _SHOWN} more: add --json"] * (len(found) > _SHOWN)
+
+
+def moment(instant: float) -> str:
+    then = time.localtime(instant)
+    return time.strftime("%H:%M:%S" if then[:3] == time.localtime()[:3] else "%Y-%m-%dT%H:%M:%S", then)
+
+
+def whence(root: str, version: Version) -> str:
+    """What happened next to it, and in which worktree it was, if that is another one."""
+    why = f"  ({texts.said(version.reason)})" if version.reason else ""
+    if version.root == root:
+        return why
+    branch = f", branch {repo_paths.show(version.branch)}" if version.branch else ""
+    gone = "" if os.path.isdir(version.root) else ", which is gone"
+    return f"  (in {repo_paths.show(os.path.relpath(version.root, root))}{gone}{branch}){why}"
+
+
+def document_of(version: Version) -> dict[str, Any]:
+    return {
+        "path": repo_paths.to_wire(version.path),
+        "since": version.copy.at,
+        "until": version.until,
+        "size": version.copy.size,
+        "worktree": repo_paths.to_wire(version.root),
+        "branch": version.branch,
+        "reason": version.reason,
+        "kept": version.is_kept,
+        "by": version.writer,
+        "owners": version.owners,
+        "loss": bool(version.stored and version.stored.entry.victims),
+    }

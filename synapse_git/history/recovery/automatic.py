@@ -1,0 +1,44 @@
+"""Reverse a loss that has just happened, for the hub. Anything that needs a person's decision is left to `recover`."""
+
+from __future__ import annotations
+
+from synapse_git.base import repo_paths
+from synapse_git.base.errors import CheckoutError
+from synapse_git.history.recording.git_objects import GitObjects
+from synapse_git.history.recovery import databases
+from synapse_git.history.recovery.losses import Loss
+from synapse_git.history.recovery.reversal import Reversals
+from synapse_git.history.recovery.write_back import replacer_for, write_back
+from synapse_git.history.storage import versions
+from synapse_git.history.storage.store import Store
+from synapse_git.history.storage.versions import Version
+
+
+def put_back(store: Store, objects: GitObjects, loss: Loss) -> None:
+    """Add what the loss took to its files. Nothing is written unless all of it can be placed. Raises: CheckoutError."""
+    reversals = Reversals(store, objects)
+    results = []
+    for lost in _lost_versions(store, loss):
+        name = repo_paths.show(lost.path)
+        if not (lost.is_kept and lost.is_as_left()):
+            raise CheckoutError(f"{name} has changed since, or no copy of it was kept")
+        if databases.main_path(lost.path) or databases.has_sidecars(store, lost):
+            raise CheckoutError(f"{name} is one of several files of a database")
+        result = reversals.of(lost)
+        if result is None:
+            raise CheckoutError(f"the lost lines of {name} touch lines that came with the loss")
+        results.append(result)
+    with replacer_for(store) as replacer:
+        for result in results:
+            write_back(store, loss.root, result, replacer)
+
+
+def _lost_versions(store: Store, loss: Loss) -> list[Version]:
+    """One for each file, which may have lost work in several steps."""
+    by_path: dict[str, Version] = {}
+    for stored in reversed(loss.entries):
+        if first := by_path.get(stored.path):
+            by_path[stored.path] = first._replace(steps=(*first.steps, stored))
+        else:
+            by_path[stored.path] = versions.before(store, loss.root, stored)
+    return list(by_path.values())
