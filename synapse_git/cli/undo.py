@@ -89,8 +89,9 @@ def undo(context: Context, writer: str | None, paths: tuple[str, ...], **options
             work_access.mention_uncertain(work, [writer], target.pathspecs, typed)
             work_access.mention_submodules(work, [writer], typed)
             work_access.mention_worktrees(work, [writer], typed)
-    # `--last` has always succeeded where the whole turn is committed.
-    tolerated = _EXPECTED if answer["undone"] or options["last"] else ("shared",)
+    if options["last"] and not answer["undone"]:
+        return EXIT_REFUSED
+    tolerated = _EXPECTED if answer["undone"] else ("shared",)
     return EXIT_REFUSED if any(place["why"] not in tolerated for place in answer["left"]) else 0
 
 

@@ -459,6 +459,13 @@ def test_a_binary_file_of_two_turns_stops_only_a_commit_that_asks_for_it(box):
     assert repo.status() == ["?? image"]
 
 
+@pytest.mark.parametrize("before", ["git add -A; git commit -qm all", "synapse-git undo --last"])
+def test_the_undo_of_the_last_turn_fails_if_it_undoes_nothing(repo, before):
+    repo.box.done("synapse-git", "install")
+    repo.box.done("sh", "-ec", before)
+    assert repo.box.synapse("undo", "--last").code == 1
+
+
 def test_the_last_turn_is_undone_without_a_name_only_where_one_agent_has_turns(repo):
     repo.box.done("synapse-git", "install")
     repo.synapse("undo", "--last")
