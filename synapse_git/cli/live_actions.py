@@ -106,11 +106,25 @@ class Actions:
     def _commit(self, row: Row, selected: Selected) -> str:
         if not row.agent or not row.agent["work"]["files"]:
             return _no_changes(row)
-        paths = _paths(selected)
-        if not self._confirm_uncommitted(row, paths, "Commit"):
+        part, words = _as_turn(selected.part), _paths(selected)
+        if part and part.name == NEW:
+            return "Select one of the turns, or the uncommitted changes: press Tab, then the arrows"
+        if part and part.is_turn:
+            words = [*_turn("--turn", part), *words]
+            is_confirmed = self._confirm_turn(row, words, part)
+        else:
+            is_confirmed = self._confirm_uncommitted(row, words, "Commit")
+        if not is_confirmed:
             return _NOTHING_DONE
         message = input("Message (empty opens your editor): ").strip()
-        return self._run(row, "commit", f"--of={row.name}", *([f"-m{message}"] if message else []), *paths)
+        return self._run(row, "commit", f"--of={row.name}", *([f"-m{message}"] if message else []), *words)
+
+    def _confirm_turn(self, row: Row, words: Sequence[str], turn: Part) -> bool:
+        output.result(f"\nTurn {turn.name} of {texts.said(row.name)} changed this:")
+        if self._preview(row, "diff", "--stat", row.name, *words):
+            _pause()
+            return False
+        return _confirm(row, f"Commit turn {turn.name}? All other changes stay uncommitted.")
 
     def _undo(self, row: Row, selected: Selected) -> str:
         part, paths = _as_turn(selected.part), _paths(selected)

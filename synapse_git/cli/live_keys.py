@@ -37,7 +37,7 @@ _HELP = (
     ("d", "open the diff in Git's pager"),
     ("u", "undo what is selected: the uncommitted changes, a turn, or a file"),
     ("U", "undo the selected turn and all later ones"),
-    ("c", "commit this writer's uncommitted changes, or the selected file's"),
+    ("c", "commit the selected turn, uncommitted changes or file"),
     ("L", "land this worktree's branch"),
     ("a", "see a call that needs your yes, and decide"),
     ("l", "list lost work, with the commands that bring it back"),

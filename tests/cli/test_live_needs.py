@@ -30,6 +30,20 @@ def test_what_needs_the_person_comes_first_and_unseen_turns_are_reviewed_until_t
         until(lambda: not any(unseen().values()))
 
 
+def test_c_commits_only_the_selected_turn(box, claude):
+    agent = claude("first")
+    for path in ("one.txt", "two.txt"):
+        agent.event("UserPromptSubmit", prompt=f"Write {path}")
+        agent.write(path, f"in {path}\n")
+    with live_view(box, LINES="30") as type_until:
+        type_until("", "Turn 1")
+        type_until("\tjj", "▶ Turn 1")
+        type_until("c", "Commit turn 1?")
+        type_until("y\n", "Message")
+        type_until("first\n", "Press Enter")
+    assert box.done("git", "show", "--format=", "--name-only").split() == ["one.txt"]
+
+
 def test_an_undo_that_is_refused_is_not_offered(box, claude):
     agent = claude("first")
     for path, text in (("tax.py", "def rate():\n    return 1\n"), ("bill.py", "from tax import rate\n")):
