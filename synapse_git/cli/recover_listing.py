@@ -14,6 +14,7 @@ from synapse_git.history.recording.git_objects import GITLINK
 from synapse_git.history.storage import periods, selection
 from synapse_git.history.storage.store import FileSet
 from synapse_git.history.storage.versions import Version
+from synapse_git.views import lost_commits
 
 _SHOWN = 30
 _SHOWN_GAPS = 3
@@ -37,8 +38,14 @@ def _lost_files(opened: Opened) -> Section:
     return Section("lost", [*map(document_of, found)], lines)
 
 
+def _lost_commits(opened: Opened) -> Section:
+    losses = lost_commits.still_lost(opened.archive.store) if opened.archive else []
+    documents = [lost_commits.document(loss) for loss in losses]
+    return Section(key="lost_commits", documents=documents, lines=lost_commits.listing(losses, opened.root))
+
+
 # In the order in which they are shown.
-_SECTIONS: Sequence[Callable[[Opened], Section]] = (_lost_files,)
+_SECTIONS: Sequence[Callable[[Opened], Section]] = (_lost_files, _lost_commits)
 
 
 def list_lost(context: Context) -> None:
