@@ -7,13 +7,14 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import layout, repo_paths, texts
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.history_access import Opened, OpenHistories, history_at
 from synapse_git.history.recording.git_objects import GITLINK
 from synapse_git.history.storage import periods, selection
 from synapse_git.history.storage.store import FileSet
 from synapse_git.history.storage.versions import Version
+from synapse_git.landing import set_aside
 from synapse_git.views import lost_commits
 
 _SHOWN = 30
@@ -44,8 +45,15 @@ def _lost_commits(opened: Opened) -> Section:
     return Section(key="lost_commits", documents=documents, lines=lost_commits.listing(losses, opened.root))
 
 
+def _set_aside(opened: Opened) -> Section:
+    entries = set_aside.entries(layout.common_dir(layout.git_dir_of(opened.root)))
+    rows = [f"  {moment(entry.at)}  {repo_paths.show(entry.root)}: {entry.describe()}" for entry in entries]
+    lines = ["Moved aside when a worktree was removed:", *rows, "Copy what you need from there."]
+    return Section("set_aside", [entry.document() for entry in entries], lines)
+
+
 # In the order in which they are shown.
-_SECTIONS: Sequence[Callable[[Opened], Section]] = (_lost_files, _lost_commits)
+_SECTIONS: Sequence[Callable[[Opened], Section]] = (_lost_files, _lost_commits, _set_aside)
 
 
 def list_lost(context: Context) -> None:

@@ -103,10 +103,11 @@ def remove_expired(common_dir: str) -> None:
 
 def size_bytes(common_dir: str) -> int:
     total = 0
-    for directory, _, names in os.walk(folder(common_dir)):
-        for name in names:
-            with suppress(OSError):
-                total += os.lstat(f"{directory}/{name}").st_size
+    for entry in entries(common_dir):
+        for directory, _, names in os.walk(entry.place):
+            for name in names:
+                with suppress(OSError):
+                    total += os.lstat(f"{directory}/{name}").st_size
     return total
 
 

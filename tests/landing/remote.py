@@ -16,6 +16,7 @@ parser.add_argument("verb", choices=["list", "create"])
 flags = "head base title body state json" if is_gh else "source-branch target-branch title description output head"
 for flag in ["repo", *flags.split()]:
     parser.add_argument("--" + flag)
+parser.add_argument("--draft", action="store_true")
 if not is_gh:
     parser.add_argument("--yes", action="store_true")
 given = {{key: value for key, value in vars(parser.parse_args()).items() if value is not None}}
@@ -25,6 +26,7 @@ if given["verb"] == "list":
     print(json.dumps([request for request in requests if request["branch"] == branch]))
 else:
     url = f"https://forge.invalid/shop/{{'pull' if is_gh else '-/merge_requests'}}/{{len(requests) + 1}}"
+    given["baseRefName"] = given.get("base")
     store.write_text(json.dumps([*requests, given | {{"branch": branch, "url": url, "web_url": url}}]))
     print(url)
 """

@@ -1,6 +1,8 @@
 """Has main a branch's changes? The test knows, because it has merged them or has not."""
 
+import os
 import random
+import shutil
 
 import pytest
 
@@ -32,6 +34,41 @@ def test_a_change_that_only_looks_the_same_is_not_merged(box, on_branch, on_main
     box.write("f", CODE, cwd=root)
     script = f"c base; git switch -qc topic; {on_branch}; c topic; git switch -q main; {on_main}; c main"
     assert not is_merged(box, root, script)
+
+
+@pytest.fixture(params=["this Git", "a Git without merge-tree"])
+def any_git(request, tmp_path, monkeypatch):
+    if request.param != "this Git":
+        old = tmp_path / "old/git"
+        old.parent.mkdir()
+        old.write_text(f'#!/bin/sh\ncase "$*" in *" merge-tree "*) exit 129;; esac\nexec {shutil.which("git")} "$@"\n')
+        old.chmod(0o755)
+        monkeypatch.setenv("PATH", f"{old.parent}:{os.environ['PATH']}")
+
+
+@pytest.mark.parametrize("driver", ["ours", "union"])
+def test_a_merge_driver_proves_nothing_and_a_plain_merge_does(box, any_git, driver):
+    root = box.init()
+    base = f"git config merge.ours.driver true; echo 'f merge={driver}' | tee .gitattributes >.git/info/attributes"
+    topic = "seq 9 >f; c base; git switch -qc topic; seq 8 >f; c topic"
+    assert not is_merged(box, root, f"{base}; {topic}; git switch -q main; (seq 8; echo nine) >f; c main")
+    assert is_merged(box, root, "seq 0 8 >f; c squash")
+
+
+def test_main_s_commits_from_before_a_merge_do_not_have_a_later_removal(box):
+    topic = "seq 9 >f; c base; git switch -qc topic; echo debug >>f; c topic; seq 9 >f; c removal"
+    main = "git switch -q main; seq 0 9 >f; c main; git merge -q --no-edit topic^"
+    assert not is_merged(box, box.init(), f"{topic}; {main}")
+
+
+def test_an_answer_is_remembered_and_a_damaged_memory_is_ignored(project, monkeypatch):
+    project.branch("one")
+    project.commit("git merge -q --squash one")
+    question = (f"{project.root}/.git", *project.at("main one").split())
+    project.box.write(".git/synapse/merged.json", '{"answers": [', cwd=project.root)
+    assert merged_branches.has_changes_of(*question)
+    monkeypatch.setenv("PATH", "/no/git/here")
+    assert merged_branches.has_changes_of(*question)
 
 
 @pytest.mark.parametrize("seed", variants([*range(30)], short=[0, 1, 2, 3]))

@@ -38,6 +38,23 @@ def test_the_tested_commit_is_pushed_and_a_second_run_updates_the_same_pull_requ
     assert "theirs.txt" not in project.box.done("synapse-git", "diff", "one", "--branch", cwd=project.root)
 
 
+@pytest.mark.parametrize(
+    ("program", "template"),
+    [("gh", ".github/PULL_REQUEST_TEMPLATE.md"), ("glab", ".gitlab/merge_request_templates/Default.md")],
+)
+def test_a_new_pull_request_has_the_template_or_the_user_s_own_text(project, remote, program, template):
+    remote.forge(program)
+    remote.colleague(f"mkdir -p {os.path.dirname(template)}; printf 'Checklist\\r\\n' >{template}")
+    project.sh("git commit -q --amend -m one -m Because.", project.branch("one"))
+    project.branch("two")
+    (project.root.parent / "body.md").write_bytes("Größe\r\nzwei\r\n".encode("utf-16"))
+    assert project.land("--pr", "two", "--body-file", "missing.md").code == project.land("two", "--draft").code == 2
+    remote.land("one")
+    remote.land("two", "--draft", "--title", "My title", "--body-file", "../body.md")
+    opened = [(one["title"], one.get("body") or one["description"], one["draft"]) for one in remote.requests()]
+    assert opened == [("one", "Because.\n\nChecklist", False), ("My title", "Größe\nzwei", True)]
+
+
 def test_nothing_is_pushed_if_the_tests_fail_and_the_advice_keeps_to_pull_requests(project, remote):
     one = project.branch("one")
     remote.colleague("echo >theirs.txt")
@@ -50,13 +67,15 @@ def test_nothing_is_pushed_if_the_tests_fail_and_the_advice_keeps_to_pull_reques
     assert "synapse-git land --pr one" in project.box.done("synapse-git", "status", cwd=project.root)
 
 
-def test_work_that_went_on_after_a_squash_merge_is_told_how_to_leave_the_merged_commits_out(project, remote):
+def test_work_that_went_on_after_a_squash_merge_is_told_how_to_resolve_only_its_own_conflict(project, remote):
     one = project.branch("one")
     project.sh("echo second >>one.txt; git commit -qam second", one)
     remote.land("one")
     remote.colleague("git merge -q --squash origin/one; git push -q origin :one")
     project.sh("echo third >>one.txt; git commit -qam third", one)
-    project.sh(remote.land("one")["fix"].partition("land again: ")[2])
+    remote.colleague("echo theirs >>one.txt")
+    assert project.box.run("sh", "-c", remote.land("one")["fix"].partition("land again: ")[2]).code == 1
+    project.sh("echo both >one.txt; git add .; GIT_EDITOR=true git rebase --continue", one)
     assert remote.land("one")["status"] == "pushed"
     assert remote.sh("git log --format=%s main..one") == "third"
 

@@ -76,7 +76,7 @@ def test_offline_it_goes_by_the_last_fetch_and_without_a_remote_by_the_local_mai
     project.branch("one")
     project.sh(f"git merge -q one; git remote set-url origin {remote.root}.gone")
     ended = project.box.synapse("tidy", cwd=project.root)
-    assert (ended.code, "could not fetch" in ended.err, "nothing to tidy" in ended.out) == (0, True, True)
+    assert (ended.code, "could not fetch" in ended.err, "kept one" in ended.out) == (0, True, True)
     project.sh("git remote remove origin")
     assert tidy(project) == {"one": "removed"}
 
