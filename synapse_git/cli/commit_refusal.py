@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from synapse_git.agents import agent_states
 from synapse_git.base import texts
 from synapse_git.base.errors import Refused
 from synapse_git.changes import commit_plan, moves
 from synapse_git.changes.commit_plan import Plan, Request
+from synapse_git.changes.dividing.cuts import DOUBTS
 from synapse_git.changes.turn_work import TurnWork, turn_number
 from synapse_git.changes.work import Work, by, matches, names_of
 from synapse_git.cli.common import output, work_access
@@ -39,11 +40,72 @@ def refusal(context: Context, work: Work, request: Request, plan: Plan) -> Refus
         fix = _for_person(work, request, plan)
     if all(tie.reason == "name" for tie in plan.ties):
         fix = f"If the name is also defined elsewhere, add --force. {fix}"
+    elif any(tie.reason == "unparsed" for tie in plan.ties):
+        fix = " ".join([*_without_parser(context, work, request, plan), fix])
     return Refused(output.problem("", detail) | {"fix": fix})
 
 
 def typed_command(writers: Sequence[str]) -> str:
     return " ".join(["synapse-git commit", *(f"--of {texts.shell(name)}" for name in writers)])
+
+
+def _without_parser(context: Context, work: Work, request: Request, plan: Plan) -> Iterator[str]:
+    """The ways to part changes that touch. A command is offered only if its own plan has no obstacle."""
+    is_agent = bool(work_access.acting_agent(context))
+    scope = _typed_scope(context, work, request)
+    if first := _commit_of_earlier(work, request, plan):
+        if is_agent and not isinstance(work, TurnWork):
+            yield f"The earlier writer or the user can commit first: `{first} -m TEXT{scope}`."
+        else:
+            yield f"The earlier changes can be committed first: `{first} -m TEXT{scope}`."
+    if undo := _undo_of_later(work, request):
+        yield f"The later changes can be undone: `{undo}{scope}`."
+    if all(tie.reason in DOUBTS for tie in plan.ties):
+        yield "If each change can stand alone, add --force and check the commit."
+
+
+def _commit_of_earlier(work: Work, request: Request, plan: Plan) -> str:
+    """The command that commits what the request is tied to; '' if that would be refused too."""
+    others = names_of(plan.others)
+    numbers = sorted(filter(None, map(turn_number, others)))
+    if numbers and isinstance(work, TurnWork):
+        numbers = [number for number in numbers if number < max(work.numbers)]
+        others = [name for name in others if turn_number(name) in numbers]
+        command = " ".join([typed_command(request.writers), *(f"--turn {number}" for number in numbers)])
+    else:
+        work = _without_turns(work)
+        command = typed_command(others)
+    first = commit_plan.plan(work, Request(others, request.pathspecs))
+    return command if first.parts and not first.ties else ""
+
+
+def _undo_of_later(work: Work, request: Request) -> str:
+    """The command that undoes the requested changes; '' if no single one does."""
+    from synapse_git.changes import undo_plan, undo_request  # slow to load
+
+    numbers = list(work.numbers) if isinstance(work, TurnWork) else [0]
+    if len(request.writers) > 1 or len(numbers) > 1:
+        return ""
+    undo = undo_request.Request(request.writers[0], pathspecs=list(request.pathspecs), turn=numbers[0])
+    if undo_plan.plan(_without_turns(work), undo).obstacles:
+        return ""
+    if undo.turn:
+        return f"synapse-git undo {texts.shell(undo.writer)} --turn {undo.turn}"
+    return f"synapse-git undo {texts.shell(undo.writer)}"
+
+
+def _without_turns(work: Work) -> Work:
+    return Work(work.store, work.worktree, work.tree)
+
+
+def _typed_scope(context: Context, work: Work, request: Request) -> str:
+    """The end of a command that acts on the same checkout and paths as the refused one."""
+    scope = ""
+    if context.directory_option or work_access.is_elsewhere(context, work):
+        scope += f" -C {work_access.typed_path(work.tree.root)}"
+    if request.pathspecs:
+        scope += " -- " + " ".join(texts.shell(f":/{path}") for path in request.pathspecs)
+    return scope
 
 
 def _for_turns(work: Work, request: Request, plan: Plan) -> str:

@@ -16,8 +16,10 @@ from synapse_git.history.lines.line_owners import Line, is_changed
 from synapse_git.history.lines.writers import NOBODY, Writers
 
 Reason = Literal[
-    "rewrite", "outdated", "touch", "move", "rename", "syntax", "name", "filter", "one_piece", "unverified"
+    "rewrite", "outdated", "touch", "move", "rename", "syntax", "name", "filter", "one_piece", "unverified", "unparsed"
 ]
+# These ties are only a doubt, so `commit --force` and `split --force` override them.
+DOUBTS: tuple[Reason, ...] = ("name", "unparsed")
 
 
 class Tie(NamedTuple):
@@ -55,6 +57,13 @@ class Version:
     def rows(self) -> dict[int, int]:
         """The 0-based row of each of its lines, by index."""
         return {index: row for row, index in enumerate(self.indexes)}
+
+    @cached_property
+    def errors(self) -> list[set[int]]:
+        """The indexes of the lines of each syntax error. One at the end of the file has the last line."""
+        if not self.path:
+            return []
+        return [set(self.indexes[rows.start : rows.stop] or self.indexes[-1:]) for rows in self.source.errors]
 
 
 class Paths(NamedTuple):
@@ -109,6 +118,11 @@ class Cut:
     def is_divided(self) -> bool:
         """Has the file changes that stay, and others that are left out?"""
         return all(self.sides(index for index, line in enumerate(self.lines) if is_changed(line)))
+
+    @cached_property
+    def lacks_parser(self) -> bool:
+        """Is the file code that we do not parse?"""
+        return languages.lacks_parser(self.path, self.whole.content or self.base.content)
 
     def sides(self, indexes: Iterable[int]) -> tuple[Writers, Writers]:
         """Who has changed these lines: those whose changes are in the result, and the others."""

@@ -7,20 +7,14 @@ docs/reference/changes.md has the rules, and docs/decisions/0028-one-function-di
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from functools import cache
-from itertools import islice
 
-from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes import moves, separation
 from synapse_git.changes.dividing import git_merge, languages, moved_blocks, names, touching
 from synapse_git.changes.dividing.cuts import Cut, Tie
+from synapse_git.changes.dividing.earlier_versions import EarlierVersions
 from synapse_git.changes.work import Work
-from synapse_git.history.lines import line_matching, line_owners
 
-# Earlier versions of a file are looked for among this many of its entries.
-_MAX_VERSIONS = 50
-# A place is recognized in such a version by this many unchanged lines on each side.
-_CONTEXT_LINES = 3
+_UNPARSED = "the changes touch, and no parser can check one without the other in this file"
 
 
 def divide(work: Work, cuts: Sequence[Cut]) -> list[Tie]:
@@ -39,57 +33,67 @@ def divide(work: Work, cuts: Sequence[Cut]) -> list[Tie]:
 
 def _in_one_file(work: Work, cut: Cut) -> list[Tie]:
     kept, left_out = cut.sides(range(len(cut.lines)))
-    versions = cache(lambda: [*_earlier_versions(work, cut.path)])
+    versions = EarlierVersions(work, cut)
     git_agrees = git_merge.agrees(work.tree, cut)
-    ties = []
-    if not git_agrees:  # changes that Git merges cleanly do not touch
-        for block, tie in touching.ties(cut):
-            if tie.reason == "rewrite" or not _came_first(cut, block, versions()):
-                ties.append(tie)
-    if not ties and (strays := [*moved_blocks.ties(cut)]) and cut.content.replace(b"\r\n", b"\n") not in versions():
-        ties += strays
-    if not ties and _breaks_syntax(cut):
+    # Changes that Git merges cleanly do not touch.
+    if not git_agrees and (ties := _by_units(cut, versions)):
+        return ties
+    if (ties := [*moved_blocks.ties(cut)]) and not versions.include_result:
+        return ties
+    if _breaks_syntax(cut):
         detail = f"the result would not be valid {languages.language(cut.path)}"
-        ties.append(Tie(cut.path, _first_shared_line(cut), "syntax", kept, left_out, detail))
-    if not ties and git_agrees is False and cut.content.replace(b"\r\n", b"\n") not in versions():
-        ties.append(Tie(cut.path, 0, "unverified", kept, left_out, "Git's three-way merge divides it differently"))
+        return [Tie(cut.path, _first_shared_line(cut), "syntax", kept, left_out, detail)]
+    if git_agrees is False and not versions.include_result:
+        return [Tie(cut.path, 0, "unverified", kept, left_out, "Git's three-way merge divides it differently")]
+    if git_agrees is None and cut.lacks_parser and not versions.include_result:
+        return _without_parser(cut, versions)
+    return []
+
+
+def _by_units(cut: Cut, versions: EarlierVersions) -> list[Tie]:
+    ties = dict(touching.ties(cut))
+    new = versions.new_places(block for block, tie in ties.items() if tie.reason != "rewrite")
+    return [tie for block, tie in ties.items() if tie.reason == "rewrite" or block in new]
+
+
+def _without_parser(cut: Cut, versions: EarlierVersions) -> list[Tie]:
+    """Tie the changes that touch, unless the file once had their place as the result has it."""
+    blocks = _shared_blocks(cut)
+    if not blocks:  # Git has a conflict all the same, as among repeated lines
+        runs = list(separation.blocks(cut.lines))
+        blocks = [range(runs[0].start, runs[-1].stop)]
+    ties = []
+    for block in versions.new_places(block for block in blocks if _is_mixed(cut, block)):
+        kept, left_out = versions.out_of_order(*cut.sides(block))
+        ties.append(Tie(cut.path, cut.line_number(block.start), "unparsed", kept, left_out, _UNPARSED))
     return ties
 
 
+def _is_mixed(cut: Cut, block: range) -> bool:
+    """Does the result differ there both from the base and from the whole file?"""
+    for version in (cut.base, cut.whole):
+        if all((index in version.rows) == cut.selection.kept[index] for index in block):
+            return False
+    return True
+
+
 def _breaks_syntax(cut: Cut) -> bool:
-    if not cut.paths.result or not languages.language(cut.path) or cut.result.source.is_valid:
+    """Has the result a syntax error in lines that have none in the base or in the whole file?"""
+    if not languages.language(cut.path) or not cut.result.errors:
         return False
-    return all(version.source.is_valid for version in (cut.base, cut.whole) if version.path)
+    broken = set[int]().union(*cut.base.errors, *cut.whole.errors)
+    return any(broken.isdisjoint(error) for error in cut.result.errors)
+
+
+def _shared_blocks(cut: Cut) -> list[range]:
+    """The runs of changed lines in which changes of both sides touch."""
+    return [block for block in separation.blocks(cut.lines) if all(cut.sides(block))]
 
 
 def _first_shared_line(cut: Cut) -> int:
     """Where changes of both sides first touch; 0 if they do nowhere."""
-    for block in separation.blocks(cut.lines):
-        if all(cut.sides(block)):
-            return cut.line_number(block.start)
-    return 0
-
-
-def _came_first(cut: Cut, block: range, versions: Sequence[bytes]) -> bool:
-    """Has the file once had this place as the result has it? Then what stays was written without what is left out."""
-    lines, start, end = cut.lines, block.start, block.stop
-    while start > max(block.start - _CONTEXT_LINES, 0) and not line_owners.is_changed(lines[start - 1]):
-        start -= 1
-    while end < min(block.stop + _CONTEXT_LINES, len(lines)) and not line_owners.is_changed(lines[end]):
-        end += 1
-    texts = [line_matching.without_end(lines[index].text) for index in range(start, end) if cut.selection.kept[index]]
-    place = b"\n".join([b"\0" if start == 0 else b"", *texts, b"\0" if end == len(lines) else b""])
-    return any(place in b"\0\n" + version.removesuffix(b"\n") + b"\n\0" for version in versions)
-
-
-def _earlier_versions(work: Work, path: str) -> Iterator[bytes]:
-    """The contents that the file has had since it was last as in HEAD, with LF as their line end."""
-    for stored in islice(work.store.entries_of(work.worktree, path), _MAX_VERSIONS):
-        copy = stored.entry.before
-        if stored.entry.is_from_head:
-            return
-        if copy and copy.blob and not copy.outdated and copy.size <= HISTORY_MAX_FILE_BYTES:
-            yield (work.store.blobs.get(copy.blob) or b"").replace(b"\r\n", b"\n")
+    blocks = _shared_blocks(cut)
+    return cut.line_number(blocks[0].start) if blocks else 0
 
 
 def _by_moves(cuts: Sequence[Cut]) -> Iterator[Tie]:

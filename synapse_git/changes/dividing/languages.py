@@ -7,6 +7,7 @@ import posixpath
 from collections.abc import Callable
 from functools import cached_property
 
+from synapse_git.changes.dividing import file_kinds
 from synapse_git.changes.dividing.plain_text import PlainText
 from synapse_git.changes.dividing.source import Source
 
@@ -34,6 +35,13 @@ _PACKAGE_FILES = ("__init__", "index", "mod")
 def language(path: str) -> str:
     """'' if there is no parser for it."""
     return _LANGUAGES.get(posixpath.splitext(path)[1].lower(), "")
+
+
+def lacks_parser(path: str, content: bytes) -> bool:
+    """Is this code that we do not parse? Of a notebook we parse only the JSON around the code."""
+    if language(path):
+        return len(content) > MAX_PARSED_BYTES or path.lower().endswith(".ipynb")
+    return file_kinds.is_code(path, content)
 
 
 def family(path: str) -> str:

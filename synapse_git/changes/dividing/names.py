@@ -50,7 +50,7 @@ class _Family:
         self._cuts = cuts
         self._is_package_scoped = is_package_scoped
         self._dropped = {cut.path: _dropped_words(cut) for cut in cuts}
-        self._brought = {cut.path: _words(cut, _brought_lines(cut)) for cut in cuts}
+        self._brought = {cut.path: words_at(cut, _brought_lines(cut)) for cut in cuts}
         self._suspects = set[str]().union(*self._dropped.values()) & set[str]().union(*self._brought.values())
         self._mentions: dict[int, dict[str, list[Mention]]] = {}
 
@@ -125,7 +125,10 @@ class _Family:
                 if definition := self._defines(version, name, roles):
                     if any(self._may_define(other.result, name, roles) for other in cuts):
                         return None
-                    return _Lost(cut, version.indexes[definition.row], version is cut.whole)
+                    index = version.indexes[definition.row]
+                    if any(index in error for error in cut.result.errors):  # it is still there, but unreadable
+                        return None
+                    return _Lost(cut, index, version is cut.whole)
         return None
 
     def _lost_module(self, name: str) -> _Lost | None:
@@ -142,7 +145,7 @@ class _Family:
     def _may_define(self, version: Version, name: str, roles: Sequence[Role]) -> bool:
         if not languages.language(version.path) or not _has_word(version, name):
             return False
-        return bool(self._defines(version, name, roles)) or not version.source.is_valid
+        return bool(self._defines(version, name, roles)) or languages.lacks_parser(version.path, version.content)
 
     def _defines(self, version: Version, name: str, roles: Sequence[Role]) -> Mention | None:
         return next((mention for mention in self._in(version).get(name, ()) if mention.role in roles), None)
@@ -175,7 +178,7 @@ def _brought_lines(cut: Cut) -> Iterator[int]:
 
 def _dropped_words(cut: Cut) -> set[str]:
     """The words of the lines that the result lacks, and the file's name if that is not the same everywhere."""
-    words = _words(cut, (index for index, is_kept in enumerate(cut.selection.kept) if not is_kept))
+    words = words_at(cut, (index for index, is_kept in enumerate(cut.selection.kept) if not is_kept))
     if len({*cut.paths}) > 1:
         for name in _module_names(cut):
             words |= _words_in(name.encode(errors="replace"))
@@ -186,7 +189,7 @@ def _module_names(cut: Cut) -> set[str]:
     return {languages.module_name(path) for path in cut.paths if path}
 
 
-def _words(cut: Cut, indexes: Iterable[int]) -> set[str]:
+def words_at(cut: Cut, indexes: Iterable[int]) -> set[str]:
     return _words_in(b" ".join(cut.lines[index].text for index in indexes))
 
 

@@ -7,10 +7,10 @@ import re
 from collections.abc import Collection, Iterable, Sequence
 from functools import cached_property
 
+from synapse_git.changes.dividing import file_kinds
 from synapse_git.changes.dividing.source import Anchor, Mention
 from synapse_git.history.lines.line_matching import indentation
 
-_PROSE = ("", ".md", ".markdown", ".mdx", ".rst", ".txt", ".adoc")
 _YAML = (".yml", ".yaml")
 _MARKED_HEADING = re.compile(rb"(#+|=+)[ \t]+\S")
 _UNDERLINE = re.compile(rb"([=~^*+#-])\1{2,}\s*")
@@ -26,12 +26,17 @@ class PlainText:
     def __init__(self, path: str, content: bytes) -> None:
         self.content = content
         self._extension = posixpath.splitext(path)[1].lower()
-        is_script = content.startswith(b"#!") or path.endswith("file")  # such as Makefile and Jenkinsfile
-        self._is_prose = self._extension in _PROSE and not is_script
+        self._is_prose = file_kinds.reads_as_prose(path, content)
 
     @cached_property
     def is_valid(self) -> bool:
         return False
+
+    @cached_property
+    def errors(self) -> Sequence[range]:
+        if self.is_valid:
+            return []
+        return [range(self.content.count(b"\n") + 1)]
 
     def anchor(self, row: int) -> Anchor | None:
         return self._anchors.get(row)

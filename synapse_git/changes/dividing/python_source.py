@@ -1,17 +1,22 @@
-"""Python, by `ast`. Its indentation is its syntax, so the tree adds only what happens inside of an expression."""
+"""Python, by `ast`. Its indentation is its syntax, so the tree adds only what happens inside of an expression.
+
+Only a text that `ast` rejects loads tree-sitter; see `python_tree`.
+"""
 
 from __future__ import annotations
 
 import ast
 import re
 import warnings
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Sequence
 from functools import cached_property
 
 from synapse_git.changes.dividing.plain_text import PlainText
 from synapse_git.changes.dividing.source import Anchor, Mention, Role
+from synapse_git.history.lines.line_matching import indentation
 
 _FILE_NAME = "<divided>"
+_MAX_ERRORS = 20
 _STRING_OR_COMMENT = re.compile(
     rb'''"""(?:\\.|[^\\])*?"""|\'\'\'(?:\\.|[^\\])*?\'\'\'|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|#[^\n]*''', re.DOTALL
 )
@@ -23,13 +28,25 @@ _Function = ast.FunctionDef | ast.AsyncFunctionDef
 class PythonSource(PlainText):
     @cached_property
     def is_valid(self) -> bool:
-        if self._tree is None:
-            return False
-        try:
-            compile(self._tree, _FILE_NAME, "exec", dont_inherit=True)  # finds a `return` outside of a function
-        except (SyntaxError, ValueError, RecursionError):
-            return False
-        return True
+        return self._tree is not None and _first_error_row(self._tree) is None
+
+    @cached_property
+    def errors(self) -> Sequence[range]:
+        """The interpreter stops at the first error, so each broken statement is replaced to find the next one."""
+        if self.is_valid:
+            return []
+        from synapse_git.changes.dividing import python_tree
+
+        root = python_tree.parse(self._in_older_syntax)
+        lines = self._in_older_syntax.split(b"\n")
+        found: list[range] = []
+        while (row := _first_error_row(b"\n".join(lines))) is not None:
+            rows = python_tree.statement_rows(root, min(row, len(lines) - 1))
+            if rows in found or len(found) == _MAX_ERRORS:
+                return [*found, range(rows.start, len(lines))]
+            found.append(rows)
+            lines[rows.start : rows.stop] = [indentation(lines[rows.start]) + b"pass"] * len(rows)
+        return found or [range(len(lines))]
 
     def anchor(self, row: int) -> Anchor | None:
         plain = super().anchor(row)
@@ -43,18 +60,35 @@ class PythonSource(PlainText):
         return plain
 
     def mentions(self, names: Collection[str]) -> Iterator[Mention]:
+        if self._exact_tree is None:
+            return self._mentions_by_tree_sitter(names)
         return (mention for mention in self._mentions if mention.name.partition("=")[0] in names)
 
     def code_lines(self) -> list[bytes]:
         return _STRING_OR_COMMENT.sub(_placeholder, self.content).split(b"\n")
 
     @cached_property
+    def _exact_tree(self) -> ast.Module | None:
+        return _parse(self.content)
+
+    @cached_property
     def _tree(self) -> ast.Module | None:
-        warnings.filterwarnings("ignore", module=_FILE_NAME)  # such as those about the user's escape sequences
-        try:
-            return ast.parse(self.content, _FILE_NAME)
-        except (SyntaxError, ValueError, RecursionError, MemoryError):
-            return None
+        return self._exact_tree or _parse(self._in_older_syntax)
+
+    @cached_property
+    def _in_older_syntax(self) -> bytes:
+        if self._exact_tree:
+            return self.content
+        from synapse_git.changes.dividing import python_tree
+
+        return python_tree.in_older_syntax(self.content)
+
+    def _mentions_by_tree_sitter(self, names: Collection[str]) -> Iterator[Mention]:
+        from synapse_git.changes.dividing import python_tree, python_tree_names, tree_source
+
+        lines = self.content.split(b"\n")
+        for node in tree_source.nodes_at(names, python_tree.parse(self.content), self.content):
+            yield from python_tree_names.mentions_at(node, lines[node.start_point[0]])
 
     @cached_property
     def _mentions(self) -> list[Mention]:
@@ -66,6 +100,25 @@ class PythonSource(PlainText):
             is_local = is_local or isinstance(node, _Function | ast.Lambda | _Comprehension)
             waiting += [(child, is_local) for child in ast.iter_child_nodes(node)]
         return mentions
+
+
+def _parse(content: bytes) -> ast.Module | None:
+    warnings.filterwarnings("ignore", module=_FILE_NAME)  # such as those about the user's escape sequences
+    try:
+        return ast.parse(content, _FILE_NAME)
+    except (SyntaxError, ValueError, RecursionError, MemoryError):
+        return None
+
+
+def _first_error_row(code: bytes | ast.Module) -> int | None:
+    """None if the code compiles. Unlike parsing, that also finds a `return` outside of a function."""
+    try:
+        compile(code, _FILE_NAME, "exec", dont_inherit=True)
+    except SyntaxError as error:
+        return max((error.lineno or 0) - 1, 0)
+    except (ValueError, RecursionError, MemoryError):
+        return 0
+    return None
 
 
 def _placeholder(match: re.Match[bytes]) -> bytes:

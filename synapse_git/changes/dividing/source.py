@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Sequence
 from enum import Enum, auto
 from typing import NamedTuple, Protocol
 
@@ -57,8 +57,12 @@ class Source(Protocol):
     def is_valid(self) -> bool:
         """Does it parse? False without a parser."""
 
+    @property
+    def errors(self) -> Sequence[range]:
+        """The rows of each part that does not parse. That is the whole text if nothing can narrow it down."""
+
     def anchor(self, row: int) -> Anchor | None:
         """None for a blank line."""
 
     def mentions(self, names: Collection[str]) -> Iterable[Mention]:
-        """The places of these names. There are none if it does not parse."""
+        """The places of these names. Some may be missing within `errors`."""

@@ -42,7 +42,7 @@ _LOCAL_SCOPE = re.compile(r"block|statement_block|constructor_body|.*parameters|
 
 def mentions_at(node: Node, module_name: Callable[[str], str]) -> Iterator[Mention]:
     """``node``: the smallest one around a word. ``module_name``: gives the name of the module at a path."""
-    text, row = _text(node), node.start_point[0]
+    text, row = text_of(node), node.start_point[0]
     if "string" in node.type:
         yield from _in_string(node, module_name(text.strip('"')), row)
     elif node.type.endswith(("identifier", "identifier_pattern")) and node.parent:
@@ -56,18 +56,18 @@ def mentions_at(node: Node, module_name: Callable[[str], str]) -> Iterator[Menti
 
 
 def _roles(node: Node, parent: Node) -> list[Role]:
-    if any(ancestor.type in _IMPORTS for ancestor in _ancestors(node)):  # a path, as in Rust and Java
+    if any(ancestor.type in _IMPORTS for ancestor in ancestors(node)):  # a path, as in Rust and Java
         is_last = node.next_sibling is None or node.next_sibling.type not in (".", "::", "as")
         return [Role.LOADS, Role.REACHES, Role.BINDS] if is_last else [Role.LOADS, Role.REACHES]
-    if _is_field(node, parent, "name") and _DECLARATION.fullmatch(parent.type):
+    if is_field(node, parent, "name") and _DECLARATION.fullmatch(parent.type):
         return _defining_roles(node, parent)
     if _is_new_variable(node, parent):
         return [Role.BINDS]
-    if parent.type == "export_specifier" and _is_field(node, parent, "alias"):
+    if parent.type == "export_specifier" and is_field(node, parent, "alias"):
         return [Role.OFFERS]
     if node.type == "shorthand_property_identifier":
         return [Role.USES] if _is_local(node) else [Role.USES, Role.OFFERS]
-    if node.type in _MEMBERS or _is_field(node, parent, _MEMBER_FIELDS.get(parent.type, "")):
+    if node.type in _MEMBERS or is_field(node, parent, _MEMBER_FIELDS.get(parent.type, "")):
         return _member_roles(node, parent)
     if parent.type == "token_tree" and node.prev_sibling and node.prev_sibling.type in (".", "::"):  # in a macro
         return [Role.REACHES]
@@ -80,11 +80,11 @@ def _is_exported(node: Node, parent: Node) -> bool:
         return node.next_named_sibling is None
     if _is_local(node):
         return False
-    for ancestor in _ancestors(node):
+    for ancestor in ancestors(node):
         if ancestor.type == "export_statement":
-            return _is_field(node, parent, "name")
+            return is_field(node, parent, "name")
         if ancestor.type == "assignment_expression":
-            return _text(ancestor).startswith(("module.exports", "exports."))
+            return text_of(ancestor).startswith(("module.exports", "exports."))
     return False
 
 
@@ -105,24 +105,24 @@ def _member_roles(node: Node, parent: Node) -> list[Role]:
         return [Role.OFFERS]
     # JavaScript defines a member by assigning to it.
     assignment = parent.parent if parent.type == "member_expression" else None
-    if assignment and assignment.type == "assignment_expression" and _is_field(parent, assignment, "left"):
+    if assignment and assignment.type == "assignment_expression" and is_field(parent, assignment, "left"):
         return [Role.OFFERS]
     return [Role.REACHES]
 
 
 def _is_new_variable(node: Node, parent: Node) -> bool:
     if _PATTERN.fullmatch(parent.type):
-        return not any(_is_field(node, parent, field) for field in ("right", "key", "type"))
+        return not any(is_field(node, parent, field) for field in ("right", "key", "type"))
     if parent.type == "expression_list" and parent.parent:
         node, parent = parent, parent.parent
-    return _is_field(node, parent, _BINDING_FIELDS.get(parent.type, ""))
+    return is_field(node, parent, _BINDING_FIELDS.get(parent.type, ""))
 
 
 def _imported(node: Node, parent: Node, module: str) -> Iterator[Mention]:
     """A name in an import of JavaScript."""
-    name, row = _text(node), node.start_point[0]
-    is_named = parent.type in ("import_specifier", "export_specifier") and _is_field(node, parent, "name")
-    is_key = node.type == "shorthand_property_identifier_pattern" or _is_field(node, parent, "key")
+    name, row = text_of(node), node.start_point[0]
+    is_named = parent.type in ("import_specifier", "export_specifier") and is_field(node, parent, "name")
+    is_key = node.type == "shorthand_property_identifier_pattern" or is_field(node, parent, "key")
     if is_named or is_key:
         yield Mention(name, Role.IMPORTS, row, module)
     if node.next_named_sibling is None or parent.type in ("object_pattern", "import_clause"):  # it has no alias
@@ -131,42 +131,42 @@ def _imported(node: Node, parent: Node, module: str) -> Iterator[Mention]:
 
 def _source_of(node: Node) -> str:
     """The path from which a name of JavaScript is imported, or taken out of a ``require``. '' if it is not."""
-    for ancestor in _ancestors(node):
+    for ancestor in ancestors(node):
         source = ancestor.child_by_field_name("source")
         if ancestor.type == "object_pattern" and ancestor.parent:
             source = _required(ancestor.parent.child_by_field_name("value"))
         if source:
-            return _text(source).strip("\"'")
+            return text_of(source).strip("\"'")
     return ""
 
 
 def _required(call: Node | None) -> Node | None:
-    arguments = call.child_by_field_name("arguments") if call and _text(call).startswith("require(") else None
+    arguments = call.child_by_field_name("arguments") if call and text_of(call).startswith("require(") else None
     return arguments.named_child(0) if arguments and arguments.named_child_count else None
 
 
 def _in_string(node: Node, name: str, row: int) -> Iterator[Mention]:
-    for ancestor in [*_ancestors(node)][:3]:
+    for ancestor in [*ancestors(node)][:3]:
         if ancestor.type == "import_spec" and ancestor.child_by_field_name("name") is None:  # a package of Go
             yield Mention(name, Role.BINDS, row)
-        is_import = ancestor.child_by_field_name("source") or _text(ancestor).startswith(("require(", "import("))
-        if is_import and _text(node).startswith(_PROJECT_PATHS):
+        is_import = ancestor.child_by_field_name("source") or text_of(ancestor).startswith(("require(", "import("))
+        if is_import and text_of(node).startswith(_PROJECT_PATHS):
             yield Mention(name, Role.LOADS, row)
 
 
 def _is_local(node: Node) -> bool:
-    return any(_LOCAL_SCOPE.fullmatch(ancestor.type) for ancestor in _ancestors(node))
+    return any(_LOCAL_SCOPE.fullmatch(ancestor.type) for ancestor in ancestors(node))
 
 
-def _is_field(node: Node, parent: Node, field: str) -> bool:
+def is_field(node: Node, parent: Node, field: str) -> bool:
     return bool(field) and node in parent.children_by_field_name(field)
 
 
-def _ancestors(node: Node) -> Iterator[Node]:
+def ancestors(node: Node) -> Iterator[Node]:
     while node.parent:
         node = node.parent
         yield node
 
 
-def _text(node: Node) -> str:
+def text_of(node: Node) -> str:
     return (node.text or b"").decode(errors="replace")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import importlib
 import re
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterator, Sequence
 from functools import cache, cached_property
 
 from tree_sitter import Language, Node, Parser
@@ -20,6 +20,7 @@ _GRAMMARS = {
     "Go": ("tree_sitter_go", "language"),
     "Rust": ("tree_sitter_rust", "language"),
     "Java": ("tree_sitter_java", "language"),
+    "Python": ("tree_sitter_python", "language"),
 }
 _WORD = re.compile(rb"[\w$\x80-\xff]+")
 # A node with one of these tokens is a list of units, and so are the kinds below.
@@ -38,18 +39,47 @@ def _language(name: str) -> Language:
     return Language(getattr(importlib.import_module(module), function)())
 
 
+def parse(language: str, content: bytes) -> Node:
+    """The root of the tree. What does not parse becomes an error node, and the rest is read as usual."""
+    # Go's grammar wants a line end after the last declaration.
+    return Parser(_language(language)).parse(content + b"\n").root_node
+
+
+def nodes_at(names: Collection[str], root: Node, content: bytes) -> Iterator[Node]:
+    """The smallest node around each occurrence of one of ``names``."""
+    for word in _WORD.finditer(content):
+        if word[0].decode(errors="replace") in names and (node := root.descendant_for_byte_range(*word.span())):
+            yield node
+
+
+def rows_of(node: Node) -> range:
+    return range(node.start_point[0], node.end_point[0] + 1)
+
+
 class TreeSource:
     """``module_name``: gives the name of the module at a path."""
 
     def __init__(self, language: str, content: bytes, module_name: Callable[[str], str]) -> None:
         self._content = content
         self._module_name = module_name
-        # Go's grammar wants a line end after the last declaration.
-        self._root = Parser(_language(language)).parse(content + b"\n").root_node
+        self._root = parse(language, content)
 
     @property
     def is_valid(self) -> bool:
         return not self._root.has_error
+
+    @cached_property
+    def errors(self) -> Sequence[range]:
+        found = []
+        waiting = [] if self.is_valid else [self._root]
+        while waiting:
+            node = waiting.pop()
+            broken = [child for child in node.children if child.has_error and not child.is_missing]
+            if node.is_error or not broken:
+                found.append(rows_of(node))
+            else:
+                waiting += broken
+        return found
 
     def anchor(self, row: int) -> Anchor | None:
         node = self._first_token(row)
@@ -69,12 +99,8 @@ class TreeSource:
         return Anchor(clauses[-1].start_point[0] if _is_statement(node) else row - 1, "continues")
 
     def mentions(self, names: Collection[str]) -> Iterator[Mention]:
-        if not self.is_valid:
-            return
-        for word in _WORD.finditer(self._content):
-            if word[0].decode(errors="replace") in names:
-                node = self._root.descendant_for_byte_range(word.start(), word.end())
-                yield from tree_names.mentions_at(node, self._module_name) if node else ()
+        for node in nodes_at(names, self._root, self._content):
+            yield from tree_names.mentions_at(node, self._module_name)
 
     @cached_property
     def _lines(self) -> list[bytes]:

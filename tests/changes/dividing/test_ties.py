@@ -71,6 +71,20 @@ TIED = {
     "attribute.cs": "class A {|B+  [AllowAnonymous]|A+  void Health() {}|  void Remove() {}|}",
     "duplicate.toml": "[a]|A-x = 1|y = 1|z = 1|B+x = 2",
 }
+# Each change looks like a whole unit, but no parser confirms it.
+UNPARSED = {
+    "keys.yaml": "web:|  port: 1|A+  host: a|B+  public: true",
+    "functions.c": "int a;|A+void f() {|A+  one();|A+}|B+void g() {|B+  two();|B+}",
+    "statements.kt": "fun f() {|A+  one()|B+  two()|  three()|}",
+    "condition.h": "int a;|A+#ifdef DEBUG|A+int b;|B+int c;|A+#endif",
+    "script.vue": "<template/>|A+<script>|A+let a|B+let b|A+</script>",
+    "documents.yml": "kind: a|A+---|A+kind: b|B+data: c",
+    "deletions.sql": "DELETE FROM a|A-WHERE b|B-AND c|;",
+    "CMakeLists.txt": "project(a)|A+if(WIN32)|B+link(b)|A+endif()",
+    ".bashrc": "one|A+cat <<END|B+two|A+END",
+    "cell.ipynb": '{"source": [|A+ "if a:",|B+ "    two()",|A+ "    one()",| "three()"|]}',
+}
+TIED |= UNPARSED
 FREE = {
     "functions.py": "x = 1|A+|A+|A+@a|A+def a():|A+    pass|B+|B+|B+@b|B+def b():|B+    pass",
     "entries.py": "names = [|    'a',|A+    'b',|B+    'c',|]",
@@ -83,11 +97,15 @@ FREE = {
     "arms.rs": "fn f() {|    match a {|A+        1 => one(),|B+        2 => two(),|        _ => (),|    }|}",
     "Methods.java": "class A {|A+  @Test|A+  void a() {}|B+  @Test|B+  void b() {}|  void c() {}|}",
     "sections.toml": "[a]|x = 1|A+|A+[b]|A+y = 1|B+|B+[c]|B+z = 1",
-    "keys.yaml": "web:|  port: 1|A+  host: a|B+  public: true",
     "entries.md": "## Next||A+- one (see|A+  below|B+- two|- old",
     "fenced.md": "```sh|one|A+# Then:|A+two|B+three|```",
-    "functions.c": "int a;|A+void f() {|A+  one();|A+}|B+void g() {|B+  two();|B+}",
-    "statements.kt": "fun f() {|A+  one()|B+  two()|  three()|}",
+    "requirements.in": "a|A+b|B+c",
+    ".gitignore": "*.o|A+*.a|B+*.so",
+    ".env.example": "A=1|A+B=1|B+C=1",
+    "prices.csv": "a,1|A+b,2|B+c,3",
+    "CHANGES": "Next|A+- one|B+- two",
+    "apart.rb": "A+one|two|B+three",
+    "comments.json": '{|  // why|A+  "a": 1,|B+  "b": 1,|  "c": 1|}',
     "broken_before.py": "print 'old'|A+x = 1|B+y = 2",
 }
 

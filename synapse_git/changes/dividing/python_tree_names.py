@@ -1,0 +1,118 @@
+"""What a name does at its place in a tree-sitter tree of Python. It mirrors what `python_source` reads from `ast`."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from tree_sitter import Node
+
+from synapse_git.changes.dividing.source import Mention, Role
+from synapse_git.changes.dividing.tree_names import ancestors, is_field, text_of
+
+# The field of these nodes that gets a value.
+_TARGET_FIELDS = {
+    **dict.fromkeys(("assignment", "augmented_assignment", "for_statement", "for_in_clause"), "left"),
+    **dict.fromkeys(("function_definition", "class_definition", "named_expression"), "name"),
+    "type_alias_statement": "left",
+}
+_TARGET_GROUP = re.compile(r"pattern_list|(tuple|list|list_splat)_pattern|tuple|list|type|generic_type")
+_LOCAL_SCOPE = re.compile(r"function_definition|lambda|.*_comprehension|generator_expression")
+_IMPORTS = ("import_statement", "import_from_statement", "future_import_statement")
+_PARAMETER_LISTS = ("parameters", "lambda_parameters")
+_PARAMETER_PART = re.compile(r"(typed|default|typed_default)_parameter|(list|dictionary)_splat_pattern")
+_DEFINING_KEYWORD = re.compile(rb"\s*(async\s+def|def|class)\s+")
+
+
+def mentions_at(node: Node, line: bytes) -> Iterator[Mention]:
+    """``node``: the smallest one around a word. ``line``: the one that has it."""
+    parent = node.parent
+    if node.type != "identifier" or parent is None:
+        return
+    name = text_of(node)
+    row, column = node.start_point
+    if statement := next((above for above in ancestors(node) if above.type in _IMPORTS), None):
+        yield from _imported(node, parent, statement)
+    elif parent.type in ("attribute", "member_type", "dotted_name") and node.prev_sibling:
+        yield from _member(node, parent)
+    elif parent.type == "keyword_argument" and is_field(node, parent, "name"):
+        yield Mention(f"{name}= of {_callee(parent)}", Role.REACHES, row)
+    elif parameters := _parameter_list(node):
+        yield Mention(name, Role.BINDS, row)
+        if function := _function_with_fixed_keywords(parameters):
+            yield Mention(f"{name}= of {function}", Role.OFFERS, row)
+    elif _is_capture(parent):
+        yield Mention(name, Role.BINDS, row)
+    elif _is_target(node) or _DEFINING_KEYWORD.fullmatch(line[:column]):  # an error may have swallowed the keyword
+        yield Mention(name, Role.BINDS, row)
+        if column == 0 or not any(_LOCAL_SCOPE.fullmatch(above.type) for above in ancestors(parent)):
+            yield Mention(name, Role.OFFERS, row)
+    elif parent.type not in ("keyword_pattern", "global_statement", "nonlocal_statement"):
+        yield Mention(name, Role.USES, row)
+
+
+def _imported(node: Node, parent: Node, statement: Node) -> Iterator[Mention]:
+    name, row = text_of(node), node.start_point[0]
+    if is_field(node, parent, "alias"):
+        yield Mention(name, Role.BINDS, row)
+        return
+    yield Mention(name, Role.LOADS, row)
+    if is_field(parent, statement, "name") and node.prev_sibling is None:
+        yield Mention(name, Role.BINDS, row)
+    origin = statement.child_by_field_name("module_name")
+    if origin and origin.end_byte < node.start_byte:
+        yield Mention(name, Role.IMPORTS, row, text_of(origin).rpartition(".")[2])
+
+
+def _member(node: Node, access: Node) -> Iterator[Mention]:
+    name, row = text_of(node), node.start_point[0]
+    if _is_target(access):
+        yield Mention(name, Role.OFFERS, row)
+        return
+    yield Mention(name, Role.REACHES, row)
+    owner = text_of(access.children[0]).lstrip("*")
+    if owner.isidentifier():  # that may be a module
+        yield Mention(name, Role.IMPORTS, row, owner)
+
+
+def _callee(argument: Node) -> str:
+    """The last name of the function that gets this argument; '' outside of a call."""
+    call = argument.parent and argument.parent.parent
+    function = call and call.child_by_field_name("function")
+    if function is None:
+        return ""
+    return text_of(function.child_by_field_name("attribute") or function).lstrip("*")
+
+
+def _parameter_list(node: Node) -> Node | None:
+    """The list in which ``node`` names a parameter, if it does."""
+    for parent in ancestors(node):
+        if parent.type in _PARAMETER_LISTS:
+            return parent
+        if not _PARAMETER_PART.fullmatch(parent.type) or node.prev_named_sibling:
+            break
+    return None
+
+
+def _function_with_fixed_keywords(parameters: Node) -> str:
+    """The name of the function; '' for a lambda, and if it takes any keyword."""
+    name = parameters.parent and parameters.parent.child_by_field_name("name")
+    if name is None or any(text_of(parameter).startswith("**") for parameter in parameters.children):
+        return ""
+    return text_of(name)
+
+
+def _is_capture(parent: Node) -> bool:
+    """Does a pattern of ``case`` bind the name directly below ``parent``?"""
+    around = parent.parent.type if parent.parent else ""
+    if parent.type == "dotted_name":
+        return parent.child_count == 1 and around != "class_pattern"
+    return parent.type == "splat_pattern" or (parent.type == "as_pattern" and around == "case_pattern")
+
+
+def _is_target(node: Node) -> bool:
+    for parent in ancestors(node):
+        if not _TARGET_GROUP.fullmatch(parent.type):
+            return parent.type == "as_pattern_target" or is_field(node, parent, _TARGET_FIELDS.get(parent.type, ""))
+        node = parent
+    return False
