@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from synapse_git.changes import commit, file_cuts, separation
 from synapse_git.changes.commit import Part
-from synapse_git.changes.dividing.cuts import Cut, Paths, Tie
+from synapse_git.changes.dividing.cuts import DOUBTS, Cut, Paths, Tie
 from synapse_git.changes.dividing.divide import divide
 from synapse_git.changes.work import EXECUTABLE, FileWork, Work, by, matches, names_of
 from synapse_git.history.lines import line_owners, line_refactorings
@@ -16,7 +16,7 @@ from synapse_git.history.lines.writers import NOBODY, Chosen, Writers
 
 
 class Request(NamedTuple):
-    """``writers``: as `by` takes them. ``force``: missing names tie nothing.
+    """``writers``: as `by` takes them. ``force``: the reasons in `DOUBTS` tie nothing.
 
     ``takes_whole_files``: a file that is one piece may go in with all that the others did to it.
     """
@@ -28,10 +28,11 @@ class Request(NamedTuple):
 
 
 class Plan(NamedTuple):
-    """``parts`` may be committed only if there are no ``ties``."""
+    """``parts`` may be committed only if there are no ``ties``. ``cuts``: what was checked for them."""
 
     parts: list[Part]
     ties: list[Tie]
+    cuts: Sequence[Cut] = ()
 
     @property
     def others(self) -> Writers:
@@ -53,8 +54,8 @@ def plan(work: Work, request: Request) -> Plan:
             cuts.append(cut)
             ties += _outdated_lines(cut) if file.path in asked else ()
     ties = [*divide(work, cuts), *ties]
-    allowed = {"name": request.force, "one_piece": request.takes_whole_files}
-    return Plan(parts, [tie for tie in ties if tie.left_out and not allowed.get(tie.reason)])
+    allowed = dict.fromkeys(DOUBTS, request.force) | {"one_piece": request.takes_whole_files}
+    return Plan(parts, [tie for tie in ties if tie.left_out and not allowed.get(tie.reason)], cuts)
 
 
 def with_all_needed(work: Work, request: Request, tied: Plan) -> list[str]:

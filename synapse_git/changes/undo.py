@@ -11,6 +11,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from synapse_git.changes import file_versions, index, patches, undo_plan, undo_steps, worktree_files
+from synapse_git.changes.dividing import unchecked
 from synapse_git.changes.undo_plan import Plan
 from synapse_git.changes.undo_request import Done, Left, Outcome, Preview, Request, Result, Unstaged
 from synapse_git.changes.undo_steps import Step
@@ -67,6 +68,7 @@ def undo(recorder: Recorder, request: Request, cause_of: CauseOf) -> Outcome:
         if plan.obstacles and not request.force:
             preview = Preview([], b"") if request.dry_run else None
             return outcome._replace(left=_sorted(plan.obstacles), ignored=(), preview=preview, refused=True)
+        outcome = outcome._replace(unchecked=unchecked.paths(plan.cuts))
         left = [*plan.obstacles, *plan.left]
         if request.dry_run:
             return outcome._replace(left=_sorted(left), preview=_preview(work, writes, plan))

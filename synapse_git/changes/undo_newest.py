@@ -35,7 +35,8 @@ def way_back(work: Work, cut: Cut, before: Sequence[Line], undone: Writers) -> R
         return None
     paths = Paths(cut.paths.base, cut.paths.result, cut.paths.result)
     ties = divide(work, [Cut(paths, rest.selection, rest.content, lambda owners: bool(owners - undone))])
-    return None if ties else rest
+    # The earlier undo has already parted these changes, so the lack of a parser is no reason to refuse now.
+    return None if any(tie.reason != "unparsed" for tie in ties) else rest
 
 
 def apply(work: Work, strip: Strip, proposal: Proposal) -> None:

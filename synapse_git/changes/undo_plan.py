@@ -21,7 +21,7 @@ from synapse_git.changes import (
     undo_turns,
     undo_writer,
 )
-from synapse_git.changes.dividing.cuts import Cut, Tie
+from synapse_git.changes.dividing.cuts import DOUBTS, Cut, Tie
 from synapse_git.changes.dividing.divide import divide
 from synapse_git.changes.separation import Selection, Strip
 from synapse_git.changes.undo_request import Left, Request, Updated
@@ -40,6 +40,7 @@ class Plan(NamedTuple):
     """If there are ``obstacles``, no step may be taken unless the undo is forced. ``left``: these stay in any case.
 
     ``turns``: None for the undo of a writer. ``guessed``: the paths with changes that are only probably the writer's.
+    ``cuts``: what was checked for ties.
     """
 
     steps: list[Step]
@@ -49,6 +50,7 @@ class Plan(NamedTuple):
     guessed: set[str]
     strip: Strip
     turns: ChosenTurns | None
+    cuts: Sequence[Cut] = ()
 
     @property
     def is_empty(self) -> bool:
@@ -74,15 +76,16 @@ def plan(work: Work, request: Request) -> Plan:
         undo_newest.apply(work, strip, proposal)
     _check_filters(work, proposal, force=request.force)
     _check_databases(work, proposal)
+    cuts: list[Cut] = []
     if request.force:
         proposal.obstacles = [obstacle for obstacle in proposal.obstacles if obstacle.why != "unverified"]
     elif not _is_rewind(work, proposal):
         began = turns.start if turns else _began(proposal)
         cuts = [*_cuts(proposal, began), *_bystanders(work, proposal, strip, began)]
-        ties = [tie for tie in divide(work, cuts) if tie.reason != "name" or not request.ignores_names]
+        ties = [tie for tie in divide(work, cuts) if tie.reason not in DOUBTS or not request.ignores_names]
         proposal.obstacles += [_obstacle(tie, turns) for tie in ties]
     steps = [_with_places(step, proposal) for step in proposal.steps.values()]
-    return Plan(steps, proposal.obstacles, proposal.left, ignored, proposal.guessed, strip, turns)
+    return Plan(steps, proposal.obstacles, proposal.left, ignored, proposal.guessed, strip, turns, cuts)
 
 
 def earlier_turn(work: Work, request: Request, turns: ChosenTurns) -> int:
@@ -92,6 +95,15 @@ def earlier_turn(work: Work, request: Request, turns: ChosenTurns) -> int:
         if not plan(work, Request(request.writer, pathspecs=request.pathspecs, turn=turn.number)).is_empty:
             return turn.number
     return 0
+
+
+def newest_first(work: Work, writers: Sequence[str], path: str) -> list[str]:
+    """``writers`` in the order in which they can be undone: the one that wrote ``path`` last comes first."""
+    last_writes: dict[str, float] = {}
+    for stored in work.store.entries_of(work.worktree, path):
+        for name in names_of([stored.entry.writer]):
+            last_writes.setdefault(name, stored.entry.at)
+    return sorted(writers, key=lambda name: -last_writes.get(name, 0.0))
 
 
 def newest_of_circle(work: Work, writer: str, builders: Sequence[str], path: str) -> str:

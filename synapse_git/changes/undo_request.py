@@ -31,7 +31,7 @@ class Request(NamedTuple):
 
     ``last``, ``turn``, ``since``: only those of its last turn, of that turn, or of it and all later ones.
     ``force``: also where others have built on them, or no copy is kept. ``dry_run``: change nothing.
-    ``only_sure``: leave the changes that are only probably the writer's. ``ignores_names``: missing names tie nothing.
+    ``only_sure``: leave the changes that are only probably the writer's. ``ignores_names``: `DOUBTS` tie nothing.
     ``is_move``: the changes live on in another worktree, so an agent also takes out what it has adopted.
     """
 
@@ -115,6 +115,7 @@ class Outcome(NamedTuple):
     ``turns``: the numbers of the chosen ones. ``earlier_turn``: if those had nothing to undo, the last one before
     them that has; else 0. ``preview``: for a dry run, what it would do. ``done`` is empty then.
     ``refused``: nothing is undone, for the reasons in ``left``. ``id``: names this undo for `recover --undo`.
+    ``unchecked``: the paths without a check of names.
     """
 
     done: list[Done]
@@ -126,3 +127,4 @@ class Outcome(NamedTuple):
     preview: Preview | None = None
     refused: bool = False
     id: str = ""
+    unchecked: Sequence[str] = ()

@@ -222,7 +222,7 @@ class _File:
             proposal.left.append(Left(self.path, "committed"))
         is_explained = self._is_undone or known != (len(proposal.steps), len(proposal.obstacles), len(proposal.left))
         if not is_explained and self._state and self._is_in(self._now, since=self._changes[0].before):
-            proposal.left.append(Left(self.path, "written_again"))
+            proposal.obstacles.append(Left(self.path, "written_again"))
         # Git's version stands in for each one that was clean, since the history has no copy of those.
         if any(change.before.in_git or change.after.in_git for change in self._changes):
             proposal.from_git.add(self.path)

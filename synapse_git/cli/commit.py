@@ -13,6 +13,7 @@ from synapse_git.base.interruptions import interruptible
 from synapse_git.changes import commit as committing
 from synapse_git.changes import commit_plan, index, moves, turn_gaps
 from synapse_git.changes.commit import Invocation, Outcome, Overtaken, Part
+from synapse_git.changes.dividing import unchecked
 from synapse_git.changes.turn_work import TurnWork, turn_number
 from synapse_git.changes.work import Work, by, names_of
 from synapse_git.cli import commit_left_overs, commit_refusal
@@ -43,7 +44,7 @@ _SHOWN = 10
     type=turn_access.NUMBER,
     help="Only what the agent changed in turn N; see `turns`. Repeat it for several.",
 )
-@click.option("--force", is_flag=True, help="Also if it uses a name that only the others' uncommitted lines define.")
+@click.option("--force", is_flag=True, help="Also if a name would be missing, or no parser can check the result.")
 @click.option("-a", is_flag=True, expose_value=False, help="No effect: all of the writer's changes go in anyway.")
 @click.option("-q", "--quiet", is_flag=True, help="Leave out Git's summary of the commit.")
 @click.option("-s", "--signoff", is_flag=True, help="Add a Signed-off-by trailer.")
@@ -95,10 +96,10 @@ def commit(
             work.take_uncertain(names, pathspecs)
             commit_left_overs.adopt_needed(context, work, commit_plan.Request(names, pathspecs, force=force))
         invocation = Invocation(options, env, edits, context.json)
-        planned, outcome = _commit(context, work, names, pathspecs, invocation, force=force)
+        plan, outcome = _commit(context, work, names, pathspecs, invocation, force=force)
         if not outcome.commit:
             raise _failure(outcome)
-        _report(context, work, names, planned, outcome)
+        _report(context, work, names, plan, outcome)
         work_access.mention_uncertain(work, names, pathspecs, f"{typed_command(writers)} -m TEXT")
         work_access.mention_submodules(work, names, typed_command(writers))
 
@@ -125,22 +126,24 @@ def _is_joined(context: Context, work: Work, other: str, writers: Sequence[str],
 
 def _commit(
     context: Context, work: Work, names: Sequence[str], pathspecs: Sequence[str], invocation: Invocation, *, force: bool
-) -> tuple[list[Part], Outcome]:
+) -> tuple[commit_plan.Plan, Outcome]:
     with index.locked(work.tree, _LOCK_PATIENCE_S, lambda: output.message("Waiting for another Git command to end…")):
         committing.check_possible(work.tree)
         for _ in range(_ATTEMPTS):
             head = refs.head(work.tree.git_dir)
             work_access.refresh(context, work.store, work.tree.root)
-            planned = _plan(context, work, names, pathspecs, force=force)
+            plan = _plan(context, work, names, pathspecs, force=force)
             output.flush()
             try:
-                return planned, committing.commit(work, head, by(*names), planned, invocation)
+                return plan, committing.commit(work, head, by(*names), plan.parts, invocation)
             except Overtaken as error:
                 why = str(error)
     raise CheckoutError(f"{why}. Nothing was committed. Try again, or name the other files: -- PATH")
 
 
-def _plan(context: Context, work: Work, names: Sequence[str], pathspecs: Sequence[str], *, force: bool) -> list[Part]:
+def _plan(
+    context: Context, work: Work, names: Sequence[str], pathspecs: Sequence[str], *, force: bool
+) -> commit_plan.Plan:
     """Raises: Refused, UsageError."""
     chosen = by(*names)
     work_access.check_paths(work, pathspecs)
@@ -167,7 +170,7 @@ def _plan(context: Context, work: Work, names: Sequence[str], pathspecs: Sequenc
         raise _refused(detail, "See whose there are: synapse-git diff --stat")
     if plan.ties:
         raise commit_refusal.refusal(context, work, asked, plan)
-    return plan.parts
+    return plan
 
 
 def _check_whole_turns(work: TurnWork, pathspecs: Sequence[str]) -> None:
@@ -205,7 +208,8 @@ def _refused(detail: str, fix: str) -> Refused:
     return Refused(output.problem("", detail) | {"fix": fix})
 
 
-def _report(context: Context, work: Work, names: Sequence[str], planned: Sequence[Part], outcome: Outcome) -> None:
+def _report(context: Context, work: Work, names: Sequence[str], plan: commit_plan.Plan, outcome: Outcome) -> None:
+    planned, unchecked_paths = plan.parts, unchecked.paths(plan.cuts)
     chosen = by(*names)
     if context.json:
         files = [
@@ -218,7 +222,9 @@ def _report(context: Context, work: Work, names: Sequence[str], planned: Sequenc
             for part in planned
         ]
         unstaged = [{"path": repo_paths.to_wire(path), "blob": blob} for path, blob in outcome.unstaged]
-        extra = {"unstaged": unstaged} if unstaged else {}
+        extra: dict[str, object] = {"unstaged": unstaged} if unstaged else {}
+        if unchecked_paths:
+            extra["unchecked"] = repo_paths.paths_to_wire(unchecked_paths)
         output.structure({"commit": outcome.commit, "writers": names, "files": files} | extra)
         return
     notes = []
@@ -234,6 +240,8 @@ def _report(context: Context, work: Work, names: Sequence[str], planned: Sequenc
     if touched_up:
         whose = _called(context, NOBODY.union(*touched_up.values()))
         more.append(f"Lines in {output.listed([*touched_up])} went in as they now read, with a touch-up by {whose}.")
+    if unchecked_paths:
+        more.append(f"note: {unchecked.note(unchecked_paths)}")
     if any(part.partial for part in planned):
         more.append(_whether_tested(context, work, names, planned))
     replaced = [

@@ -13,7 +13,8 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, HubUnreachable, Refused
 from synapse_git.base.interruptions import interruptible
 from synapse_git.changes import commit as committing
-from synapse_git.changes import index
+from synapse_git.changes import commit_plan, index, undo_plan, undo_request
+from synapse_git.changes.dividing import unchecked
 from synapse_git.changes.work import Work, by, is_called
 from synapse_git.cli.common import output, progress_line, work_access, worktree_setup
 from synapse_git.cli.common.command import command, text
@@ -43,7 +44,7 @@ _SHOWN = 5
     help="An agent's name, or `you`. The default is whoever runs the command.",
 )
 @click.option("--from", "start", metavar="REF", type=text, help="Start the branch there, and not at HEAD.")
-@click.option("--force", is_flag=True, help="Also if one part uses a name that only the other defines.")
+@click.option("--force", is_flag=True, help="Also if a name would be missing, or no parser can check the parts.")
 def split(context: Context, branch: str, writer: str | None, start: str | None, force: bool) -> int:
     """Move your changes to a new worktree on the new branch BRANCH, and leave the others' here.
 
@@ -71,10 +72,11 @@ def split(context: Context, branch: str, writer: str | None, start: str | None, 
         committing.check_possible(work.tree)
         commit = worktree.first_commit()
         _check_movable(context, work, writer, commit, start, force=force)
+        notes = [*_unchecked_note(work, writer)]
         root, preparation = _make(context, work, writer, worktree, commit)
         worktree_setup.ensure_listed(context, checkout.find(root, context.env))
         answer = _ask_hub(context, work, {"worktree": _wire(root), "writer": writer, "agent": agent, "force": force})
-        notes = [*_notes(work, writer, answer), *preparation.finish()]
+        notes += [*_notes(work, writer, answer), *preparation.finish()]
     if along := not start and start_point.commits_along(root, commit):
         notes.append(along)
     notes += _run_step(root, preparation)
@@ -92,6 +94,14 @@ def _check_movable(context: Context, work: Work, writer: str, commit: str, start
         raise _refusal(context, obstacles, fix)
     if obstacles := [*start_point.obstacles(work, writer, commit, start)] if start else []:
         raise _refusal(context, obstacles, "Split without --from, then commit and rebase in the new worktree")
+
+
+def _unchecked_note(work: Work, writer: str) -> Iterator[str]:
+    """Name the files without a check of names, in the part that moves or the one that stays. Raises: CheckoutError."""
+    moved = commit_plan.plan(work, commit_plan.Request([writer]))
+    staying = undo_plan.plan(work, undo_request.Request(writer))
+    if paths := {*unchecked.paths(moved.cuts), *unchecked.paths(staying.cuts)}:
+        yield unchecked.note(sorted(paths))
 
 
 def _make(context: Context, work: Work, writer: str, worktree: NewWorktree, commit: str) -> tuple[str, Preparation]:

@@ -76,7 +76,7 @@ def undo(context: Context, writer: str | None, paths: tuple[str, ...], **options
         answer = _ask_hub(context, work, body | given)
         if context.json:
             # A hub of an earlier release sends none of these.
-            optional = ("ignored", "unstaged", "turns", "earlier_turn", "refused")
+            optional = ("ignored", "unstaged", "turns", "earlier_turn", "refused", "unchecked")
             extra = {key: answer[key] for key in optional if answer.get(key)}
             extra |= {"dry_run": True, "patch": answer["patch"]} if options["dry_run"] else {}
             document = {"writer": writer, "undone": answer["undone"], "left": answer["left"]}

@@ -49,6 +49,7 @@ def lines(context: Context, work: Work, writer: str, answer: Mapping[str, Any], 
                 heading,
                 *_limited([f"  {_path(file)}: {_way_back(context, work, file)}" for file in answer[key]]),
             ]
+    report += _unchecked_note(answer.get("unchecked", ()))
     if is_dry:
         report.append("This was a dry run. Nothing was changed.")
     elif kept := [repo_paths.from_wire(file["path"]) for file in done if file["kept"]]:
@@ -57,6 +58,14 @@ def lines(context: Context, work: Work, writer: str, answer: Mapping[str, Any], 
             command += f" --undo {texts.shell(undo_id)}"
         report.append(f"Reverse it: {command}")
     return report
+
+
+def _unchecked_note(paths: Sequence[repo_paths.WirePath]) -> list[str]:
+    if not paths:
+        return []
+    from synapse_git.changes.dividing import unchecked  # slow to load
+
+    return [f"note: {unchecked.note([*map(repo_paths.from_wire, paths)])}"]
 
 
 def _undone(context: Context, writer: str, done: Sequence[Row], heading: str) -> list[str]:
@@ -122,22 +131,24 @@ def _ways_out(
     if turns and any(place["turns"] for place in built_on):
         ways.append(f"To undo the later turns too: synapse-git undo {texts.shell(writer)} --since {turns[0]}")
     if builders and not work_access.acting_agent(context):
-        path = "" if turns else repo_paths.from_wire(built_on[0]["path"])
-        ways.append(_builders_first(work, writer, builders, path))
+        path = repo_paths.from_wire(built_on[0]["path"])
+        ways.append(_builders_first(work, writer, builders, path, is_turn=bool(turns)))
     ways.append("To undo only other files, name them: -- PATH")
     if any(place["line"] for place in built_on):
         ways.append(f"To undo it anyway, and mend the rest by hand: {forced}")
     return ways
 
 
-def _builders_first(work: Work, writer: str, builders: Sequence[str], path: str) -> str:
-    """``path``: where they have built on the writer; '' in the undo of a turn."""
+def _builders_first(work: Work, writer: str, builders: Sequence[str], path: str, *, is_turn: bool) -> str:
+    """``path``: where they have built on the writer."""
     from synapse_git.changes import undo_plan  # slow to load, and only the hub needs it otherwise
 
-    if path and (newest := undo_plan.newest_of_circle(work, writer, builders, path)):
+    if not is_turn and (newest := undo_plan.newest_of_circle(work, writer, builders, path)):
         command = f"synapse-git undo {texts.shell(newest)} --last"
         return f"They have built on each other. Undo their turns, the newest first: {command}"
-    first = " && ".join(f"synapse-git undo {texts.shell(name)}" for name in builders)
+    first = " && ".join(
+        f"synapse-git undo {texts.shell(name)}" for name in undo_plan.newest_first(work, builders, path)
+    )
     return f"Undo those writers first: {first}"
 
 

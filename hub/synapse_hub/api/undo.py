@@ -67,6 +67,8 @@ async def ask(host: Host, services: Services, request: Request) -> Response:
         "refused": outcome.refused,
         "id": outcome.id or None,
     }
+    if outcome.unchecked:
+        document["unchecked"] = repo_paths.paths_to_wire(outcome.unchecked)
     if outcome.preview:
         document["patch"] = repo_paths.to_wire(repo_paths.from_bytes(outcome.preview.patch))
     return responses.document(document, services.hub.state.seq, services.hub.now())
