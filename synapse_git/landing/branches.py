@@ -6,6 +6,7 @@ A worktree with a detached HEAD counts as a branch whose name is its absolute pa
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import NamedTuple
@@ -21,6 +22,7 @@ from synapse_git.repo.remotes import RemoteBranch
 _HEADS = "refs/heads/"
 _ORIGIN = "refs/remotes/origin/"
 USUAL_MAINS = ("main", "master", "trunk", "develop")
+_RELEASE_NAME = re.compile(r"(releases?|stable|maint|maintenance|support)($|[-_/]v?\d)|v?\d+\.(\d+|x)\b")
 _MAX_REF_BYTES = 8192
 
 
@@ -139,6 +141,11 @@ def remote_main(here: Checkout, branches: dict[str, Branch]) -> RemoteBranch | N
         if git.commit_id(here.common_dir, RemoteBranch(remote, name).ref):
             return RemoteBranch(remote, name)
     return None
+
+
+def is_release_name(name: str) -> bool:
+    """Does it look like ``release/2.1``, ``stable`` or ``1.x``? That is only ever a reason to leave a branch alone."""
+    return bool(_RELEASE_NAME.match(name))
 
 
 def is_merged(here: Checkout, branch: Branch, main: Branch) -> bool:

@@ -141,6 +141,8 @@ def _run_git(here: Checkout, steps: Steps, branch: Branch, main: Branch, method:
         fix = f"Bring those edits back: git -C {texts.shell(branch.root)} apply --3way {texts.shell(saved)}"
         raise NotLanded(Reason.GIT, detail, fix)
     if paths := sorted(set(os.fsdecode(done.printed).split("\0")[:-1])):
+        if method in (Method.MERGE, Method.SQUASH):  # a save may have blocked the way back from main
+            partial_checkout.put_back(here, steps, branch.root, branch.commit, main.commit)
         raise _conflict(here, branch, main, method, paths)
     fix = partial_checkout.put_back(here, steps, branch.root, branch.commit, main.commit)
     raise NotLanded(Reason.GIT, f"Git could not combine it with {main.shown}", fix, output=done.errors)

@@ -59,7 +59,7 @@ class PullRequests:
         self._options = options
         known = branches.read(here)
         self._usual = into or branches.remote_main(here, known)
-        self.local_name = self._usual.name if self._usual else ""
+        self.local_name = _local_name(self._usual, known) if self._usual else ""
 
     def main(self) -> Branch:
         here, usual = self._invocation.checkout, self._usual
@@ -111,6 +111,8 @@ class PullRequest:
             return Method.MERGE_MAIN
         held_commits.check_tags(self._here, branch, main)
         target = self._route.target
+        if not self._route.is_chosen:
+            held_commits.check_release(branch, main, target)
         if target.tip and pushed_commits.by_others(self._here, self._env, target.tip, *self._merged(branch, main)):
             notes.append("somebody else has pushed to it, so its commits are not rewritten")
             return Method.MERGE_MAIN if apart.behind else None
@@ -164,6 +166,14 @@ class PullRequest:
         """Revisions that exclude all that is merged."""
         last = merged_branches.merged_part(self._here.common_dir, branch.commit, main.commit).last
         return [f"^{main.commit}", f"^{last}"]
+
+
+def _local_name(base: RemoteBranch, known: dict[str, Branch]) -> str:
+    """What ``base`` is called here. A local ``master`` may track ``origin/main``."""
+    for name in (base.name, *branches.USUAL_MAINS):
+        if name in known and known[name].upstream == base.ref:
+            return name
+    return base.name
 
 
 def _new_name(message: str, commit: str) -> str:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Sequence
 from functools import cached_property
 from typing import NamedTuple
@@ -17,8 +16,6 @@ from synapse_git.merging import merged_branches
 from synapse_git.repo import git, remotes
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.remotes import RemoteBranch
-
-_RELEASE_NAME = re.compile(r"(^|/)(releases?|stable|maint|maintenance|support)\b|(^|/)v?\d+\.(\d+|x)\b")
 
 
 class Route(NamedTuple):
@@ -140,7 +137,7 @@ class Router:
 
     def _is_long_lived(self, base: RemoteBranch, tip: str) -> bool:
         """A release branch stays in use although main has all of it, be it newly cut or made of backports."""
-        if self._is_main(base) or _RELEASE_NAME.search(base.name) or self._fetched_main is None:
+        if self._is_main(base) or branches.is_release_name(base.name) or self._fetched_main is None:
             return True
         if git.output(self._common_dir, "tag", "--points-at", tip):
             return True
@@ -201,9 +198,9 @@ class Router:
 
     def _doubt_about_name(self, pushed: RemoteBranch) -> NotLanded:
         name = texts.shell_operand(self._branch.name)
-        track = f"git branch -u {texts.shell(pushed.short)} {name}"
-        push = f"git push -u {texts.shell(pushed.remote)} {name}"
-        fix = f"Choose one, then land again. To update that branch: {track}    To use its own name: {push}"
+        update = f"git branch -u {texts.shell(pushed.short)} {name} && synapse-git land --pr {name}"
+        leave = f"git push -u {texts.shell(pushed.remote)} {name} && synapse-git land --pr --merge {name}"
+        fix = f"To update that branch: {update}    To use its own name: {leave}"
         return NotLanded(Reason.REMOTE, f"it was pushed as {_shown(pushed)}, but does not track that branch", fix)
 
     def _command(self, base: RemoteBranch | None) -> str:

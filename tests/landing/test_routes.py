@@ -140,6 +140,16 @@ def test_a_tagged_release_is_skipped_by_all_and_never_rewritten(project, remote)
     assert project.at("origin/old^") == before["old"]
 
 
+def test_an_untagged_release_with_a_new_commit_does_not_get_main(project, remote):
+    root = project.branch("release-1.x")
+    project.sh("git push -qu origin release-1.x")
+    more(project, root)
+    remote.colleague("echo >theirs.txt")
+    before, refused = remote.branches(), remote.land("--all")
+    assert (refused["reason"], remote.branches()) == ("remote", before)
+    follow(project, remote, refused, "--into")
+
+
 def test_the_remote_names_its_main_where_no_local_branch_does(project, remote):
     project.branch("one")
     remote.sh("git branch -m main production")

@@ -52,13 +52,13 @@ def test_a_landing_is_told_for_as_long_as_it_says_something_about_the_branch(box
 
     sh("git worktree add -q ../one; git -C ../one commit -q --allow-empty -m one")
     assert progress(root) == {"main": "", "one": "1 ahead"}
-    results.record(common_dir, Outcome("one", "", failure=NotLanded(Reason.TESTS, "the tests fail")), "main")
+    results.record(common_dir, Outcome("one", "", failure=NotLanded(Reason.TESTS, "the tests fail"), into="main"))
     assert progress(root)["one"] == "1 ahead, did not land"
     sh("git -C ../one commit -q --allow-empty -m mend")
     assert progress(root)["one"] == "2 ahead, failed before"
     sh("git merge -q one")
     assert progress(root)["one"] == ""
-    results.record(common_dir, Outcome("one", "", Status.LANDED), "main")
+    results.record(common_dir, Outcome("one", "", Status.LANDED, into="main"))
     assert progress(root)["one"] == "landed"
     sh("git -C ../one commit -q --allow-empty -m more")
     assert progress(root)["one"] == "1 ahead"
@@ -69,7 +69,7 @@ def test_results_that_cannot_be_read_are_none_and_newer_ones_stay(box, stored):
     root = box.init()
     file = box.write(results.path(f"{root}/.git"), stored)
     assert results.read(f"{root}/.git") == []
-    results.record(f"{root}/.git", Outcome("main", "", Status.LANDED), "main")
+    results.record(f"{root}/.git", Outcome("main", "", Status.LANDED, into="main"))
     assert (file.read_text() == stored) is ("2" in stored)
 
 
