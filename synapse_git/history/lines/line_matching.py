@@ -136,6 +136,23 @@ def equal_pairs(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[in
         at_old = hunk.end
 
 
+def reindenting_hunks(old: Sequence[bytes], new: Sequence[bytes]) -> list[Hunk] | None:
+    """What turns ``old`` into ``new`` if that indents more lines anew than it edits or removes; else None.
+
+    A plain diff takes the `end` of an inner block for that of the outer one, which has its indentation now.
+    """
+    pairs = list(equal_pairs([line.lstrip(b" \t") for line in old], [line.lstrip(b" \t") for line in new]))
+    unchanged = [(at_old, at_new) for at_old, at_new in pairs if old[at_old] == new[at_new]]
+    reindented, removed = len(pairs) - len(unchanged), len(old) - len(pairs)
+    if reindented <= removed:
+        return None
+    found = []
+    for (old_above, new_above), (old_end, new_end) in pairwise([(-1, -1), *unchanged, (len(old), len(new))]):
+        if old_above + 1 < old_end or new_above + 1 < new_end:
+            found.append(Hunk(old_above + 1, old_end, list(new[new_above + 1 : new_end])))
+    return found
+
+
 def rewrapped(old: Sequence[bytes], new: Sequence[bytes]) -> dict[int, list[int]]:
     """For each new line that consists only of old lines or their pieces, the indexes of those."""
     old_texts = [unwrapped(line) for line in old]

@@ -148,7 +148,11 @@ def write(
     ``judge_swap``: tells whether a swap of names is a rename, by what the other files and earlier writes show.
     ``hunks``: the exact places of the change, if they are known. Among equal lines a diff can only guess them.
     """
-    is_diffed = hunks is None
+    may_realign = hunks is None
+    if hunks is None and any(_is_foreign(line, writer) for line in lines):
+        hunks = line_matching.reindenting_hunks(current(lines), texts)
+        # Realigning uses a plain diff, which would mix up the indented lines again.
+        may_realign = hunks is None or _restores_head(lines, texts)
     if hunks is None:
         hunks = _hunks([line for line in lines if not line.removed_by], texts, writer)
     lines = line_order.interleaved(lines, hunks, frozenset({writer}))
@@ -157,6 +161,7 @@ def write(
     for segment in segments:
         segment.follow_committed(committed, writer)
         segment.follow_in_place(writer)
+    _pair_staying(segments, writer)
     _follow_moves(segments, writer)
     has_foreign_lines = any(segment.foreign(writer) for segment in segments)
     if has_foreign_lines:
@@ -181,7 +186,7 @@ def write(
     result += lines[done:]
     if new_touch_ups := [touch_up for segment in segments for touch_up in segment.new_touch_ups]:
         result = _with_crossings(result, new_touch_ups)
-    result, cancelled = _realigned(result) if is_diffed else (result, [])
+    result, cancelled = _realigned(result) if may_realign else (result, [])
     return Written(result, undone if exact else undone + cancelled)
 
 
@@ -333,6 +338,12 @@ def _owners_around(lines: Sequence[Line], segment: _Segment, writer: Writer) -> 
     return next(filter(None, marks), NOBODY)
 
 
+def _restores_head(lines: Sequence[Line], texts: Sequence[bytes]) -> bool:
+    """Do ``texts`` have more of HEAD's lines than the file has now?"""
+    head = Counter(line.text for line in lines if not line.added_by)
+    return (head & Counter(texts)).total() > (head & Counter(current(lines))).total()
+
+
 def _realigned(lines: list[Line]) -> Written:
     """A diff of two versions can take a line of HEAD for moved although it never was. Then it is nobody's change."""
     removed = {line.text for line in lines if line.removed_by and not line.added_by}
@@ -411,6 +422,8 @@ class _Segment:
         # Indexes of lines that are not accounted for yet.
         self.leaving = {index: None for index, line in enumerate(old) if not line.removed_by}
         self.arriving = {index: None for index in range(len(new)) if index not in self._revived}
+        # Arriving lines that are lines of HEAD in another layout.
+        self.of_head: set[int] = set()
         self._inherited: dict[int, Writers] = {}
         self._touch_ups: dict[int, TouchUp | None] = {}
         self._edited: set[int] = set()
@@ -460,6 +473,14 @@ class _Segment:
                 self.take_over(at_new, self, at_old, writer)
             else:
                 self.inherit(at_new, FRESH)
+
+    def staying(self) -> Iterator[tuple[int, int]]:
+        """The old and new indexes of the lines that a diff which ignores layout leaves in place."""
+        leaving, arriving = list(self.leaving), list(self.arriving)
+        old_texts, new_texts = [self.old[at].text for at in leaving], [self.new[at] for at in arriving]
+        for at_old, at_new in line_matching.equal_pairs([*map(fingerprint, old_texts)], [*map(fingerprint, new_texts)]):
+            if line_matching.strings(old_texts[at_old]) == line_matching.strings(new_texts[at_new]):
+                yield leaving[at_old], arriving[at_new]
 
     def follow_formatting(self, writer: Writer, renamed: Sequence[bytes] | None = None) -> None:
         """Lines that were wrapped or joined keep their owners. ``renamed``: the leaving lines with their new names."""
@@ -549,7 +570,7 @@ class _Segment:
         """Blank lines and brackets that come without any other new line belong to the line that they follow."""
         runs = [[*run] for is_new, run in groupby(range(len(self.new)), self.arriving.__contains__) if is_new]
         for run in runs:
-            if any(is_significant(self.new[index]) for index in run):
+            if any(index in self.of_head or is_significant(self.new[index]) for index in run):
                 continue
             marks = self._inherited.get(run[0] - 1) or self._inherited.get(run[-1] + 1)
             if marks := marks or (NOBODY if self.leaving else around):
@@ -645,6 +666,18 @@ def _without_final_newline_change(old: Sequence[Line], new: Sequence[bytes]) -> 
     return old
 
 
+def _pair_staying(segments: Sequence[_Segment], writer: Writer) -> None:
+    """Pair the lines that only get another layout, so that none is taken for an equal line that has moved."""
+    if not any(segment.old[index].added_by for segment in segments for index in segment.leaving):
+        return
+    for segment in segments:
+        for at_old, at_new in segment.staying():
+            if segment.old[at_old].added_by:
+                segment.take_over(at_new, segment, at_old, writer)
+            else:
+                segment.of_head.add(at_new)
+
+
 def _follow_moves(segments: Sequence[_Segment], writer: Writer) -> None:
     """An uncommitted line that is indented anew, or moves within the file, keeps its owners."""
     leaving = defaultdict[object, list[tuple[_Segment, int]]](list)
@@ -658,6 +691,8 @@ def _follow_moves(segments: Sequence[_Segment], writer: Writer) -> None:
                 leaving[key(segment, segment.old[index].text)].append((segment, index))
     for segment in segments if leaving else ():
         for index in list(segment.arriving):
+            if index in segment.of_head:
+                continue
             if sources := leaving.get(key(segment, segment.new[index])):
                 segment.take_over(index, *sources.pop(), writer)
 

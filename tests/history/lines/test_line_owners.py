@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from textwrap import indent
+
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -63,6 +65,36 @@ def test_a_formatter_keeps_the_owners_of_uncommitted_lines(written, formatted):
 def test_what_a_formatter_does_to_committed_lines_is_its_writers():
     file = File("old\nend\n").write(ANA, "old\nend\nnew\n").write(BEN, "  old\nend\n  new\n")
     assert (file.of(ANA), file.of(BEN)) == ("old\nend\n  new\n", "  old\nend\n")
+
+
+@pytest.mark.parametrize("line_end", ["\n", "\r\n"])
+@pytest.mark.parametrize(
+    ("above", "added", "below"),
+    [
+        pytest.param("boil\nstir\n\n", "salt\nstir\n", "", id="equal line above"),
+        pytest.param("if hot\n  stir\n", "  if dry\n    pour\n  end\n", "end\n", id="nested ends"),
+        pytest.param("if hot {\n  stir\n", "  if dry {\n    pour\n  }\n", "}\n", id="nested brackets"),
+        pytest.param("if hot {\n  stir\n", "  pour\n", "}\n\nserve\n", id="committed bracket below"),
+    ],
+)
+def test_indenting_a_whole_file_keeps_equal_lines_apart(above, added, below, line_end):
+    written = above + added + below
+    wrapped = f"begin\n{indent(written, '  ')}finish\n"
+    file = File((above + below).replace("\n", line_end))
+    file.write(ANA, written.replace("\n", line_end)).write(BEN, wrapped.replace("\n", line_end))
+    assert file.of(ANA) == (above + indent(added, "  ") + below).replace("\n", line_end)
+    assert file.of(BEN) == f"begin\n{indent(above + below, '  ')}finish\n".replace("\n", line_end)
+    assert file.undone == []
+
+
+def test_indenting_a_committed_line_does_not_hide_the_removal_of_an_equal_one():
+    file = File("stir\nboil\nserve\n").write(ANA, "stir\nboil\nserve\nstir\n").write(BEN, "  stir\nboil\nserve\n")
+    assert (file.owners(), file.undone) == (["ben"], ["ana"])
+
+
+def test_nested_blocks_that_get_their_indentation_back_are_nobodys():
+    head = "if hot\n  if dry\n    pour\n  end\nend\n"
+    assert File(head).write(ANA, indent(head, "  ")).write(BEN, head).owners() == []
 
 
 def test_lines_of_two_writers_that_are_joined_belong_to_both():
