@@ -382,7 +382,7 @@ run_tests() {
     # Without bytecode every process of the run would prepare all of the tests anew.
     unset PYTHONDONTWRITEBYTECODE
     # Workers that share a file would each set up its fixtures. tests/conftest.py orders the files.
-    exec "$environment/bin/python" -m pytest -n 5 --dist loadfile --no-loadscope-reorder "$@"
+    exec "$environment/bin/python" -m pytest -n 4 --dist loadfile --no-loadscope-reorder "$@"
 }
 
 # ---- the way through ----
