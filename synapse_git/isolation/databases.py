@@ -34,15 +34,6 @@ def is_sidecar(path: str) -> bool:
     return path.endswith(_SIDECARS) and is_database(path.rpartition("-")[0])
 
 
-def has_log(path: str) -> bool:
-    """Is it a database whose write-ahead log or journal has content? Then the file alone is not its state."""
-    for suffix in ("-wal", "-journal"):
-        with suppress(OSError):
-            if os.path.getsize(path + suffix):
-                return True
-    return False
-
-
 def copy(source: str, target: str) -> None:
     """Does nothing if neither has changed since the last call. Raises: NotCopied, OSError."""
     source = os.path.realpath(source)

@@ -11,8 +11,9 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from synapse_git.base import repo_paths
+from synapse_git.history.recovery import databases
 from synapse_git.history.storage import selection
-from synapse_git.isolation import databases, prepared_state
+from synapse_git.isolation import prepared_state
 from synapse_git.merging import worktree_changes
 from synapse_git.repo import git
 
@@ -80,7 +81,7 @@ def _has_twin(root: str, main_root: str, path: str) -> bool:
     full, twin = f"{root}/{path}", f"{main_root}/{path}"
     if not os.path.exists(twin) or repo_paths.covers(os.path.realpath(root), os.path.realpath(twin)):
         return False
-    if databases.has_log(full):
+    if databases.standing_logs(full):  # the file alone is not the database's state
         return False
     with suppress(OSError):
         if filecmp.cmp(full, twin, shallow=False):
