@@ -9,7 +9,16 @@ from contextlib import suppress
 from synapse_git.base import layout, repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history.storage import selection
-from synapse_git.isolation import ignored_files, prepared_state, project_step, staging, submodules
+from synapse_git.isolation import (
+    ignored_files,
+    leads_back,
+    prepared_state,
+    project_step,
+    staging,
+    submodules,
+    virtualenvs,
+)
+from synapse_git.isolation.ignored_files import Environment
 from synapse_git.repo import checkout, refs
 from synapse_git.repo.guard_settings import PREPARE_RUN
 
@@ -40,7 +49,7 @@ def in_worktree(root: str, env: Mapping[str, str]) -> list[str]:
     original = original_of(root, env)
     if original in ("", root):
         return []
-    environment = ignored_files.environment(original, env)
+    environment = with_active_virtualenv(ignored_files.environment(original, env), original, root, env)
     installed = [path for path in environment.dependencies if not path.endswith((".lock", ".egg-info"))]
     needed = [*environment.virtualenvs, *installed, *filter(_is_project_setting, environment.files)]
     needed.sort(key=lambda path: path.count("/"))
@@ -53,6 +62,15 @@ def in_worktree(root: str, env: Mapping[str, str]) -> list[str]:
         if (step := project_step.command(root)) and not prepared_state.has_run(root, step):
             lacking.append(f"what {PREPARE_RUN} makes")
     return lacking
+
+
+def with_active_virtualenv(environment: Environment, original: str, root: str, env: Mapping[str, str]) -> Environment:
+    """Add ``.venv`` for an active virtualenv outside the checkout that imports from the original."""
+    in_any_shell = {**env, "PYTHONPATH": ""}
+    outside = [*filter(virtualenvs.is_virtualenv, leads_back.pythons_into(original, root, in_any_shell))]
+    if outside and not environment.virtualenvs:
+        return environment._replace(virtualenvs={".venv": outside[0]})
+    return environment
 
 
 def advice(root: str, env: Mapping[str, str]) -> str:

@@ -18,6 +18,7 @@ from synapse_git.isolation import (
     ignored_files,
     leads_back,
     mirror,
+    missing,
     pnpm,
     poetry,
     prepared_state,
@@ -25,7 +26,6 @@ from synapse_git.isolation import (
     staging,
     submodules,
     variables,
-    virtualenvs,
 )
 from synapse_git.isolation.environment import Carrier
 from synapse_git.isolation.ignored_files import Environment
@@ -101,7 +101,7 @@ class Preparation:
         original, root = (f"{top}/{prefix}".rstrip("/") for top in (self._original, self._root))
         environment = ignored_files.environment(original, self._env)
         if not prefix:
-            environment = self._with_active_virtualenv(environment)
+            environment = missing.with_active_virtualenv(environment, original, root, self._env)
         self._layers.append(_Layer(original, root, prefix, environment))
         kept = {path for path in environment.carried if not staging.is_free(root, path)}
         self.kept += [prefix + path for path in sorted(kept)]
@@ -119,15 +119,6 @@ class Preparation:
                 mirror.make_empty(staged)
                 inner = differences.between(f"{original}/{submodule.path}", f"{root}/{submodule.path}")
                 self._carry_layer(f"{prefix}{submodule.path}/", inner, staged)
-
-    def _with_active_virtualenv(self, environment: Environment) -> Environment:
-        """One outside the checkout that imports from the original gets its counterpart as ``.venv``."""
-        in_any_shell = {**self._env, "PYTHONPATH": ""}
-        prefixes = leads_back.pythons_into(self._original, self._root, in_any_shell)
-        outside = [*filter(virtualenvs.is_virtualenv, prefixes)]
-        if outside and not environment.virtualenvs:
-            return environment._replace(virtualenvs={".venv": outside[0]})
-        return environment
 
     def _publish(self, staged: str, root: str, paths: list[str]) -> list[str]:
         """Returns those that have arrived."""

@@ -122,6 +122,8 @@ class Tester:
     def _run_in_worktree(self, branch: Branch, subject: str) -> testing.Result:
         self._reporter.message(f"testing {subject}: {texts.said(self._command)}")
         env = own_sources.environment(self._invocation, branch.root, self._steps.env)
+        if env != self._steps.env:
+            self._reporter.message("  with the worktree's virtualenv in place of the active one")
         self._state.running = state.Running(branch.root, branch.ref)
         state.write(self._here, self._state)
         try:

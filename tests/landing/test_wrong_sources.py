@@ -1,6 +1,15 @@
 """`land` warns where a worktree's tests may have used the sources of the main checkout."""
 
+from synapse_git.isolation import missing
 from tests.isolation.test_environment import virtualenv
+
+
+def test_a_worktree_lacks_the_active_virtualenv_outside_the_checkout(project):
+    outside = project.root.parent / "venv"
+    (virtualenv(project.box, outside) / "shop.pth").write_text(f"{project.root}/src\n")
+    one, env = str(project.branch("one")), project.box.env
+    assert missing.in_worktree(one, env) == []
+    assert missing.in_worktree(one, env | {"VIRTUAL_ENV": str(outside)}) == [".venv"]
 
 
 def test_an_environment_that_leads_to_the_main_checkout_is_named(project):
