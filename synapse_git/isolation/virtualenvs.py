@@ -27,9 +27,10 @@ USUAL_NAMES = (".venv", "venv")
 _CONFIGURATION = "pyvenv.cfg"
 # Python reads .pth files in the order of their names, and the others may import from the original's packages.
 _SEARCH_PATH = "00-synapse-git.pth"
-_STAMP = ".synapse-git-stamp"
+STAMP = ".synapse-git-stamp"
 _MAX_SCRIPT_BYTES = 1 << 18
 _MAX_STAMP_BYTES = 1 << 20
+_ACTIVATED_PATH = re.compile(r"""VIRTUAL_ENV=['"]?(/[^'"\n]+)""")
 _MADE_BY_UV = re.compile(rb"^uv = ", re.MULTILINE)
 
 
@@ -61,7 +62,7 @@ def make(
     """
     real, new = os.path.realpath(original), place.built_at
     sources = sources.with_moves({original: original, real: real})
-    moved = sources.with_moves({original: place.path, real: place.path})
+    moved = sources.with_moves(dict.fromkeys([original, real, *_own_spellings(real)], place.path))
     is_whole = for_uv or _is_managed_by_uv(original)
     contents = _whole_contents(original, moved) if is_whole else _thin_contents(original, sources)
     watched = [f"{original}/{_CONFIGURATION}", f"{original}/bin", *editable_installs.site_packages(original)]
@@ -80,8 +81,16 @@ def make(
         mirror.put_link(mirror.make_parents(new, path), target)
     # Data that packages have installed, such as Jupyter's, is not linked: an installer would write through the link.
     own_files = {_CONFIGURATION: mirror.read(f"{original}/{_CONFIGURATION}"), ".gitignore": b"*\n"}
-    for path, content in (own_files | contents.files | {_STAMP: stamp}).items():
+    for path, content in (own_files | contents.files | {STAMP: stamp}).items():
         mirror.put_file(mirror.make_parents(new, path), content, 0o644)
+
+
+def _own_spellings(real: str) -> list[str]:
+    """How the virtualenv's scripts spell its path. ``uv venv ../venv`` leaves the ``..`` in it."""
+    with suppress(OSError):
+        named = _ACTIVATED_PATH.findall(os.fsdecode(mirror.read(f"{real}/bin/activate")))
+        return [path for path in named if os.path.realpath(path) == real]
+    return []
 
 
 def _is_managed_by_uv(virtualenv: str) -> bool:
@@ -92,7 +101,7 @@ def _is_managed_by_uv(virtualenv: str) -> bool:
 def _is_current(original: str, new: str, stamp: bytes, contents: _Contents, *, is_whole: bool) -> bool:
     """Is ``new`` made from the original as it is, and has no command removed or hidden anything in it?"""
     try:
-        if not mirror.is_directory(new) or files.read(f"{new}/{_STAMP}", _MAX_STAMP_BYTES) != stamp:
+        if not mirror.is_directory(new) or files.read(f"{new}/{STAMP}", _MAX_STAMP_BYTES) != stamp:
             return False
     except OSError:
         return False
@@ -169,8 +178,8 @@ def _copy_packages(original: str, new: str, relocation: Relocation, count: Calla
     def retarget(link: str, target: str) -> str:
         return relocation.path(os.path.normpath(os.path.join(os.path.dirname(link), target)))
 
-    skipped = frozenset(("__pycache__", _STAMP))
-    mirror.remove(f"{new}/{_STAMP}" if mirror.is_directory(new) else new)
+    skipped = frozenset(("__pycache__", STAMP))
+    mirror.remove(f"{new}/{STAMP}" if mirror.is_directory(new) else new)
     mirror.copy_tree(original, new, mirror.Rules(retarget, relocation.content, count, skipped, keeps_hard_links=True))
 
 

@@ -14,13 +14,14 @@ from synapse_git.base import repo_paths
 from synapse_git.history.recovery import databases
 from synapse_git.history.storage import selection
 from synapse_git.isolation import prepared_state
+from synapse_git.isolation.virtualenvs import STAMP
 from synapse_git.merging import worktree_changes
 from synapse_git.repo import git
 
 _DISPOSABLE_ENDINGS = (".pyc", ".pyo", ".class", ".DS_Store")
 _INSTALLED = ("node_modules", "bower_components", ".pnpm-store", "__pycache__")
 # Anything else in a virtualenv may be work, such as the clone of an editable install in src.
-_OF_VIRTUALENV = ("bin", "include", "lib", "lib64", "share", "pyvenv.cfg", "CACHEDIR.TAG", ".gitignore", ".lock")
+_OF_VIRTUALENV = ("bin", "include", "lib", "lib64", "share", "pyvenv.cfg", "CACHEDIR.TAG", ".gitignore", ".lock", STAMP)
 _UNTRACKED = ("ls-files", "-z", "--others", "--exclude-standard")
 
 

@@ -5,6 +5,7 @@ import sqlite3
 from contextlib import closing
 from pathlib import Path
 
+from tests.isolation.test_environment import virtualenv
 from tests.landing.test_tidy import tidy
 
 DOUBTFUL = ["out/results.csv", "logs/run/best.ckpt", "build/notes.md", "model.obj", "run.log", ".venv/src/lib/x.py"]
@@ -36,6 +37,13 @@ def test_what_only_looks_like_output_is_kept_for_two_weeks(project):
         record.write_text(json.dumps(json.loads(record.read_text()) | {"at": entry["at"] - days * 86_400}))
         tidy(project)
         assert place.exists() == (days < 14)
+
+
+def test_nothing_of_a_prepared_virtualenv_is_set_aside(project):
+    one = merged_with(project, [])
+    virtualenv(project.box, project.root / ".venv")
+    project.sh("synapse-git prepare one")
+    assert len(project.sh("synapse-git tidy").splitlines()) == 1 and not one.exists()
 
 
 def test_the_worktree_stays_if_its_output_cannot_be_moved(project):

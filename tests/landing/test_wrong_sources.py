@@ -4,12 +4,17 @@ from synapse_git.isolation import missing
 from tests.isolation.test_environment import virtualenv
 
 
-def test_a_worktree_lacks_the_active_virtualenv_outside_the_checkout(project):
+def test_a_worktree_lacks_and_gets_the_active_virtualenv_outside_the_checkout(project):
     outside = project.root.parent / "venv"
     (virtualenv(project.box, outside) / "shop.pth").write_text(f"{project.root}/src\n")
     one, env = str(project.branch("one")), project.box.env
     assert missing.in_worktree(one, env) == []
     assert missing.in_worktree(one, env | {"VIRTUAL_ENV": str(outside)}) == [".venv"]
+
+    activate = outside / "bin/activate"
+    activate.write_text(activate.read_text().replace(str(outside), f"{project.root}/../venv"))  # as uv writes it
+    project.sh("synapse-git prepare one", env={"VIRTUAL_ENV": str(outside)})
+    assert project.sh(". .venv/bin/activate; command -v python", one) == f"{one}/.venv/bin/python"
 
 
 def test_an_environment_that_leads_to_the_main_checkout_is_named(project):
