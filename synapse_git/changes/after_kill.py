@@ -6,7 +6,7 @@ import sys
 import time
 from contextlib import closing
 
-from synapse_git.changes import index, index_lock
+from synapse_git.changes.plumbing import index, index_lock
 from synapse_git.history.recording.git_objects import GitObjects
 from synapse_git.history.recording.working_tree import WorkingTree
 from synapse_git.repo import checkout

@@ -8,7 +8,7 @@ import click
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import UsageError
-from synapse_git.changes.work import GIT, Work
+from synapse_git.changes.work.checkout_work import GIT, Work
 from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.command import complete_files, text
 from synapse_git.cli.common.context import Context

@@ -10,8 +10,9 @@ from functools import partial
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.interruptions import interruptible
-from synapse_git.changes import commit_plan, whereabouts
-from synapse_git.changes.work import Work, by, names_of
+from synapse_git.changes.commit import planning as commit_plan
+from synapse_git.changes.turns import whereabouts
+from synapse_git.changes.work.checkout_work import Work, by, names_of
 from synapse_git.cli.common import output, progress_line, work_access
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.own_writer import own_writer

@@ -10,12 +10,15 @@ import click
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError, Refused, UsageError
 from synapse_git.base.interruptions import interruptible
-from synapse_git.changes import commit as committing
-from synapse_git.changes import commit_plan, index, moves, turn_gaps
-from synapse_git.changes.commit import Invocation, Outcome, Overtaken, Part
+from synapse_git.changes.commit import committing
+from synapse_git.changes.commit import planning as commit_plan
+from synapse_git.changes.commit.committing import Invocation, Outcome, Overtaken, Part
 from synapse_git.changes.dividing import unchecked
-from synapse_git.changes.turn_work import TurnWork, turn_number
-from synapse_git.changes.work import Work, by, names_of
+from synapse_git.changes.plumbing import index
+from synapse_git.changes.turns import gaps as turn_gaps
+from synapse_git.changes.turns.chosen_turns import TurnWork, turn_number
+from synapse_git.changes.work import moves
+from synapse_git.changes.work.checkout_work import Work, by, names_of
 from synapse_git.cli import commit_left_overs, commit_refusal
 from synapse_git.cli.commit_refusal import typed_command
 from synapse_git.cli.common import output, turn_access, work_access

@@ -8,8 +8,8 @@ from collections.abc import Collection, Sequence
 from synapse_git.agents import agent_states
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import Refused
-from synapse_git.changes import commit_plan
-from synapse_git.changes.work import Work, names_of
+from synapse_git.changes.commit import planning as commit_plan
+from synapse_git.changes.work.checkout_work import Work, names_of
 from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.context import Context
 

@@ -7,11 +7,12 @@ from collections.abc import Iterator, Sequence
 from synapse_git.agents import agent_states
 from synapse_git.base import texts
 from synapse_git.base.errors import Refused
-from synapse_git.changes import commit_plan, moves
-from synapse_git.changes.commit_plan import Plan, Request
+from synapse_git.changes.commit import planning as commit_plan
+from synapse_git.changes.commit.planning import Plan, Request
 from synapse_git.changes.dividing.cuts import DOUBTS
-from synapse_git.changes.turn_work import TurnWork, turn_number
-from synapse_git.changes.work import Work, by, matches, names_of
+from synapse_git.changes.turns.chosen_turns import TurnWork, turn_number
+from synapse_git.changes.work import moves
+from synapse_git.changes.work.checkout_work import Work, by, matches, names_of
 from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.context import Context
 from synapse_git.history.lines.writers import NOBODY, YOU
@@ -81,7 +82,8 @@ def _commit_of_earlier(work: Work, request: Request, plan: Plan) -> str:
 
 def _undo_of_later(work: Work, request: Request) -> str:
     """The command that undoes the requested changes; '' if no single one does."""
-    from synapse_git.changes import undo_plan, undo_request  # slow to load
+    from synapse_git.changes.undo import planning as undo_plan
+    from synapse_git.changes.undo import request as undo_request  # slow to load
 
     numbers = list(work.numbers) if isinstance(work, TurnWork) else [0]
     if len(request.writers) > 1 or len(numbers) > 1:

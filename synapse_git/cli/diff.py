@@ -10,8 +10,8 @@ from typing import Any
 import click
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.changes import patches
-from synapse_git.changes.work import Counts, FileWork, Work, by, names_of
+from synapse_git.changes.work import patches
+from synapse_git.changes.work.checkout_work import Counts, FileWork, Work, by, names_of
 from synapse_git.cli.common import output, pager, turn_access, work_access
 from synapse_git.cli.common.command import complete_files, text
 from synapse_git.cli.common.context import Context
@@ -106,7 +106,7 @@ def _show_uncommitted(context: Context, work: Work, writer: str | None, paths: S
 
 
 def _mention_ties(context: Context, work: Work, writer: str, pathspecs: Sequence[str]) -> None:
-    from synapse_git.changes import commit_plan  # slow to load
+    from synapse_git.changes.commit import planning as commit_plan  # slow to load
 
     ties = commit_plan.missing(work, [writer], pathspecs)
     for tie in ties[:_SHOWN_TIES]:

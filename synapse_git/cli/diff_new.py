@@ -7,9 +7,10 @@ from collections.abc import Sequence
 from contextlib import closing
 
 from synapse_git.base import texts
-from synapse_git.changes import patches, turn_review
-from synapse_git.changes.turn_review import TurnReview
-from synapse_git.changes.work import Work, is_called
+from synapse_git.changes.turns import review as turn_review
+from synapse_git.changes.turns.review import TurnReview
+from synapse_git.changes.work import patches
+from synapse_git.changes.work.checkout_work import Work, is_called
 from synapse_git.cli import diff_turn
 from synapse_git.cli.common import output, pager, turn_access, work_access
 from synapse_git.cli.common.context import Context

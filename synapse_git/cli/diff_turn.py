@@ -8,9 +8,10 @@ from contextlib import closing
 
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import UsageError
-from synapse_git.changes import patches, turn_review
-from synapse_git.changes.turn_review import TurnReview, TurnSummary
-from synapse_git.changes.work import Work
+from synapse_git.changes.turns import review as turn_review
+from synapse_git.changes.turns.review import TurnReview, TurnSummary
+from synapse_git.changes.work import patches
+from synapse_git.changes.work.checkout_work import Work
 from synapse_git.cli.common import output, pager, turn_access, work_access
 from synapse_git.cli.common.context import Context
 from synapse_git.history.storage import turns

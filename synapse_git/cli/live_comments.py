@@ -12,7 +12,7 @@ from synapse_git.agents.comment_delivery import Recipient
 from synapse_git.agents.comments import Comment
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import UsageError
-from synapse_git.changes import line_writers
+from synapse_git.changes.work import line_writers
 from synapse_git.cli import comment, live_diff
 from synapse_git.cli.common import output
 from synapse_git.cli.common.context import Context

@@ -12,10 +12,13 @@ import click
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, HubUnreachable, Refused
 from synapse_git.base.interruptions import interruptible
-from synapse_git.changes import commit as committing
-from synapse_git.changes import commit_plan, index, undo_plan, undo_request
+from synapse_git.changes.commit import committing
+from synapse_git.changes.commit import planning as commit_plan
 from synapse_git.changes.dividing import unchecked
-from synapse_git.changes.work import Work, by, is_called
+from synapse_git.changes.plumbing import index
+from synapse_git.changes.undo import planning as undo_plan
+from synapse_git.changes.undo import request as undo_request
+from synapse_git.changes.work.checkout_work import Work, by, is_called
 from synapse_git.cli.common import output, progress_line, work_access, worktree_setup
 from synapse_git.cli.common.command import command, text
 from synapse_git.cli.common.context import Context

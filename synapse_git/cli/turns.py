@@ -10,8 +10,8 @@ import click
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import UsageError
-from synapse_git.changes import turn_review
-from synapse_git.changes.turn_review import TurnReview, TurnSummary
+from synapse_git.changes.turns import review as turn_review
+from synapse_git.changes.turns.review import TurnReview, TurnSummary
 from synapse_git.cli.common import output, turn_access, work_access
 from synapse_git.cli.common.command import command, text
 from synapse_git.cli.common.context import Context

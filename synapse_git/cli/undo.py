@@ -13,8 +13,10 @@ import click
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, HubUnreachable, UsageError
-from synapse_git.changes import index, turn_review, whereabouts
-from synapse_git.changes.work import Work, matches
+from synapse_git.changes.plumbing import index
+from synapse_git.changes.turns import review as turn_review
+from synapse_git.changes.turns import whereabouts
+from synapse_git.changes.work.checkout_work import Work, matches
 from synapse_git.cli import undo_report
 from synapse_git.cli.common import confirmation, output, pager, turn_access, work_access
 from synapse_git.cli.common.command import complete_files, text

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.changes.work import Work
+from synapse_git.changes.work.checkout_work import Work
 from synapse_git.cli.common import turn_access, work_access
 from synapse_git.cli.common.context import Context
 from synapse_git.history.lines.writers import YOU
@@ -141,7 +141,7 @@ def _ways_out(
 
 def _builders_first(work: Work, writer: str, builders: Sequence[str], path: str, *, is_turn: bool) -> str:
     """``path``: where they have built on the writer."""
-    from synapse_git.changes import undo_plan  # slow to load, and only the hub needs it otherwise
+    from synapse_git.changes.undo import planning as undo_plan  # slow to load, and only the hub needs it otherwise
 
     if not is_turn and (newest := undo_plan.newest_of_circle(work, writer, builders, path)):
         command = f"synapse-git undo {texts.shell(newest)} --last"

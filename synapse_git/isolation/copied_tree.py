@@ -14,7 +14,7 @@ from typing import NamedTuple
 import msgspec
 
 from synapse_git.base import repo_paths
-from synapse_git.changes import index
+from synapse_git.changes.plumbing import index
 from synapse_git.history.recording.working_tree import WorkingTree
 from synapse_git.isolation import mirror, own_changes, own_repository
 from synapse_git.isolation.ignored_files import is_within

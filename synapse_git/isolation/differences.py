@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 
-from synapse_git.changes import line_ends
+from synapse_git.changes.plumbing import line_ends
 from synapse_git.isolation import mirror
 from synapse_git.repo import git
 

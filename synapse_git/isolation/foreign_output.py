@@ -9,8 +9,8 @@ import os
 from collections.abc import Collection, Iterable, Iterator
 
 from synapse_git.base import files, repo_paths, texts
-from synapse_git.changes import index
-from synapse_git.changes.work import FileWork
+from synapse_git.changes.plumbing import index
+from synapse_git.changes.work.checkout_work import FileWork
 from synapse_git.history.lines.writers import Chosen
 from synapse_git.history.storage import selection
 from synapse_git.isolation import databases, ignored_files

@@ -13,10 +13,15 @@ from msgspec.structs import replace
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
-from synapse_git.changes import commit, commit_plan, index, undo, undo_plan, worktree_files
-from synapse_git.changes.commit import Part
-from synapse_git.changes.undo_request import Outcome, Request
-from synapse_git.changes.work import Blob, FileWork, Work, by, names_of
+from synapse_git.changes.commit import committing as commit
+from synapse_git.changes.commit import planning as commit_plan
+from synapse_git.changes.commit.committing import Part
+from synapse_git.changes.plumbing import index
+from synapse_git.changes.undo import planning as undo_plan
+from synapse_git.changes.undo import undoing as undo
+from synapse_git.changes.undo.request import Outcome, Request
+from synapse_git.changes.work import worktree_files
+from synapse_git.changes.work.checkout_work import Blob, FileWork, Work, by, names_of
 from synapse_git.history.lines.writers import PERSON, YOU, Cause, Writer
 from synapse_git.history.recording import relabel
 from synapse_git.history.recording.recorder import CauseOf, Recorder

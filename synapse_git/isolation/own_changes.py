@@ -7,9 +7,9 @@ import stat
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from synapse_git.changes import index, line_ends
-from synapse_git.changes.commit import Part
-from synapse_git.changes.work import Blob
+from synapse_git.changes.commit.committing import Part
+from synapse_git.changes.plumbing import index, line_ends
+from synapse_git.changes.work.checkout_work import Blob
 from synapse_git.history.lines.writers import Chosen
 from synapse_git.history.recording.git_objects import GITLINK
 from synapse_git.isolation import mirror

@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
-from synapse_git.changes import index
+from synapse_git.changes.plumbing import index
 from synapse_git.history.recording.working_tree import WorkingTree
 from synapse_git.isolation import mirror
 from synapse_git.repo import git, refs

@@ -13,9 +13,10 @@ from typing import NamedTuple
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.read_access import ReadAccess
-from synapse_git.changes import commit, index
-from synapse_git.changes.commit import Part
-from synapse_git.changes.work import Work, by
+from synapse_git.changes.commit import committing as commit
+from synapse_git.changes.commit.committing import Part
+from synapse_git.changes.plumbing import index
+from synapse_git.changes.work.checkout_work import Work, by
 from synapse_git.history.lines.writers import Chosen
 from synapse_git.history.recording.git_objects import GITLINK, GitObjects
 from synapse_git.history.recording.working_tree import WorkingTree

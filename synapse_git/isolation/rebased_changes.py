@@ -5,9 +5,9 @@ from __future__ import annotations
 import stat
 
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
-from synapse_git.changes import index, line_ends
-from synapse_git.changes.scratch import scratch_directory
-from synapse_git.changes.work import FileWork, Work
+from synapse_git.changes.plumbing import index, line_ends
+from synapse_git.changes.plumbing.scratch import scratch_directory
+from synapse_git.changes.work.checkout_work import FileWork, Work
 from synapse_git.repo import git
 
 

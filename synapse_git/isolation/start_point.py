@@ -6,8 +6,9 @@ import os
 from collections.abc import Iterator
 
 from synapse_git.base import texts
-from synapse_git.changes import commit, index
-from synapse_git.changes.work import Work, by
+from synapse_git.changes.commit import committing as commit
+from synapse_git.changes.plumbing import index
+from synapse_git.changes.work.checkout_work import Work, by
 from synapse_git.isolation import own_changes, rebased_changes
 from synapse_git.isolation.moving import Obstacle
 from synapse_git.repo import git

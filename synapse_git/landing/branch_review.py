@@ -9,9 +9,11 @@ from typing import NamedTuple
 
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import CheckoutError
-from synapse_git.changes import index, patches, whereabouts
-from synapse_git.changes.whereabouts import LastPlace
-from synapse_git.changes.work import Work, by
+from synapse_git.changes.plumbing import index
+from synapse_git.changes.turns import whereabouts
+from synapse_git.changes.turns.whereabouts import LastPlace
+from synapse_git.changes.work import patches
+from synapse_git.changes.work.checkout_work import Work, by
 from synapse_git.history.recording.git_objects import GitObjects, TreeEntry
 from synapse_git.history.recording.working_tree import WorkingTree
 from synapse_git.history.storage.store import Store

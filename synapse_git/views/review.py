@@ -12,7 +12,8 @@ from typing import Any, NamedTuple
 
 from synapse_git.base import layout, repo_paths, texts
 from synapse_git.base.errors import CheckoutError, UsageError
-from synapse_git.changes import turn_review, work_summary
+from synapse_git.changes.turns import review as turn_review
+from synapse_git.changes.work import summary as work_summary
 from synapse_git.history.storage import location, turns
 from synapse_git.history.storage.store import Store
 from synapse_git.history.storage.turns import Turn

@@ -12,8 +12,8 @@ from functools import cached_property
 from typing import NamedTuple
 
 from synapse_git.agents import agent_names
-from synapse_git.changes import turn_review
-from synapse_git.changes.work import by
+from synapse_git.changes.turns import review as turn_review
+from synapse_git.changes.work.checkout_work import by
 from synapse_git.history.storage import activity, turn_ends, turns
 from synapse_git.history.storage.store import Store, Stored
 from synapse_git.history.storage.turn_ends import TurnEnd

@@ -4,8 +4,8 @@ import os
 import time
 from contextlib import closing, contextmanager
 
-from synapse_git.changes import undo
-from synapse_git.changes.undo_request import Request
+from synapse_git.changes.undo import undoing as undo
+from synapse_git.changes.undo.request import Request
 from synapse_git.history.lines.writers import PERSON, YOU, Cause, Writer
 from synapse_git.history.recording.git_objects import GitObjects
 from synapse_git.history.recording.recorder import Recorder

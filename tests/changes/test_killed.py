@@ -9,7 +9,7 @@ from contextlib import closing
 import pytest
 
 from synapse_git.base.errors import CheckoutError
-from synapse_git.changes import index
+from synapse_git.changes.plumbing import index
 from synapse_git.history.recording.git_objects import GitObjects
 from synapse_git.history.recording.working_tree import WorkingTree
 from tests.changes.recorded import Recorded, numbered

@@ -10,7 +10,7 @@ from starlette.responses import Response
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import SynapseError
 from synapse_git.base.repo_paths import WirePath
-from synapse_git.changes.adoption import Request as Adoption
+from synapse_git.changes.work.adoption import Request as Adoption
 from synapse_hub.api import requests, responses
 from synapse_hub.api.host import Host
 from synapse_hub.core.commands import Body

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 from typing import NamedTuple, Protocol
 
-from synapse_git.changes import adoption
+from synapse_git.changes.work import adoption
 from synapse_hub.service.splitting import Splitting
 from synapse_hub.service.teams import OpenForPeers
 from synapse_hub.service.undoing import Undoing

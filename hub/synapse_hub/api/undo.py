@@ -11,8 +11,8 @@ from starlette.responses import Response
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import SynapseError
 from synapse_git.base.repo_paths import WirePath
-from synapse_git.changes import undo_request
-from synapse_git.changes.work import is_called
+from synapse_git.changes.undo import request as undo_request
+from synapse_git.changes.work.checkout_work import is_called
 from synapse_hub.api import requests, responses
 from synapse_hub.api.host import Host
 from synapse_hub.core.commands import Body

@@ -12,8 +12,8 @@ from collections.abc import Callable, Sequence
 from synapse_git.base import hub_process
 from synapse_git.base.constants import AGENT_CHECK_DEADLINE_SECONDS, CLIENT_DEADLINE_SECONDS, MAX_HOOK_PAYLOAD_BYTES
 from synapse_git.base.errors import CheckoutError
-from synapse_git.changes.adoption import Outcome as AdoptionOutcome
-from synapse_git.changes.adoption import Request as AdoptionRequest
+from synapse_git.changes.work.adoption import Outcome as AdoptionOutcome
+from synapse_git.changes.work.adoption import Request as AdoptionRequest
 from synapse_git.client import hook_protocol
 from synapse_git.history.recording.recorder import Change, Recorder
 from synapse_git.repo import checkout, git

@@ -7,8 +7,8 @@ from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from synapse_git.base.errors import CheckoutError
-from synapse_git.changes import undo
-from synapse_git.changes.undo_request import Outcome, Request
+from synapse_git.changes.undo import undoing as undo
+from synapse_git.changes.undo.request import Outcome, Request
 from synapse_git.history.storage import activity
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.watch.histories import Histories

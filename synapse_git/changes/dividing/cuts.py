@@ -8,10 +8,10 @@ from functools import cached_property
 from typing import Literal, NamedTuple
 
 from synapse_git.base import repo_paths
-from synapse_git.changes import separation
 from synapse_git.changes.dividing import languages
 from synapse_git.changes.dividing.source import Source
-from synapse_git.changes.separation import Selection
+from synapse_git.changes.work import separation
+from synapse_git.changes.work.separation import Selection
 from synapse_git.history.lines.line_owners import Line, is_changed
 from synapse_git.history.lines.writers import NOBODY, Writers
 

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from synapse_git.changes import moves, separation
 from synapse_git.changes.dividing import git_merge, languages, moved_blocks, names, touching
 from synapse_git.changes.dividing.cuts import Cut, Tie
 from synapse_git.changes.dividing.earlier_versions import EarlierVersions
-from synapse_git.changes.work import Work
+from synapse_git.changes.work import moves, separation
+from synapse_git.changes.work.checkout_work import Work
 
 _UNPARSED = "the changes touch, and no parser can check one without the other in this file"
 

@@ -8,7 +8,7 @@ from itertools import islice
 
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.dividing.cuts import Cut
-from synapse_git.changes.work import Work
+from synapse_git.changes.work.checkout_work import Work
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.writers import Writer, Writers
 from synapse_git.history.storage.records import Entry

@@ -5,9 +5,9 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 
-from synapse_git.changes import json_commas
 from synapse_git.changes.dividing.cuts import Cut
-from synapse_git.changes.scratch import scratch_directory
+from synapse_git.changes.plumbing.scratch import scratch_directory
+from synapse_git.changes.work import json_commas
 from synapse_git.history.lines import line_matching
 from synapse_git.history.recording.working_tree import WorkingTree
 from synapse_git.repo import git

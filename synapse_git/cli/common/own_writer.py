@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from synapse_git.changes.work import Work, by
+from synapse_git.changes.work.checkout_work import Work, by
 from synapse_git.cli.common import work_access
 from synapse_git.cli.common.command import text
 from synapse_git.cli.common.context import Context

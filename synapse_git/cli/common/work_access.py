@@ -13,8 +13,8 @@ import click
 from synapse_git.agents import agent_names
 from synapse_git.base import read_access, repo_paths, texts
 from synapse_git.base.errors import CheckoutError, HubUnreachable, Refused, UsageError
-from synapse_git.changes import whereabouts
-from synapse_git.changes.work import GIT, FileWork, Work, by, is_called, matches, names_of
+from synapse_git.changes.turns import whereabouts
+from synapse_git.changes.work.checkout_work import GIT, FileWork, Work, by, is_called, matches, names_of
 from synapse_git.cli.common import output
 from synapse_git.cli.common.command import Command
 from synapse_git.cli.common.context import Context

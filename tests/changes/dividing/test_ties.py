@@ -2,8 +2,8 @@
 
 import pytest
 
-from synapse_git.changes import commit_plan
-from synapse_git.changes.work import Work
+from synapse_git.changes.commit import planning as commit_plan
+from synapse_git.changes.work.checkout_work import Work
 from tests.changes.recorded import Recorded
 
 

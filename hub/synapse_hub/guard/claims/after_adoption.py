@@ -6,7 +6,7 @@ import time
 from collections.abc import Sequence
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.changes.adoption import Request
+from synapse_git.changes.work.adoption import Request
 from synapse_git.history import sharing
 from synapse_git.history.lines.writers import names
 from synapse_git.history.sharing import Shared

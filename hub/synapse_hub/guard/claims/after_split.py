@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 
 from synapse_git.base import texts
-from synapse_git.changes.undo_request import Outcome, Request
+from synapse_git.changes.undo.request import Outcome, Request
 from synapse_git.repo import checkout
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.claims.after_undo import AfterUndo

@@ -12,7 +12,7 @@ from itertools import takewhile
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.bounded import trim
-from synapse_git.changes.undo_request import Outcome, Request
+from synapse_git.changes.undo.request import Outcome, Request
 from synapse_git.history.lines.writers import YOU, names
 from synapse_git.history.recording.recorder import Change
 from synapse_git.history.storage.records import Entry

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 
 from synapse_git.agents import agent_names
 from synapse_git.base.constants import AUTOMATIC
-from synapse_git.changes.work import Work
+from synapse_git.changes.work.checkout_work import Work
 from synapse_git.history import sharing
 from synapse_git.history.lines.writers import Writers
 from synapse_git.history.recording.recorder import Recorder

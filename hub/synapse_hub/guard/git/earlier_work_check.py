@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.changes import earlier_work
+from synapse_git.changes.work import earlier_work
 from synapse_git.history.recording.git_objects import GitObjects, TreeEntry
 from synapse_git.repo import git, guard_settings, refs, uncommitted
 from synapse_git.repo.checkout import Checkout

@@ -8,8 +8,8 @@ from functools import cache
 
 from synapse_git.base import files, repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES, PRIVATE_INDEX
-from synapse_git.changes import moves
-from synapse_git.changes.work import Work
+from synapse_git.changes.work import moves
+from synapse_git.changes.work.checkout_work import Work
 from synapse_git.history.lines.writers import NOBODY, Writer, Writers
 from synapse_git.repo import git, refs, uncommitted
 from synapse_git.repo.checkout import Checkout

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from synapse_git.agents import agent_names, agent_tasks
 from synapse_git.base import texts
-from synapse_git.changes.adoption import Outcome, Request
-from synapse_git.changes.work import by, matches
+from synapse_git.changes.work.adoption import Outcome, Request
+from synapse_git.changes.work.checkout_work import by, matches
 from synapse_git.history.lines.writers import PERSON, YOU, Writer
 from synapse_git.history.recording import relabel
 from synapse_git.history.storage import activity

@@ -15,8 +15,8 @@ from synapse_git.agents.agent_states import AgentStates
 from synapse_git.agents.pending_calls import PendingCall
 from synapse_git.base import layout, repo_paths
 from synapse_git.base.errors import SynapseError
-from synapse_git.changes import work_summary
-from synapse_git.changes.work_summary import Summary
+from synapse_git.changes.work import summary as work_summary
+from synapse_git.changes.work.summary import Summary
 from synapse_git.history.lines.writers import YOU
 from synapse_git.history.recovery import losses
 from synapse_git.history.storage import location

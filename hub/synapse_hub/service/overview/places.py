@@ -14,7 +14,7 @@ import msgspec
 from synapse_git.agents import agent_names
 from synapse_git.base import hub_process, texts
 from synapse_git.base.repo_paths import covers, from_bytes, from_wire, show, to_wire, upwards
-from synapse_git.changes.work_summary import Summary
+from synapse_git.changes.work.summary import Summary
 from synapse_git.history.lines.writers import YOU
 from synapse_git.views import needs_you, worktree_rows
 from synapse_git.views.branch_states import BranchState

@@ -1,0 +1,1 @@
+"""Commit some writers' changes, and leave the rest uncommitted."""

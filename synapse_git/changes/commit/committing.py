@@ -1,0 +1,335 @@
+"""Commit some writers' changes through `git commit` and a private index, then bring the real index up to date."""
+
+from __future__ import annotations
+
+import json
+import os
+import shlex
+import stat
+import subprocess
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from types import FrameType
+from typing import NamedTuple
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.base.errors import CheckoutError
+from synapse_git.base.interruptions import handled_by
+from synapse_git.changes.plumbing import index
+from synapse_git.changes.plumbing.index import Index
+from synapse_git.changes.plumbing.scratch import scratch_directory
+from synapse_git.changes.work import separation, staged_versions
+from synapse_git.changes.work.checkout_work import Blob, FileWork, Work
+from synapse_git.changes.work.worktree_files import file_at
+from synapse_git.history.lines import line_matching
+from synapse_git.history.lines.writers import PERSON, Chosen
+from synapse_git.history.recording.git_objects import TreeEntry
+from synapse_git.history.recording.reading import has_content
+from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.repo import git, refs
+
+# What Git keeps in the git dir during each command. A rebase may pick or merge, so it comes first.
+_OPERATIONS = {
+    "rebase-apply/applying": "am",
+    "rebase-apply": "rebase",
+    "rebase-merge": "rebase",
+    "MERGE_HEAD": "merge",
+    "CHERRY_PICK_HEAD": "cherry-pick",
+    "REVERT_HEAD": "revert",
+}
+# Under the private index, gc would prune what only the real one has. Hooks inherit these settings.
+_NO_MAINTENANCE = ("-c", "maintenance.auto=false", "-c", "gc.auto=0", "-c", "gc.pruneExpire=never")
+# Inherited by accident, these would lead Git to another repository.
+_REDIRECTS = ("GIT_DIR", "GIT_WORK_TREE", "GIT_COMMON_DIR", "GIT_OBJECT_DIRECTORY", "GIT_PREFIX")
+# Shown before Git reports a problem with the editor; see `_run_git`.
+_STOPPED = "synapse-git: a hook has staged other writers' lines, so the commit stops. Your editor is not at fault."
+
+
+class Overtaken(CheckoutError):
+    """A file or HEAD changed while the commit was being prepared. Nothing was committed."""
+
+
+class Part(NamedTuple):
+    """The version ``blob`` of a file goes in. ``partial``: it is not the one in the worktree."""
+
+    file: FileWork
+    blob: Blob
+    partial: bool
+
+
+class Invocation(NamedTuple):
+    """``options``: those of `git commit`; ``edits``: they have no message; ``quiet``: Git's output goes to stderr."""
+
+    options: Sequence[str]
+    env: Mapping[str, str]
+    edits: bool
+    quiet: bool = False
+
+
+class _Guarded(NamedTuple):
+    """Files with other writers' changes. The ``partial`` ones go in without those, the ``foreign`` ones not at all."""
+
+    partial: Sequence[str]
+    foreign: Sequence[str]
+
+
+class Outcome(NamedTuple):
+    """``status``: Git's, negative for a signal. ``commit``: '' if none was made.
+
+    ``staged_whole``: the files that a hook staged with other writers' lines, which stopped the commit.
+    ``unstaged``: paths and blob ids of others' staged versions that were in no file, and had to give way.
+    """
+
+    status: int
+    commit: str = ""
+    staged_whole: Sequence[str] = ()
+    unstaged: Sequence[tuple[str, str]] = ()
+
+
+def parts(files: Sequence[FileWork], chosen: Chosen) -> list[Part]:
+    """What a commit of the chosen writers contains. Raises: CheckoutError."""
+    found = []
+    for file in (file for file in files if any(map(chosen, file.owners))):
+        blob = Blob(file.mode, file.content)
+        if file.others(chosen) and (lines := file.divisible_lines) is not None:
+            blob = file.part(chosen, separation.to_commit(lines, chosen).texts)
+        is_committed = file.base and file.base.mode == blob.mode and has_content(file.base, blob.content)
+        is_empty = not file.base and blob.content == b"" and not any(map(chosen, file.owned.whole))
+        if not is_committed and not is_empty:
+            found.append(Part(file, blob, blob != Blob(file.mode, file.content)))
+    return found
+
+
+def check_writable(git_dir: str, common_dir: str) -> None:
+    """Raises: CheckoutError, where a sandbox keeps the repository read-only, as that of Codex does by default."""
+    folders = [*dict.fromkeys(map(os.path.realpath, (common_dir, git_dir)))]
+    if read_only := [folder for folder in folders if not os.access(folder, os.W_OK)]:
+        roots = json.dumps(folders, ensure_ascii=False)
+        raise CheckoutError(
+            f"{read_only[0]} is read-only here, so nothing can be committed. If this is a sandbox, run the command "
+            f"outside it. For Codex you can instead set writable_roots = {roots} under [sandbox_workspace_write] in "
+            "its config.toml. In Claude Code, add the command to the setting sandbox.excludedCommands"
+        )
+
+
+def check_possible(tree: WorkingTree) -> None:
+    """Raises: CheckoutError, while a Git command that makes commits is unfinished."""
+    if command := _unfinished_command(tree.git_dir):
+        raise CheckoutError(
+            f"git {command} is in progress, and its commits cannot be divided. Finish it first: "
+            f"git {command} --continue"
+        )
+
+
+def _unfinished_command(git_dir: str) -> str:
+    for name, command in _OPERATIONS.items():
+        if refs.exists(git_dir, name):
+            return command
+    # Between two commits of a series, only the list of the remaining ones tells.
+    with suppress(OSError), open(f"{git_dir}/sequencer/todo", "rb") as todo:
+        return "revert" if todo.readline().startswith(b"revert") else "cherry-pick"
+    return ""
+
+
+def commit(work: Work, head: str, chosen: Chosen, planned: Sequence[Part], invocation: Invocation) -> Outcome:
+    """Commit ``planned`` on top of ``head``. The caller holds `index.locked`. Only for the main thread.
+
+    Raises: Overtaken, CheckoutError.
+    """
+    tree = work.tree
+    with index.private_copy(tree) as real, index.private_copy(tree) as private:
+        staged = real.entries([part.file.path for part in planned])
+        if unmerged := [path for path, entry in staged.items() if not entry.mode]:
+            raise CheckoutError(
+                f"{texts.few([*map(repo_paths.show, unmerged)])}: a conflict is not marked as resolved. "
+                f"Resolve it, then: git add {texts.shell(tree.full(unmerged[0]))}"
+            )
+        _build(work, private, head, planned)
+        _keep_staged_modes(work, private, staged)
+        guarded = _guarded(work, chosen, planned)
+        if refs.head(tree.git_dir) != head:
+            raise Overtaken("HEAD has moved")
+        with _forwarded_signals() as children:
+            status = _run_git(private, guarded, invocation, children)
+            made = refs.head(tree.git_dir)
+            if made != head and (not status or _is_commit_of(private, made)):
+                unstaged = _update_real_index(work, real, (head, made), chosen, planned)
+                return Outcome(status, made, unstaged=unstaged)
+        return Outcome(status, "", _staged_whole(private, guarded))
+
+
+def _guarded(work: Work, chosen: Chosen, planned: Sequence[Part]) -> _Guarded:
+    paths = {part.file.path for part in planned}
+    foreign = [file.path for file in work.files() if file.path not in paths and not any(map(chosen, file.owners))]
+    return _Guarded([part.file.path for part in planned if part.partial], foreign)
+
+
+def _build(work: Work, private: Index, head: str, planned: Sequence[Part]) -> None:
+    """Make ``private`` HEAD plus ``planned``. Unchanged entries keep their stat data and flags, which hooks rely on."""
+    private.git("read-tree", *(["--reset", "-i", head] if head else ["--empty"]))
+    partial = [part for part in planned if part.partial]
+    private.put({part.file.path: None for part in planned if not part.blob.mode})
+    # Git converts the files itself, with the user's filters, so nothing is committed that a filter has not seen.
+    private.add(part.file.path for part in planned if part.blob.mode and not part.partial)
+    private.add((part.file.path for part in partial), store=False)
+    for part in planned:
+        if not work.is_as_recorded(part.file.path, part.file.state):
+            raise Overtaken(f"{repo_paths.show(part.file.path)} is being written to")
+    converted = private.entries([part.file.path for part in partial])
+    for file in (part.file for part in partial):
+        if not has_content(converted[file.path], file.content):
+            raise Overtaken(f"Git's filters give another content for {repo_paths.show(file.path)} than was recorded")
+    private.put_contents({part.file.path: (part.blob.mode, part.blob.content or b"") for part in partial})
+
+
+def _keep_staged_modes(work: Work, private: Index, staged: Mapping[str, TreeEntry]) -> None:
+    """With ``core.fileMode=false``, only the index knows of `git add --chmod`."""
+    modes = {path: entry.mode for path, entry in staged.items() if stat.S_ISREG(entry.mode)}
+    if modes and not work.records_modes:
+        built = private.entries(modes).items()
+        private.put({path: entry._replace(mode=modes[path]) for path, entry in built if stat.S_ISREG(entry.mode)})
+
+
+def _run_git(private: Index, guarded: _Guarded, invocation: Invocation, children: list[int]) -> int:
+    root = private.tree.root
+    env = {key: value for key, value in invocation.env.items() if key not in _REDIRECTS}
+    env["GIT_INDEX_FILE"] = private.file
+    options = [*invocation.options]
+    with scratch_directory(private.tree) as folder:
+        if guarded.partial or guarded.foreign:
+            # A pre-commit hook that runs `git add` stages the others' lines too. The editor is the one step
+            # that comes after the hooks, can stop the commit, and is ours to choose. So it checks that first.
+            editor = _output(root, env, "var", "GIT_EDITOR") if invocation.edits else ":"
+            env["GIT_EDITOR"] = f"{_write_check(f'{folder}/check', private, guarded, env)} && {editor}"
+            if not invocation.edits:
+                cleanup = _output(root, env, "config", "--default=default", "--get", "commit.cleanup")
+                cleanup = "whitespace" if cleanup in ("default", "scissors") else cleanup
+                options += ["--edit", "--no-status", "--no-verbose", f"--cleanup={cleanup}"]
+        words = [git.program(env), *_NO_MAINTENANCE, "commit", *options]
+        with subprocess.Popen(words, cwd=root, env=env, stdout=2 if invocation.quiet else None) as child:
+            children.append(child.pid)
+            status = child.wait()
+            children.clear()
+    return status
+
+
+def _output(root: str, env: Mapping[str, str], *arguments: str) -> str:
+    return os.fsdecode(git.run(["-C", root, *arguments], env)).removesuffix("\n")
+
+
+def _write_check(script: str, private: Index, guarded: _Guarded, env: Mapping[str, str]) -> str:
+    """A shell command that fails if a partial file is staged as the worktree has it, or a foreign one at all."""
+    diff = [git.program(env), "-C", private.tree.root, "--literal-pathspecs", "diff", "--quiet", "--no-ext-diff"]
+    diff += ["--no-textconv"]
+    lines = [f"stop() {{ echo {shlex.quote(_STOPPED)} >&2; exit 1; }}"]
+    lines += [f"{shlex.join([*diff, '--', index.argument(path)])} && stop" for path in guarded.partial]
+    for paths in index.batches(guarded.foreign):
+        lines.append(f"{shlex.join([*diff, '--cached', '--', *map(index.argument, paths)])} || stop")
+    with open(script, "wb") as file:
+        file.write(os.fsencode("\n".join([*lines, "exit 0\n"])))
+    return f"sh {shlex.quote(script)}"
+
+
+def _staged_whole(private: Index, guarded: _Guarded) -> list[str]:
+    """The files for which the command of `_write_check` fails."""
+    if not guarded.partial and not guarded.foreign:
+        return []
+
+    def listed(*arguments: str) -> set[str]:
+        return {*map(repo_paths.from_bytes, private.git(*arguments, "--name-only", "--no-renames", "-z").split(b"\0"))}
+
+    private.refresh()
+    return sorted(({*guarded.partial} - listed("diff-files")) | ({*guarded.foreign} & listed("diff", "--cached")))
+
+
+def _is_commit_of(private: Index, made: str) -> bool:
+    """Git can be interrupted after it has committed. If it failed before, the new HEAD is somebody else's."""
+    return not private.git("diff-index", "--cached", "--name-only", made, "--")
+
+
+@contextmanager
+def _forwarded_signals() -> Iterator[list[int]]:
+    """Pass signals on to the processes in the list. They decide whether to end, and we clean up after them."""
+    children: list[int] = []
+
+    def forward(number: int, _: FrameType | None) -> None:
+        for pid in children:
+            with suppress(ProcessLookupError):
+                os.kill(pid, number)
+
+    with handled_by(forward):
+        yield children
+
+
+# ---- the real index ----
+
+
+def _update_real_index(
+    work: Work, real: Index, move: tuple[str, str], chosen: Chosen, planned: Sequence[Part]
+) -> list[tuple[str, str]]:
+    """Stage what was committed, and keep what the others had staged. Returns `Outcome.unstaged`."""
+    tree, (old, new) = real.tree, move
+    by_path = {part.file.path: part for part in planned}
+    listed = real.git("diff-tree", "-r", "-z", "--name-only", "--no-commit-id", "--root", *filter(None, (old, new)))
+    changed = [repo_paths.from_bytes(path) for path in listed.split(b"\0")[:-1]]
+    staged = real.entries(changed)
+    entries: dict[str, TreeEntry | None] = {}
+    contents: dict[str, tuple[int, bytes]] = {}
+    unstaged = []
+    for path in changed:
+        committed, part, entry = file_at(tree, new, path), by_path.get(path), staged.get(path)
+        kept = None
+        if part and entry and entry not in (part.file.base, committed):
+            is_foreign = _is_foreign_version(work, part.file, entry, chosen)
+            if committed and (part.partial or is_foreign):
+                kept = _with_others(tree, part, entry, committed, chosen)
+            if is_foreign and staged_versions.has_more(work, part.file, entry, kept[1] if kept else b""):
+                unstaged.append((path, entry.id))
+        if kept:
+            contents[path] = kept
+        else:
+            entries[path] = committed
+    real.put(entries)
+    real.put_contents(contents)
+    real.refresh()
+    real.install()
+    return unstaged
+
+
+def _is_foreign_version(work: Work, file: FileWork, staged: TreeEntry, chosen: Chosen) -> bool:
+    """Is it neither the file's content nor an earlier one of the chosen writers? An unrecorded one is the person's."""
+    if has_content(staged, file.content):
+        return False
+    return not any(map(chosen, staged_versions.writers_of(work, file.path, staged) or {PERSON}))
+
+
+def _with_others(
+    tree: WorkingTree, part: Part, staged: TreeEntry, committed: TreeEntry, chosen: Chosen
+) -> tuple[int, bytes] | None:
+    """The committed mode and content plus the others' staged changes; None if they have staged none."""
+    file, lines = part.file, part.file.divisible_lines
+    if lines is None or not stat.S_ISREG(staged.mode):
+        return None
+    content = tree.objects.read(staged.id, HISTORY_MAX_FILE_BYTES)
+    if content is None or (not content and not file.base):  # the second is `git add --intent-to-add`
+        return None
+    if content != file.content:
+        spans = separation.align(lines, line_matching.split(content))
+        content = separation.join(separation.switched(spans, lambda owners: any(map(chosen, owners)), on=True))
+    if not has_content(committed, part.blob.content):  # a hook has changed it
+        content = _merged(tree, content, part.blob.content or b"", committed)
+    return committed.mode if staged.mode == file.earlier_mode else staged.mode, content
+
+
+def _merged(tree: WorkingTree, staged: bytes, planned: bytes, committed: TreeEntry) -> bytes:
+    """``staged`` with a hook's changes to ``planned``. Where they collide, the others' lines stay staged."""
+    versions = staged, planned, tree.objects.read(committed.id, 1 << 30) or b""
+    if any(b"\0" in one for one in versions):
+        return staged
+    with scratch_directory(tree) as folder:
+        names = [f"{folder}/{number}" for number in range(len(versions))]
+        for name, content in zip(names, versions, strict=True):
+            with open(name, "wb") as file:
+                file.write(content)
+        return index.run(tree.root, ["merge-file", "--stdout", "--ours", *names], {})

@@ -1,0 +1,1 @@
+"""Git's index, packs and filters. Nothing here knows about writers."""

@@ -1,0 +1,263 @@
+"""Read and change an index: the real one under Git's own lock, or a private copy."""
+
+from __future__ import annotations
+
+import os
+import re
+import stat
+import time
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager, suppress
+
+from synapse_git.base import repo_paths, texts, watchdog
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES, PRIVATE_INDEX
+from synapse_git.base.errors import CheckoutError
+from synapse_git.changes.plumbing import index_lock, scratch
+from synapse_git.changes.plumbing.scratch import process_token, scratch_directory
+from synapse_git.history.recording.git_objects import TreeEntry
+from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.storage.blobs import blob_id
+from synapse_git.repo import git, refs, uncommitted
+
+# Filters may have large files to convert.
+_TIMEOUT_S = 600.0
+_LOCK_POLL_S = 0.05
+_SAY_WAITING_AFTER_S = 1.0
+# Maximum paths per Git call.
+_MAX_ARGUMENTS = 400
+_AFTER_KILL = "synapse_git.changes.after_kill"
+
+
+def run(root: str, arguments: Sequence[str], env: Mapping[str, str], stdin: bytes = b"") -> bytes:
+    """Run Git without hooks in the worktree at ``root``. ``env`` is added to a clean one. Raises: CheckoutError."""
+    import tempfile  # `diff` does without it
+
+    with tempfile.TemporaryFile() as given:
+        given.write(stdin)
+        given.seek(0)
+        words = ["-C", root, "-c", f"core.hooksPath={os.devnull}", "-c", "maintenance.auto=false", *arguments]
+        return git.Question(words, {**git.scrubbed(os.environ), **env}, stdin=given).result()
+
+
+def object_format(tree: WorkingTree) -> str:
+    """``sha1`` or ``sha256``."""
+    by_length = {40: "sha1", 64: "sha256"}
+    return by_length.get(len(refs.head(tree.git_dir))) or git.output(tree.root, "rev-parse", "--show-object-format")
+
+
+def file_at(tree: WorkingTree, commit: str, path: str) -> TreeEntry | None:
+    """What ``commit`` has at ``path``, unless that is a directory. Raises: CheckoutError."""
+    entry = tree.objects.entry(commit, path)
+    return None if entry and stat.S_ISDIR(entry.mode) else entry
+
+
+def argument(path: str) -> str:
+    return os.fsdecode(repo_paths.to_bytes(path))
+
+
+def batches(paths: Collection[str]) -> Iterator[list[str]]:
+    """``paths`` in portions that fit on a command line."""
+    every = list(paths)
+    return (every[start : start + _MAX_ARGUMENTS] for start in range(0, len(every), _MAX_ARGUMENTS))
+
+
+class Index:
+    """The index in ``file``, of the checkout ``tree``. Every method may raise `CheckoutError`."""
+
+    def __init__(self, tree: WorkingTree, file: str) -> None:
+        self.tree = tree
+        self.file = file
+
+    def git(self, *arguments: str, stdin: bytes = b"") -> bytes:
+        with git.deadline(_TIMEOUT_S):
+            return run(self.tree.root, arguments, {"GIT_INDEX_FILE": self.file}, stdin)
+
+    def entries(self, paths: Collection[str]) -> dict[str, TreeEntry]:
+        """Those of ``paths`` that it has. An unmerged one has mode 0."""
+        wanted, found = set(paths), {}
+        listed = self.git("ls-files", "--stage", "-z", "--", *uncommitted.specs(wanted)) if wanted else b""
+        for row in listed.split(b"\0")[:-1]:
+            facts, _, name = row.partition(b"\t")
+            if (path := repo_paths.from_bytes(name)) in wanted:
+                mode, object_id, stage = facts.decode("ascii").split()
+                found[path] = TreeEntry(int(mode, 8) if stage == "0" else 0, object_id)
+        return found
+
+    def cached_sizes(self, paths: Collection[str]) -> dict[str, int]:
+        """The size that each file had in the worktree when Git last found it equal to its entry; 0 if unknown."""
+        listed = self.git("ls-files", "--debug", "-z", "--", *uncommitted.specs(paths)) if paths else b""
+        rows = re.findall(rb"([^\0]+)\0(?:  .*\n)*?  size: (\d+).*\n", listed)
+        return {repo_paths.from_bytes(name): int(size) for name, size in rows}
+
+    def put(self, entries: Mapping[str, TreeEntry | None]) -> None:
+        """None removes a path."""
+        if not entries:
+            return
+        null_id = "0" * len(blob_id(b"", object_format(self.tree)))
+        rows = ((entry or TreeEntry(0, null_id), path) for path, entry in entries.items())
+        listed = (b"%o %s\t%s\0" % (one.mode, one.id.encode(), repo_paths.to_bytes(path)) for one, path in sorted(rows))
+        self.git("update-index", "--replace", "-z", "--index-info", stdin=b"".join(listed))
+
+    def put_contents(self, contents: Mapping[str, tuple[int, bytes]]) -> None:
+        """Stage each mode and content as it is, past all filters."""
+        ids = _store_blobs(self.tree, [content for _, content in contents.values()])
+        self.put({path: TreeEntry(contents[path][0], one) for path, one in zip(contents, ids, strict=True)})
+
+    def add(self, paths: Iterable[str], *, store: bool = True) -> None:
+        """Stage these files as `git add` does. Without ``store`` only their ids are computed."""
+        if listed := b"".join(repo_paths.to_bytes(path) + b"\0" for path in paths):
+            words = ["--add", "--replace", *([] if store else ["--info-only"])]
+            self.git("update-index", *words, "-z", "--stdin", stdin=listed)
+
+    def refresh(self) -> None:
+        """Update the cached stat data, without which plumbing commands take a file for modified."""
+        self.git("update-index", "-q", "--unmerged", "--ignore-submodules", "--refresh")
+
+    def install(self) -> None:
+        """Make it the real index. The caller holds `locked`."""
+        try:
+            os.replace(self.file, f"{self.tree.git_dir}/index")
+        except OSError as error:
+            raise CheckoutError(f"the index cannot be written: {error}") from error
+
+
+@contextmanager
+def private_copy(tree: WorkingTree) -> Iterator[Index]:
+    """A copy of the real index. It lies in the git dir, so that it can be renamed. Raises: CheckoutError."""
+    import shutil  # `diff` does without it
+
+    index = Index(tree, f"{tree.git_dir}/{PRIVATE_INDEX}{process_token()}-{os.urandom(4).hex()}")
+    try:
+        try:
+            # Git needs the modification time to tell which cached stat data it can trust.
+            shutil.copy2(f"{tree.git_dir}/index", index.file)
+        except FileNotFoundError:
+            index.git("read-tree", "--empty")
+        except OSError as error:
+            raise CheckoutError(f"the index cannot be copied: {error}") from error
+        yield index
+    finally:
+        for path in (index.file, f"{index.file}.lock"):
+            with suppress(FileNotFoundError):
+                os.unlink(path)
+
+
+@contextmanager
+def locked(tree: WorkingTree, patience_s: float, waiting: Callable[[], None] | None = None) -> Iterator[None]:
+    """Hold ``index.lock`` as Git does, so that nobody stages or commits meanwhile. Raises: CheckoutError.
+
+    ``waiting`` is called once if the lock is not free soon. If this process is killed, a watchdog runs `repair`.
+    """
+    with ExitStack() as stack:
+        try:
+            stack.enter_context(watchdog.if_killed(_AFTER_KILL, tree.root, tree.git_dir, process_token()))
+            stack.callback(index_lock.release, tree.git_dir, _wait_for_lock(tree, patience_s, waiting))
+        except OSError as error:
+            advice = f"Is this a sandbox? {texts.OUTSIDE_SANDBOX}"
+            raise CheckoutError(f"{tree.git_dir} cannot be written: {error.strerror}. {advice}") from error
+        yield
+
+
+def _wait_for_lock(tree: WorkingTree, patience_s: float, waiting: Callable[[], None] | None) -> int:
+    began = time.monotonic()
+    while (descriptor := index_lock.take(tree.git_dir, process_token())) is None:
+        if repair(tree):
+            continue
+        waited_s = time.monotonic() - began
+        if waited_s > patience_s:
+            raise CheckoutError(
+                "another Git command is running in this checkout. Nothing was changed: try again when it has ended. "
+                f"If none is running, one has crashed: rm {texts.shell(index_lock.path(tree.git_dir))}"
+            )
+        if waiting and waited_s > _SAY_WAITING_AFTER_S:
+            waiting()
+            waiting = None
+        time.sleep(_LOCK_POLL_S)
+    return descriptor
+
+
+def repair(tree: WorkingTree, patience_s: float = 0.0) -> bool:
+    """If a killed process of ours has left the lock: finish its index update, and remove its lock and its files.
+
+    Returns whether it did. ``patience_s``: how long to wait for the holder to end. Raises: CheckoutError, OSError.
+    """
+    with index_lock.abandoned(tree.git_dir, patience_s) as abandoned:
+        if abandoned is None or index_lock.is_committing(abandoned[0].token):
+            return False
+        holder, descriptor = abandoned
+        try:
+            head = refs.head(tree.git_dir)
+            if head != holder.head and _has_committed(tree, holder.token, head):
+                _stage_commit(tree, holder.head, head)
+        finally:
+            remove_temporary_files(tree, holder.token)
+            index_lock.remove(tree.git_dir, descriptor)
+    return True
+
+
+def remove_temporary_files(tree: WorkingTree, token: str) -> None:
+    """Those of the killed process with that `process_token`."""
+    for file in _private_files(tree, token):
+        with suppress(FileNotFoundError):
+            os.unlink(file)
+    scratch.remove_all(tree, token)
+
+
+def _private_files(tree: WorkingTree, token: str) -> list[str]:
+    return [f"{tree.git_dir}/{name}" for name in os.listdir(tree.git_dir) if name.startswith(PRIVATE_INDEX + token)]
+
+
+def _has_committed(tree: WorkingTree, token: str, head: str) -> bool:
+    """Was ``head`` made from one of that process's indexes? `git reset --soft` moves HEAD without the lock."""
+    for file in _private_files(tree, token):
+        with suppress(git.GitFailed):  # a lock file, or half a copy
+            if not Index(tree, file).git("diff-index", "--cached", "--name-only", head, "--"):
+                return True
+    return False
+
+
+def _stage_commit(tree: WorkingTree, old: str, new: str) -> None:
+    """Put a commit's changes into the real index, where they would show as staged reversals. Staged work stays."""
+    with private_copy(tree) as real:
+        listed = real.git("diff-tree", "-r", "-z", "--name-only", "--no-commit-id", "--root", *filter(None, (old, new)))
+        changed = [repo_paths.from_bytes(path) for path in listed.split(b"\0")[:-1]]
+        staged = real.entries(changed)
+        entries: dict[str, TreeEntry | None] = {}
+        contents: dict[str, tuple[int, bytes]] = {}
+        for path in changed:
+            base, committed, entry = file_at(tree, old, path), file_at(tree, new, path), staged.get(path)
+            if entry == base:
+                entries[path] = committed
+            elif entry and committed and entry != committed and (merged := _merged(tree, entry, base, committed)):
+                contents[path] = committed.mode if base and entry.mode == base.mode else entry.mode, merged
+        real.put(entries)
+        real.put_contents(contents)
+        real.install()
+
+
+def _merged(tree: WorkingTree, staged: TreeEntry, base: TreeEntry | None, committed: TreeEntry) -> bytes | None:
+    """None unless all three are text. Where they collide, the staged lines stay."""
+    if not all(stat.S_ISREG(entry.mode) for entry in (staged, base, committed) if entry):
+        return None
+    with scratch_directory(tree) as folder:
+        for number, entry in enumerate((staged, base, committed)):
+            content = tree.objects.read(entry.id, HISTORY_MAX_FILE_BYTES) if entry else b""
+            if content is None or b"\0" in content:
+                return None
+            with open(f"{folder}/{number}", "wb") as file:
+                file.write(content)
+        return run(tree.root, ["merge-file", "--stdout", "--ours", *(f"{folder}/{number}" for number in range(3))], {})
+
+
+def _store_blobs(tree: WorkingTree, contents: Sequence[bytes]) -> list[str]:
+    """Write ``contents`` into the repository as they are, and return their ids. Raises: CheckoutError."""
+    if not contents:
+        return []
+    with scratch_directory(tree) as folder:
+        for number, content in enumerate(contents):
+            with open(f"{folder}/{number}", "wb") as file:
+                file.write(content)
+        listed = b"".join(os.fsencode(f"{folder}/{number}\n") for number in range(len(contents)))
+        return (
+            run(tree.root, ["hash-object", "-w", "--no-filters", "--stdin-paths"], {}, listed).decode("ascii").split()
+        )

@@ -1,0 +1,1 @@
+"""What an agent changed in each of its turns."""

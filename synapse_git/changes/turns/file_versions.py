@@ -1,0 +1,248 @@
+"""The versions that recorded changes lead from and to, and whose lines they have when those are replayed."""
+
+from __future__ import annotations
+
+import stat
+from collections.abc import Iterable, Sequence
+from functools import cached_property
+from typing import NamedTuple
+
+from synapse_git.changes.plumbing import index
+from synapse_git.changes.work import separation
+from synapse_git.changes.work.checkout_work import Blob
+from synapse_git.history.lines import line_matching, line_owners
+from synapse_git.history.lines.line_matching import Hunk
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.writers import NOBODY, Writer, Writers
+from synapse_git.history.recording.git_objects import GITLINK, TreeEntry
+from synapse_git.history.recording.working_tree import WorkingTree, git_mode
+from synapse_git.history.storage.records import Copy, Place
+from synapse_git.history.storage.store import Store, Stored
+from synapse_git.repo import refs
+
+MISSING = Blob(0, b"")
+MAX_HEAD_MOVES = 200
+
+
+class Version(NamedTuple):
+    """``mode``: Git's, 0 if there was no file. ``blob``: of the history or, with ``in_git``, of the repository.
+
+    ``outdated``: the content was not kept, and ``blob`` is that of an earlier one.
+    """
+
+    path: str
+    mode: int = 0
+    blob: str = ""
+    size: int = 0
+    in_git: bool = False
+    outdated: bool = False
+
+    @classmethod
+    def of_copy(cls, path: str, copy: Copy) -> Version:
+        return cls(path, git_mode(copy.mode), copy.blob if copy.mode else "", copy.size, outdated=copy.outdated)
+
+    @classmethod
+    def of_git(cls, path: str, entry: TreeEntry | None) -> Version:
+        return cls(path, entry.mode, entry.id, in_git=True) if entry else cls(path)
+
+
+class Change(NamedTuple):
+    """``stored``: None for a change between two entries, of which the writer is not known."""
+
+    before: Version
+    after: Version
+    stored: Stored | None = None
+
+
+class FileVersions:
+    """Of one checkout. Contents are in the worktree's form. Methods may raise `CheckoutError`.
+
+    ``max_bytes``: a larger content counts as not kept.
+    """
+
+    def __init__(self, store: Store, tree: WorkingTree, max_bytes: int = 1 << 40) -> None:
+        self._store = store
+        self._tree = tree
+        self._max_bytes = max_bytes
+        self._loaded: dict[Version, Blob | None] = {}
+
+    def change(self, stored: Stored) -> Change:
+        entry = stored.entry
+        if entry.before:
+            before = Version.of_copy(stored.path, entry.before)
+        elif entry.late and (previous := self._store.entry_before(stored)):
+            before = self._after(previous)
+        else:
+            before = self.at_head(stored)
+        return Change(before, self._after(stored), stored)
+
+    def at_head(self, stored: Stored) -> Version:
+        """What HEAD had when the change was made."""
+        at_head = stored.entry.at_head
+        if at_head is None and (previous := self._store.entry_before(stored)):
+            at_head = previous.entry.at_head  # the copies that `recover` and `undo` add name no version
+        if at_head is None:
+            return self._by_reflog(stored)
+        mode, _, blob = at_head.partition(" ")
+        return Version.of_git(stored.path, TreeEntry(int(mode, 8), blob) if blob else None)
+
+    def without_gaps(self, changes: Iterable[Change]) -> list[Change]:
+        """Each starts from what the previous one left. What happened in between becomes a change of its own."""
+        chain: list[Change] = []
+        for change in changes:
+            if chain and not self.is_same(chain[-1].after, change.before):
+                chain.append(Change(chain[-1].after, change.before))
+            chain.append(change)
+        return chain
+
+    def is_same(self, first: Version, second: Version) -> bool:
+        if (first.mode, first.blob) == (second.mode, second.blob):
+            return True
+        return first.in_git != second.in_git and self.load(first) == self.load(second) is not None
+
+    def check_out(self, versions: Iterable[Version]) -> None:
+        """Have Git convert those that are its own. Without this, `load` gives them as Git stores them."""
+        from synapse_git.changes.work import worktree_files  # slow to load, and `diff` seldom needs it
+
+        waiting = {version for version in versions if version.in_git}
+        waiting = {version for version in waiting if self._content(version) is not None}
+        while waiting:
+            batch = {version.path: version for version in waiting}
+            entries = {path: TreeEntry(version.mode, version.blob) for path, version in batch.items()}
+            blobs = worktree_files.checked_out(self._tree, entries)
+            self._loaded |= {batch[path]: blob for path, blob in blobs.items()}
+            waiting.difference_update(batch.values())
+
+    def load(self, version: Version) -> Blob | None:
+        """None if its content was not kept."""
+        if version not in self._loaded:
+            content = self._content(version) if version.mode else b""
+            self._loaded[version] = None if content is None else Blob(version.mode, content)
+        return self._loaded[version]
+
+    def preload(self, versions: Iterable[Version]) -> None:
+        """Makes `load` quicker for many versions."""
+        wanted = {one for one in versions if one.in_git and self._may_be_kept(one) and one not in self._loaded}
+        contents = self._tree.objects.read_all({one.blob for one in wanted}, self._max_bytes)
+        for one in wanted:
+            content = contents[one.blob]
+            self._loaded[one] = None if content is None else Blob(one.mode, content)
+
+    def _may_be_kept(self, version: Version) -> bool:
+        is_too_large = version.size > self._max_bytes
+        return bool(version.blob) and not (version.outdated or is_too_large or version.mode == GITLINK)
+
+    def _content(self, version: Version) -> bytes | None:
+        if not self._may_be_kept(version):
+            return None
+        if version.in_git:
+            return self._tree.objects.read(version.blob, self._max_bytes)
+        return self._store.blobs.get(version.blob)
+
+    def _after(self, stored: Stored) -> Version:
+        after = Version.of_copy(stored.path, stored.entry.after)
+        return self.at_head(stored) if stored.entry.clean and after.mode else after
+
+    def _by_reflog(self, stored: Stored) -> Version:
+        """The reflog counts whole seconds. A commit in that second came after the entry if it has a later result."""
+        entry, path = stored.entry, stored.path
+        moves = [move for move in self._head_moves if move.at <= entry.at]
+        for move in moves:
+            version = Version.of_git(path, index.file_at(self._tree, move.commit, path))
+            if move.at < int(entry.at) or entry.clean or not self._is_result_since(stored, version):
+                return version
+        if not self._head_moves:
+            return Version.of_git(path, index.file_at(self._tree, refs.head(self._tree.git_dir), path))
+        is_before_first_commit = self._head_moves[-1].message.startswith("commit (initial)")
+        return Version(path) if is_before_first_commit else Version(path, stat.S_IFREG, outdated=True)
+
+    def _is_result_since(self, first: Stored, version: Version) -> bool:
+        """Has this entry, or a later one of the same second, left the file as ``version``?"""
+        latest = self._store.latest_entries_of(first.worktree, first.path, MAX_HEAD_MOVES)
+        later = (stored for stored in latest if stored.id > first.id and stored.entry.at < int(first.entry.at) + 1)
+        results = (stored.entry.after for stored in (first, *later) if not stored.entry.clean)
+        return any(self.is_same(version, Version.of_copy(first.path, result)) for result in results)
+
+    @cached_property
+    def _head_moves(self) -> list[refs.LogEntry]:
+        return refs.head_log(self._tree.git_dir, MAX_HEAD_MOVES)
+
+
+class Write(NamedTuple):
+    """``result``: None if it was not kept. ``places``: see `Entry`. ``undoes``: for an undo, whose changes it took."""
+
+    writer: Writer
+    result: Blob | None
+    places: Sequence[Place] = ()
+    undoes: Writers = NOBODY
+
+
+def without_detours(first: Blob, writes: Iterable[Write]) -> list[Write]:
+    """The writes that have led to the last content.
+
+    A content that returns, as after `undo` and `recover` or a stash, is the work of those who first wrote it. But an
+    agent that writes again what the person has taken out is its writer.
+    """
+    leading_to: dict[Blob, list[Write]] = {first: []}
+    chain: list[Write] = []
+    follows_person = False
+    for write in writes:
+        earlier = leading_to.get(write.result) if write.result else None
+        is_typed = bool(write.writer.agents) and write.writer.how != "git"
+        is_redone = follows_person and is_typed and earlier != chain[: len(earlier or ())]
+        chain = [*chain, write] if earlier is None or is_redone else earlier
+        if write.result:
+            leading_to[write.result] = chain
+        follows_person = not write.writer.agents
+    return chain
+
+
+def replayed(first: Blob, writes: Sequence[Write]) -> list[Line] | None:
+    """The owners of what has changed since ``first``; None unless every version is a text that was kept."""
+    start = _text_of(first)
+    if start is None:
+        return None
+    lines = line_owners.from_head(start)
+    undone = NOBODY
+    before: dict[Writer, list[Line]] = {}
+    for write in writes:
+        if (texts := _text_of(write.result)) is None:
+            return None
+        before.setdefault(write.writer, lines)
+        undone |= write.undoes
+        rest = after_undo(lines, write.undoes, texts)
+        if not rest and (earlier := [before[writer] for writer in before if writer in write.undoes]):
+            rest = after_undo(earlier[0], undone, texts)  # it went back to the version before them
+        lines = rest or written(lines, write.writer, texts, write.places)
+    return lines
+
+
+def after_undo(lines: Sequence[Line], undone: Writers, texts: Sequence[bytes]) -> list[Line] | None:
+    """The lines as if the ``undone`` writers had never written. None if that does not give ``texts``."""
+    if not undone:
+        return None
+    rest = separation.without(lines, lambda owners: owners - undone).lines
+    return rest if line_owners.current(rest) == texts else None
+
+
+def written(lines: Sequence[Line], writer: Writer, texts: Sequence[bytes], places: Sequence[Place]) -> list[Line]:
+    """The owners after an exact write. It is located by a diff, unless ``places`` fit."""
+    hunks = _hunks_at(places, line_owners.current(lines), texts)
+    result = line_owners.write(lines, writer, texts, exact=True, hunks=hunks)
+    return line_owners.settle(result.lines, frozenset({writer}))
+
+
+def _hunks_at(places: Sequence[Place], old: Sequence[bytes], new: Sequence[bytes]) -> list[Hunk] | None:
+    hunks, rebuilt, done = [], list[bytes](), 0
+    for start, end, count in places:
+        rebuilt += old[done:start]
+        hunks.append(Hunk(start, end, list(new[len(rebuilt) : len(rebuilt) + count])))
+        rebuilt += hunks[-1].new
+        done = end
+    return hunks if hunks and [*rebuilt, *old[done:]] == list(new) else None
+
+
+def _text_of(blob: Blob | None) -> list[bytes] | None:
+    if blob is None or blob.content is None or b"\0" in blob.content or (blob.mode and not stat.S_ISREG(blob.mode)):
+        return None
+    return line_matching.split(blob.content)

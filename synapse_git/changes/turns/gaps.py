@@ -1,0 +1,125 @@
+"""Find what a commit of some turns would lack, because a later change has moved it to another file or taken it out."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterator, Sequence
+from functools import cached_property
+from typing import NamedTuple
+
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.changes.turns.chosen_turns import TurnWork
+from synapse_git.changes.turns.file_versions import MISSING, FileVersions, Version
+from synapse_git.changes.work.checkout_work import FileWork, by, matches
+from synapse_git.history.lines import line_matching
+from synapse_git.history.lines.line_matching import fingerprint, is_significant
+from synapse_git.history.lines.writers import NOBODY, Writers
+from synapse_git.history.storage.store import Stored
+from synapse_git.repo import refs
+
+# So many equal lines in another file are no chance. Fewer count if they are half of what is missing.
+_SURELY_MOVED_LINES = 3
+
+
+class Moved(NamedTuple):
+    """What the turns wrote in ``path`` is in ``destination`` now, where it counts as a change of ``movers``."""
+
+    path: str
+    destination: str
+    movers: Writers
+
+
+class Gaps(NamedTuple):
+    """``gone``: the files that the turns changed, and of whose change nothing is left."""
+
+    moved: list[Moved]
+    gone: list[str]
+
+
+def find(work: TurnWork, pathspecs: Collection[str]) -> Gaps:
+    """Raises: CheckoutError."""
+    by_path: dict[str, list[Stored]] = {}
+    for stored in work.chosen_entries():
+        if matches(stored.path, pathspecs) and not stored.entry.ignored and not work.is_hidden(stored.path):
+            by_path.setdefault(stored.path, []).append(stored)
+    search = _Search(work)
+    gaps = Gaps([], [])
+    for path, entries in sorted(by_path.items()):
+        (newest,) = work.store.latest_entries_of(work.worktree, path, limit=1)
+        if newest.id == entries[-1].id:
+            continue
+        moves = list(search.moves(entries))
+        gaps.moved.extend(move for move in moves if move.movers)
+        if not moves and not newest.entry.undone and search.is_gone(entries):
+            gaps.gone.append(path)
+    return gaps
+
+
+class _Search:
+    """Its methods take the entries that the chosen turns made in one file, oldest first."""
+
+    def __init__(self, work: TurnWork) -> None:
+        self._work = work
+        self._chosen = by(work.agent)
+        self._versions = FileVersions(work.store, work.tree, HISTORY_MAX_FILE_BYTES)
+        self._head = refs.head(work.tree.git_dir)
+
+    def moves(self, entries: Sequence[Stored]) -> Iterator[Moved]:
+        """Where their content is now. A move has no ``movers`` if the commit has the content there."""
+        path, last = entries[-1].path, entries[-1].entry
+        missing = self._missing_lines(entries)
+        is_gone = self.is_gone(entries)
+        if not missing and not is_gone:
+            return
+        for file in self._files:
+            if file.path == path or file.state.copy.at < last.at:
+                continue
+            if is_gone and not file.base and last.after.blob and file.state.copy.blob == last.after.blob:
+                yield Moved(path, file.path, file.others(self._chosen))
+            elif adders := _adders(file, missing):
+                yield Moved(path, file.path, frozenset(one for one in adders if not self._chosen(one)))
+
+    def is_gone(self, entries: Sequence[Stored]) -> bool:
+        """Is their change neither in the file nor committed?"""
+        path, versions = entries[0].path, self._versions
+        file = self._work.file(path)
+        if file and any(map(self._chosen, file.owners)):
+            return False
+        if versions.at_head(entries[-1]) != self._committed(path) or entries[-1].entry.clean:
+            return False
+        return not versions.is_same(versions.change(entries[0]).before, versions.change(entries[-1]).after)
+
+    def _missing_lines(self, entries: Sequence[Stored]) -> set[bytes]:
+        """The fingerprints of the lines that they added, and that neither the file nor HEAD's version has as often."""
+        path = entries[0].path
+        changes = [*map(self._versions.change, entries)]
+        added = Counter[bytes]()
+        for change in changes:
+            added.update(self._code(change.after))
+            added.subtract(self._code(change.before))
+        present = self._code(self._committed(path))
+        if file := self._work.file(path):
+            present |= self._code(Version.of_copy(path, file.state.copy))
+        return set(added & (self._code(changes[-1].after) - present))
+
+    def _committed(self, path: str) -> Version:
+        return Version.of_git(path, self._work.tree.objects.entry(self._head, path))
+
+    def _code(self, version: Version) -> Counter[bytes]:
+        lines = line_matching.split((self._versions.load(version) or MISSING).content or b"")
+        return Counter(map(fingerprint, filter(is_significant, lines)))
+
+    @cached_property
+    def _files(self) -> list[FileWork]:
+        return self._work.files()
+
+
+def _adders(file: FileWork, missing: Collection[bytes]) -> Writers:
+    """Who has added the ``missing`` lines to this file. Nobody, if it has too few of them."""
+    adders, found = NOBODY, set()
+    for line in file.owned.lines or ():
+        if line.added_by and (text := fingerprint(line.text)) in missing:
+            adders |= line.added_by
+            found.add(text)
+    is_move = len(found) >= _SURELY_MOVED_LINES or 2 * len(found) >= len(missing)
+    return adders if is_move else NOBODY

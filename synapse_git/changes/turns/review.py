@@ -1,0 +1,259 @@
+"""What an agent changed in each of its turns, committed or not, in any checkout. Nothing is changed."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing, contextmanager
+from functools import cache
+from typing import Any, NamedTuple
+
+from synapse_git.base import repo_paths
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.base.errors import UsageError
+from synapse_git.changes.plumbing import filters
+from synapse_git.changes.turns import file_versions
+from synapse_git.changes.turns.file_versions import MISSING, Change, FileVersions, Write
+from synapse_git.changes.work import patches, separation
+from synapse_git.changes.work.checkout_work import Blob, is_called
+from synapse_git.changes.work.patches import FileStat, Sides
+from synapse_git.history.lines.writers import PERSON, Writer
+from synapse_git.history.recording.git_objects import GitObjects
+from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.storage import thinning, turns
+from synapse_git.history.storage.records import STASH_DROP, Entry
+from synapse_git.history.storage.store import Store, Stored
+from synapse_git.history.storage.turns import Turn
+from synapse_git.repo import checkout
+
+Wanted = Callable[[str, str], bool]
+"""Selects files by the root of their checkout and their path."""
+
+
+class TurnPart(NamedTuple):
+    """What a turn changed in the checkout at ``root``, which may have been removed since.
+
+    ``not_kept``: files whose change cannot be shown, since a version is too large or has no copy.
+    ``uncertain``: files with changes that either this agent or another one made. Those are not in ``sides``.
+    ``ignored``: ignored files, whose content is never shown.
+    """
+
+    root: str
+    sides: Sides
+    files: Sequence[FileStat]
+    not_kept: Sequence[str]
+    uncertain: Sequence[str]
+    ignored: Sequence[str]
+
+
+class TurnSummary(NamedTuple):
+    """``parts``: empty if it changed nothing. ``is_complete``: False if the history may have dropped some of it."""
+
+    turn: Turn
+    parts: Sequence[TurnPart]
+    is_complete: bool
+
+    @property
+    def files(self) -> list[FileStat]:
+        return [file for part in self.parts for file in part.files]
+
+    @property
+    def added(self) -> int:
+        return sum(file.added for file in self.files)
+
+    @property
+    def removed(self) -> int:
+        return sum(file.removed for file in self.files)
+
+    def document(self, *, show_prompt: bool) -> dict[str, Any]:
+        """For JSON. ``show_prompt``: the setting ``showTask``."""
+
+        def row(part: TurnPart, path: str) -> dict[str, Any]:
+            return {"path": repo_paths.to_wire(path), "worktree": repo_paths.to_wire(part.root)}
+
+        return {
+            "agent": self.turn.agent,
+            "turn": self.turn.number,
+            "at": self.turn.start,
+            "prompt": self.turn.prompt if show_prompt else "",
+            "added": self.added,
+            "removed": self.removed,
+            "files": [row(part, file.path) | file.document() for part in self.parts for file in part.files],
+            "not_kept": [row(part, path) for part in self.parts for path in part.not_kept],
+            "uncertain": [row(part, path) for part in self.parts for path in part.uncertain],
+            "ignored": [row(part, path) for part in self.parts for path in part.ignored],
+            "complete": self.is_complete,
+        }
+
+
+def find(store: Store, agent: str, number: int | None = None) -> Turn:
+    """The agent's turn with that number, or its last one. Raises: UsageError, HistoryError."""
+    recorded = turns.of(store, agent)
+    if not recorded:
+        raise no_turns(agent)
+    for turn in reversed(recorded):
+        if number in (None, turn.number):
+            return turn
+    first, last = recorded[0].number, recorded[-1].number
+    known = f"turns {first} to {last}" if first < last else f"only turn {last}"
+    raise UsageError(f"there is no turn {number} of {repo_paths.show(agent)}. The history has {known}")
+
+
+def no_turns(agent: str) -> UsageError:
+    name = repo_paths.show(agent)
+    return UsageError(f"no turn of {name} is on record in this repository. To see whose are: synapse-git turns")
+
+
+def is_by(agent: str, entry: Entry) -> bool:
+    """Is it the work of ``agent`` or its subagents, for certain? An undo is nobody's work."""
+    writer = entry.writer
+    is_own = bool(writer.agents) and all(is_called(name, agent) for name in writer.agents)
+    return is_own and writer.how != "git" and not entry.undone and entry.reason != STASH_DROP
+
+
+def entries_of(store: Store, agent: str, start: float, end: float) -> list[Stored]:
+    """The agent's own changes between these Unix times, in all checkouts, oldest first. Raises: HistoryError."""
+    return [stored for stored in store.entries_naming(agent, start, end) if is_by(agent, stored.entry)]
+
+
+def earlier_with_changes(store: Store, agent: str, turn: Turn) -> Iterator[Turn]:
+    """The turns before this one in which the agent wrote something, newest first. Raises: HistoryError."""
+    for earlier in reversed(turns.of(store, agent)):
+        if earlier.number < turn.number and entries_of(store, agent, earlier.start, earlier.end):
+            yield earlier
+
+
+def not_hidden() -> Wanted:
+    """People mark a file assume-unchanged or skip-worktree to keep a local secret in it."""
+
+    @cache
+    def hidden_in(root: str) -> frozenset[str]:
+        if not os.path.lexists(f"{root}/.git"):
+            return frozenset()
+        git_dir = checkout.at(root)
+        with closing(GitObjects(checkout.shared(git_dir))) as objects:
+            return WorkingTree(root, git_dir, objects).hidden_paths()
+
+    return lambda root, path: path not in hidden_in(root)
+
+
+@contextmanager
+def opened(store: Store, root: str) -> Iterator[TurnReview]:
+    """``root``: of any checkout of the repository, with links resolved. Raises: CheckoutError."""
+    git_dir = checkout.at(root)
+    with (
+        closing(GitObjects(checkout.shared(git_dir))) as objects,
+        closing(TurnReview(store, WorkingTree(root, git_dir, objects))) as review,
+    ):
+        yield review
+
+
+class TurnReview:
+    """As last recorded. ``tree``: any checkout of the repository. Methods may raise `CheckoutError`."""
+
+    def __init__(self, store: Store, tree: WorkingTree) -> None:
+        self._store = store
+        self._tree = tree
+        self._roots = {worktree.id: worktree.root for worktree in store.worktrees()}
+        self._objects = {tree.common_dir: tree.objects}
+
+    def close(self) -> None:
+        for objects in self._objects.values():
+            objects.close()
+
+    def summaries(
+        self, some: Sequence[Turn], wanted: Wanted | None = None, writer: str = "", *, counted: bool = True
+    ) -> list[TurnSummary]:
+        """One for each turn. ``writer``: a subagent, to leave out the rest of its session.
+
+        Without ``counted`` they have no `files`, which saves a run of Git if only the patch is needed.
+        """
+        by_root = defaultdict[str, dict[Turn, list[Stored]]](lambda: defaultdict(list))
+        for turn in some:
+            agent = writer or turn.agent
+            for stored in self._store.entries_naming(agent, turn.start, turn.end):
+                root, entry = self._roots.get(stored.worktree), stored.entry
+                may_be_own = any(is_called(name, agent) for name in entry.writer.agents) and entry.writer.how != "git"
+                if root and may_be_own and not entry.undone and (wanted is None or wanted(root, stored.path)):
+                    by_root[root][turn].append(stored)
+        parts = defaultdict[Turn, list[TurnPart]](list)
+        for root in sorted(by_root, key=lambda root: (root != self._tree.root, root)):
+            for turn, part in self._parts(root, by_root[root], writer, counted=counted).items():
+                parts[turn] += [part] if part.sides or part.not_kept or part.uncertain or part.ignored else []
+        return [TurnSummary(turn, parts[turn], thinning.is_complete(self._store, turn, time.time())) for turn in some]
+
+    def patch(self, part: TurnPart, options: Sequence[str] = patches.TO_READ) -> bytes:
+        """``options``: those of `git diff-tree`."""
+        return patches.between(self._tree, part.sides, options)
+
+    def _parts(
+        self, root: str, entries: dict[Turn, list[Stored]], writer: str, *, counted: bool
+    ) -> dict[Turn, TurnPart]:
+        tree = self._tree_at(root)
+        versions = FileVersions(self._store, tree, HISTORY_MAX_FILE_BYTES)
+        changes = {turn: _by_path(versions, writer or turn.agent, entries[turn]) for turn in entries}
+        every = [change for files in changes.values() for own in files.values() for change in own]
+        versions.preload(change.before for change in every)
+        _convert(tree, versions, every)
+        pairs = {turn: {path: _pair(versions, own) for path, own in changes[turn].items()} for turn in entries}
+        sides = [{path: pair for path, pair in pairs[turn].items() if pair and pair[0] != pair[1]} for turn in entries]
+        stats = patches.stats(self._tree, sides if counted else [{} for _ in sides])
+        parts = {}
+        for turn, changed, files in zip(entries, sides, stats, strict=True):
+            visible = [stored for stored in entries[turn] if not stored.entry.ignored]
+            uncertain = {stored.path for stored in visible if not is_by(writer or turn.agent, stored.entry)}
+            ignored = {stored.path for stored in entries[turn] if _is_ignored_work(stored.entry)}
+            not_kept = [path for path, pair in pairs[turn].items() if pair is None]
+            parts[turn] = TurnPart(root, changed, files, sorted(not_kept), sorted(uncertain), sorted(ignored))
+        return parts
+
+    def _tree_at(self, root: str) -> WorkingTree:
+        """The commits of a removed worktree are still in the repository."""
+        if root == self._tree.root or not os.path.lexists(f"{root}/.git"):
+            return self._tree
+        git_dir = checkout.at(root)
+        common_dir = checkout.shared(git_dir)
+        return WorkingTree(root, git_dir, self._objects.setdefault(common_dir, GitObjects(common_dir)))
+
+
+def _is_ignored_work(entry: Entry) -> bool:
+    """Was an ignored file edited or removed, and not just written by a program that the agent ran?"""
+    return entry.ignored and not entry.is_disposable and (entry.removal or not entry.writer.is_guess)
+
+
+def _by_path(versions: FileVersions, agent: str, entries: Sequence[Stored]) -> dict[str, list[Change]]:
+    changes = defaultdict[str, list[Change]](list)
+    for stored in entries:
+        if is_by(agent, stored.entry) and not stored.entry.ignored and not stored.entry.after.is_mount_point:
+            changes[stored.path].append(versions.change(stored))
+    return changes
+
+
+def _convert(tree: WorkingTree, versions: FileVersions, changes: Sequence[Change]) -> None:
+    """Checking out is slow, so it is done only where a filter or line ends can make Git's version differ."""
+    mixed = [change for change in changes if change.before.in_git or change.after.in_git]
+    converted = filters.with_clean_filter(tree.root, tree.may_be_converted({change.after.path for change in mixed}))
+    for before, after, _ in mixed:
+        if (copy := versions.load(after if before.in_git else before)) and b"\r\n" in (copy.content or b""):
+            converted.add(after.path)
+    if converted:
+        versions.check_out(version for change in mixed for version in change[:2] if version.path in converted)
+
+
+def _pair(versions: FileVersions, own: Sequence[Change]) -> tuple[Blob, Blob] | None:
+    """The file as the last of the agent's changes left it, first without them. None if that cannot be known."""
+    chain = versions.without_gaps(own)
+    first, last = versions.load(chain[0].before), versions.load(chain[-1].after)
+    if first is None or last is None:
+        return None
+    if len(chain) == len(own):
+        return first, last
+    agent = Writer(("agent",))
+    writes = [Write(agent if change.stored else PERSON, versions.load(change.after)) for change in chain]
+    lines = file_versions.replayed(first, file_versions.without_detours(first, writes))
+    if lines is None:
+        return first, last
+    others = separation.without(lines, lambda owners: owners - {agent}).content
+    return (Blob(first.mode or last.mode, others) if others or first.mode else MISSING), last

@@ -1,0 +1,452 @@
+"""Propose the undo of some of an agent's turns. Line owners have no times, so the entries since then are replayed."""
+
+from __future__ import annotations
+
+import dataclasses
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from itertools import dropwhile, groupby, takewhile
+
+from synapse_git.changes.dividing.cuts import Cut, Paths
+from synapse_git.changes.plumbing import index
+from synapse_git.changes.turns import file_versions
+from synapse_git.changes.turns import review as turn_review
+from synapse_git.changes.turns.chosen_turns import TurnWork
+from synapse_git.changes.turns.file_versions import MISSING, Change, FileVersions, Version, Write
+from synapse_git.changes.undo import newest
+from synapse_git.changes.undo.adopted_entries import AdoptedEntries
+from synapse_git.changes.undo.lineages import MAX_ENTRIES, Lineage, Lineages
+from synapse_git.changes.undo.request import Left, Request
+from synapse_git.changes.undo.steps import ONE_PIECE, Proposal, Span, Step
+from synapse_git.changes.work import separation
+from synapse_git.changes.work.checkout_work import Blob, Work, is_called, matches, names_of
+from synapse_git.history.lines import line_matching, line_owners
+from synapse_git.history.lines.line_matching import fingerprint
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.writers import NOBODY, PERSON, Writer, Writers
+from synapse_git.history.storage import turns
+from synapse_git.history.storage.store import Stored
+from synapse_git.history.storage.turns import Turn
+from synapse_git.repo import refs
+
+# An undo in a replay. It has no agents, so it counts as the person's.
+_UNDO = Writer(how="background")
+
+
+class ChosenTurns:
+    """The turn ``first`` of the request's writer, and with ``since`` all later ones. In a replay, each is a writer."""
+
+    def __init__(self, work: Work, request: Request, first: Turn) -> None:
+        every = turns.of(work.store, request.writer)
+        later = [turn for turn in every if turn.number > first.number]
+        self.agent = request.writer
+        self.turns = [first, *later] if request.since else [first]
+        self.start, self.end = first.start, self.turns[-1].end
+        # Did another session have the name then?
+        self.is_inherited = bool(later) and later[-1].session != first.session
+        self.by_turn = TurnWork(work, request.writer, ())
+        self._request = request
+        self._adopted = AdoptedEntries(work, request.writer)
+        self._by_writer = {Writer((f"turn {turn.number}",)): turn for turn in every}
+        self._chosen = frozenset(Writer((f"turn {turn.number}",)) for turn in self.turns)
+
+    def includes(self, stored: Stored | None) -> bool:
+        return stored is not None and self._is_by_agent(stored) and self.start <= stored.entry.at < self.end
+
+    def writer_of(self, stored: Stored | None) -> Writer:
+        """A change that is not on record counts as the person's."""
+        if stored is None or stored.entry.undone:
+            return _UNDO if stored else PERSON
+        entry = stored.entry
+        during = (writer for writer, turn in self._by_writer.items() if turn.start <= entry.at < turn.end)
+        if self._is_by_agent(stored):
+            return next(during, entry.writer)
+        if turn_review.is_by(self.agent, entry):
+            return self._adopted.new_writer(stored) or entry.writer
+        return entry.writer
+
+    def undone_by(self, stored: Stored | None) -> Writers:
+        """The turns of this agent that the change has undone."""
+        undone = stored.entry.undone_turns if stored else ()
+        return frozenset(writer for writer, turn in self._by_writer.items() if (self.agent, turn.number) in undone)
+
+    def start_of(self, writers: Writers) -> float:
+        """When the first of these turns began, or the first chosen one if that is earlier."""
+        return min([self.start, *(self._by_writer[writer].start for writer in writers)])
+
+    def strip(self, owners: Writers) -> Writers:
+        return owners - self._chosen
+
+    def built_on(self, path: str, builders: Writers, line: int = 0, detail: str = "") -> Left:
+        numbers = (turn.number for writer, turn in self._by_writer.items() if writer in builders)
+        later = sorted(number for number in numbers if number > self.turns[0].number)
+        return Left(path, "built_on", self.names_of(builders), line, detail, later)
+
+    def names_of(self, writers: Writers) -> list[str]:
+        return names_of(Writer((self.agent,)) if writer in self._by_writer else writer for writer in writers)
+
+    def _is_by_agent(self, stored: Stored) -> bool:
+        if not turn_review.is_by(self.agent, stored.entry) or self._request.spares(stored.entry.writer):
+            return False
+        return self._adopted.new_writer(stored) is None
+
+
+def propose(work: Work, chosen: ChosenTurns, request: Request, *, inherited: bool) -> Proposal:
+    """Take out what the turns changed in files that Git does not ignore.
+
+    ``inherited``: also the changes of an ended session. Raises: CheckoutError.
+    """
+    proposal = Proposal()
+    versions = FileVersions(work.store, work.tree)
+    firsts = _first_entries(work, chosen, request, proposal)
+    undone, earlier = _undone_since(work, chosen)
+    follow = Lineages(work, versions, min((stored.entry.at for stored in earlier), default=chosen.start) - 1)
+    starts = dict(firsts)
+    for stored in filter(follow.has_same_head, earlier):
+        starts[stored.path] = min(stored.id, starts.get(stored.path, stored.id))
+    changed = {file.path: file for file in work.files()}
+    lineages = {start: follow.of(path, start) for path, start in sorted(starts.items())}
+    files = []
+    for start, lineage in lineages.items():
+        if start in follow.continued:  # another lineage has this file under an earlier name
+            continue
+        if not any(chosen.includes(change.stored) for change in lineage.changes):
+            continue
+        now = changed.get(lineage.paths[-1])
+        if any(matches(name, request.pathspecs) for name in lineage.paths):
+            files.append(_File(work, versions, chosen, lineage, undone, is_filtered=bool(now and now.is_filtered)))
+    versions.check_out(version for file in files for version in file.versions)
+    for file in files:
+        if chosen.is_inherited and not inherited and file.has_inherited_lines:
+            proposal.left.append(Left(file.path, "inherited"))
+        else:
+            file.propose(proposal, force=request.force)
+    return proposal
+
+
+def _first_entries(work: Work, chosen: ChosenTurns, request: Request, proposal: Proposal) -> dict[str, int]:
+    """By path, the id of the turns' first entry. What is not theirs for certain is noted in ``proposal``."""
+    firsts: dict[str, int] = {}
+    left: dict[str, Left] = {}
+    for stored in work.store.entries_naming(chosen.agent, chosen.start, chosen.end):
+        writer, path = stored.entry.writer, stored.path
+        if stored.worktree != work.worktree or stored.entry.ignored or work.is_hidden(path):
+            continue
+        if chosen.includes(stored):
+            firsts.setdefault(path, stored.id)
+            if writer.is_guess:
+                proposal.guessed.add(path)
+        elif writer.how == "git" or stored.entry.undone or not writer.may_be(chosen.agent):
+            continue
+        elif others := [name for name in writer.agents if not is_called(name, chosen.agent)]:
+            left[path] = Left(path, "shared", others)
+        elif request.doubts(writer):
+            left[path] = Left(path, "unconfirmed")
+    proposal.left += [place for path, place in left.items() if matches(path, request.pathspecs)]
+    return firsts
+
+
+def _undone_since(work: Work, chosen: ChosenTurns) -> tuple[Writers, list[Stored]]:
+    """The other turns that were undone after the chosen ones began, and the changes of the earlier ones.
+
+    A replay begins with those. Otherwise it would bring back a line that the chosen turns removed or moved.
+    """
+    undone, found = NOBODY, []
+    since = chosen.start
+    while True:
+        for stored in work.store.recent_entries(work.worktree, after=since, among_last=MAX_ENTRIES):
+            undone |= chosen.undone_by(stored)
+        if (earliest := chosen.start_of(undone)) >= since:
+            break
+        since = earliest
+    for stored in work.store.entries_naming(chosen.agent, since, chosen.start):
+        if stored.worktree == work.worktree and not stored.entry.ignored and chosen.writer_of(stored) in undone:
+            found.append(stored)
+    return chosen.strip(undone), found
+
+
+class _File:
+    """One file, from the turns' first change on. ``path``: its present name. ``undone``: see `_undone_since`."""
+
+    def __init__(
+        self,
+        work: Work,
+        versions: FileVersions,
+        chosen: ChosenTurns,
+        lineage: Lineage,
+        undone: Writers,
+        *,
+        is_filtered: bool,
+    ) -> None:
+        first_path, self.path = lineage.path_in_head, lineage.paths[-1]
+        self._work = work
+        self._versions = versions
+        self._chosen = chosen
+        self._lineage = lineage
+        self._undone = undone
+        self._is_filtered = is_filtered
+        self._is_undone = False
+        # Is it known that HEAD has none of the replayed changes of the turns?
+        self._is_uncommitted = False
+        self._state = state = work.store.file(work.worktree, self.path)
+        self._changes = lineage.changes
+        head = refs.head(work.tree.git_dir)
+        self._head = Version.of_git(first_path, index.file_at(work.tree, head, first_path))
+        if state:
+            self._now = Version.of_copy(self.path, state.copy)
+        else:
+            self._now = Version.of_git(self.path, index.file_at(work.tree, head, self.path))
+        self._head_then, heads = self._head, {self._head}
+        if not lineage.renames or first_path != lineage.paths[0]:  # otherwise HEAD is as it was
+            entries = [change.stored for change in lineage.changes if change.stored]
+            previous = work.store.entry_before(entries[0]) if entries[0].entry.rebased else None
+            self._head_then = versions.at_head(previous or entries[0])
+            heads = {self._head_then, *map(versions.at_head, entries)}
+        # Then some of the turns may be committed.
+        self._head_has_moved = heads != {self._head}
+
+    @property
+    def versions(self) -> list[Version]:
+        return [self._head, self._head_then, *(version for change in self._changes for version in change[:2])]
+
+    @property
+    def has_inherited_lines(self) -> bool:
+        return bool(self._state and any(owner.inherited for owner in self._state.ownership.owners))
+
+    def propose(self, proposal: Proposal, *, force: bool) -> None:
+        if self._state and self._state.ignored:
+            return
+        known = len(proposal.steps), len(proposal.obstacles), len(proposal.left)
+        if renamers := self._later_renamers():
+            proposal.obstacles.append(self._chosen.built_on(self.path, renamers, detail="the file was renamed again"))
+        elif changes := self._uncommitted_changes():
+            self._propose(proposal, changes, force=force)
+            self._is_uncommitted &= self._own_changes(changes) == self._own_changes(self._changes)
+        if self._is_partly_committed():
+            proposal.left.append(Left(self.path, "committed"))
+        is_explained = self._is_undone or known != (len(proposal.steps), len(proposal.obstacles), len(proposal.left))
+        if not is_explained and self._state and self._is_in(self._now, since=self._changes[0].before):
+            proposal.obstacles.append(Left(self.path, "written_again"))
+        # Git's version stands in for each one that was clean, since the history has no copy of those.
+        if any(change.before.in_git or change.after.in_git for change in self._changes):
+            proposal.from_git.add(self.path)
+
+    def _is_partly_committed(self) -> bool:
+        if any(rename.is_committed and self._chosen.includes(rename.stored) for rename in self._lineage.renames):
+            return True
+        return self._head_has_moved and not self._is_uncommitted and self._is_in(self._head, since=self._head_then)
+
+    def _uncommitted_changes(self) -> list[Change]:
+        """From the first chosen one to the file as it is now; empty if none of the chosen ones can be uncommitted."""
+        changes = self._changes
+        if self._head_has_moved:  # what came before the file was last clean is committed or gone
+            start = max((at for at, change in enumerate(changes) if _is_from_clean(change)), default=0)
+            changes = changes[start + self._is_pop(start) :] if self._state else []
+            changes = [*dropwhile(lambda change: not self._chosen.includes(change.stored), changes)]
+        return self._versions.without_gaps([*changes, Change(self._now, self._now)])[:-1]
+
+    def _is_pop(self, at: int) -> bool:
+        """Does that change only bring back what was stashed before? It may be the work of earlier turns."""
+        stashed = self._changes[at - 1].stored if at else None
+        if stashed is None or not stashed.entry.stashed:
+            return False
+        before, after = (Counter(map(fingerprint, self._lines(side).elements())) for side in self._changes[at][:2])
+        return any(hunk.is_in(after - before, before - after) for hunk in stashed.entry.stashed)
+
+    def _propose(self, proposal: Proposal, changes: Sequence[Change], *, force: bool) -> None:
+        path, chosen, load = self.path, self._chosen, self._versions.load
+        first, now = load(changes[0].before), load(self._now)
+        if first is None or now is None:
+            proposal.obstacles.append(Left(path, "no_copy"))
+            return
+        writes = file_versions.without_detours(first, map(self._write, changes))
+        writers = frozenset(write.writer for write in writes)
+        others = chosen.strip(writers)
+        if others == writers and self._earlier_path() == path:
+            return
+        lines = None if self._is_filtered else file_versions.replayed(first, writes)
+        if lines is not None:
+            # The undo of an earlier turn has left no entry here if a later turn had already deleted its lines.
+            lines = file_versions.after_undo(lines, self._undone, line_owners.current(lines)) or lines
+            if others <= {_UNDO, *self._undone} and not chosen.strip(line_owners.owners(lines)):
+                others = NOBODY
+        if not others and (not self._head_has_moved or lines is None):
+            self._add_steps(proposal, first, lines, changes[0].stored and Span.before(changes[0].stored.entry))
+            if lines is not None:
+                selection = separation.Selection(lines, [not line.added_by for line in lines])
+                proposal.cuts[path] = self._cut(first, first, now, selection, is_earlier=True)
+        elif self._is_filtered:
+            proposal.obstacles.append(Left(path, "filtered", chosen.names_of(others), detail=ONE_PIECE))
+        elif not self._divide(proposal, lines, first, writes, force=force):
+            proposal.obstacles.append(chosen.built_on(path, others))
+
+    def _divide(
+        self, proposal: Proposal, lines: list[Line] | None, first: Blob, writes: Sequence[Write], *, force: bool
+    ) -> bool:
+        """Take the turns out from among later changes. False if the file is one piece for that."""
+        now = self._versions.load(self._now) or MISSING
+        others = self._chosen.strip(frozenset(write.writer for write in writes))
+        if lines is not None and self._head_has_moved:
+            replayed, lines = lines, self._since_clean(lines) or self._uncommitted(lines)
+            self._is_uncommitted = lines is not None and self._own_lines(lines) == self._own_lines(replayed)
+        if lines is None or not now.mode or (not first.mode and self._needs_its_creation(others, force=force)):
+            return False
+        lines = [*self._without_undone(lines)]
+        remainder = separation.without(lines, self._chosen.strip)
+        is_mode_known = first.mode and not self._head_has_moved and self._work.records_modes
+        mode = _others_mode(first, writes, others) if is_mode_known else now.mode
+        target = Blob(mode, remainder.content) if remainder.content or first.mode else MISSING
+        is_head = target == self._versions.load(self._head)
+        cut = self._cut(first, target, now, remainder.selection, is_earlier=is_head)
+        if not is_head and (rest := self._way_back(cut, first, writes)):
+            target, cut = Blob(mode, rest.content), dataclasses.replace(cut, is_earlier=True)
+        if target != now or self._earlier_path() != self.path:
+            self._add_steps(proposal, target, lines)
+        proposal.cuts[self.path] = cut
+        return True
+
+    def _way_back(self, cut: Cut, first: Blob, writes: Sequence[Write]) -> separation.Remainder | None:
+        """The version before the turns, without what was undone since. None if anybody's later change stays."""
+        earlier = [*takewhile(lambda write: self._chosen.strip(frozenset({write.writer})), writes)]
+        later = self._chosen.strip(frozenset(write.writer for write in writes[len(earlier) :]))
+        undone = NOBODY.union(*(write.undoes for write in writes))
+        if self._head_has_moved or not undone or later - undone - {_UNDO}:
+            return None
+        before = file_versions.replayed(first, earlier)
+        return newest.way_back(self._work, cut, before, undone) if before else None
+
+    def _write(self, change: Change) -> Write:
+        places = change.stored.entry.places if change.stored else ()
+        writer, undoes = self._chosen.writer_of(change.stored), self._chosen.undone_by(change.stored)
+        return Write(writer, self._versions.load(change.after), places, undoes)
+
+    def _later_renamers(self) -> Writers:
+        """Who else has renamed the file after the turns did."""
+        since = dropwhile(lambda rename: not self._chosen.includes(rename.stored), self._lineage.lasting_renames)
+        return self._chosen.strip(frozenset(self._chosen.writer_of(rename.stored) for rename in since))
+
+    def _earlier_path(self) -> str:
+        """The file's name without the turns. A later rename by somebody else stays."""
+        path = self.path
+        for rename in reversed(self._lineage.lasting_renames):
+            if not self._chosen.includes(rename.stored):
+                break
+            path = rename.old
+        return path
+
+    def _add_steps(self, proposal: Proposal, target: Blob, lines: list[Line] | None, span: Span | None = None) -> None:
+        """``span``: when the file was ``target``, if it ever was."""
+        path, heir = self._earlier_path(), Writer((self._chosen.agent,))
+        if path == self.path:
+            proposal.add(Step(path, self._state, target, raw=True, lines=lines, heir=heir))
+        else:
+            proposal.add(Step(self.path, self._state, MISSING, raw=True, heir=heir, moves_to=path))
+            proposal.add(Step(path, self._work.store.file(self._work.worktree, path), target, raw=True, heir=heir))
+        if span:
+            proposal.earlier |= dict.fromkeys((path, self.path), span)
+
+    def _cut(self, first: Blob, target: Blob, now: Blob, selection: separation.Selection, *, is_earlier: bool) -> Cut:
+        paths = Paths(
+            self._lineage.path_in_head if first.mode else "",
+            self._earlier_path() if target.mode else "",
+            self.path if now.mode else "",
+        )
+        return Cut(paths, selection, target.content or b"", lambda owners: bool(self._chosen.strip(owners)), is_earlier)
+
+    def _without_undone(self, lines: Sequence[Line]) -> Iterator[Line]:
+        """An undo of an earlier turn may have taken out what the turns wrote. What that replaced stays out too."""
+
+        def is_chosen(owners: Writers) -> bool:
+            return bool(owners) and not self._chosen.strip(owners)
+
+        for _, group in groupby(lines, lambda line: bool(line.added_by or line.removed_by)):
+            block = list(group)
+            is_undone = {line.removed_by for line in block if is_chosen(line.added_by)} == {frozenset({_UNDO})}
+            self._is_undone |= is_undone
+            for line in block:
+                stays_out = is_undone and is_chosen(line.removed_by)
+                yield line._replace(removed_by=frozenset({_UNDO})) if stays_out else line
+
+    def _needs_its_creation(self, others: Writers, *, force: bool) -> bool:
+        """For a file that the turns created: was it renamed, or has a later turn gone on with it?"""
+        file = self._work.file(self.path)
+        is_continued = not force and not self._head.mode and self._chosen.agent in self._chosen.names_of(others)
+        return is_continued or (file is not None and file.origin is not None)
+
+    def _is_in(self, version: Version, *, since: Version) -> bool:
+        """Has ``version`` gained or lost, against ``since``, any line that the turns added or removed?"""
+        own = self._own_changes(self._changes)
+        is_same = self._versions.is_same
+        if is_same(version, since) or is_same(own[0].before, own[-1].after):
+            return False
+        net = Counter[bytes]()
+        for change in own:
+            net.update(self._lines(change.after))
+            net.subtract(self._lines(change.before))
+        if not any(net.values()) and any(change.stored and change.stored.entry.stashed for change in own):
+            return False
+        old, new = self._lines(since), self._lines(version)
+        return is_same(version, own[-1].after) or bool((new - old) & +net or (old - new) & -net)
+
+    def _own_changes(self, changes: Sequence[Change]) -> list[Change]:
+        return [change for change in changes if self._chosen.includes(change.stored)]
+
+    def _own_lines(self, lines: Sequence[Line]) -> Counter[tuple[bytes, bool]]:
+        """The text of each line that the turns have added or removed, and whether they have added it."""
+        own = Counter[tuple[bytes, bool]]()
+        for line in lines:
+            is_added, is_removed = (self._chosen.strip(owners) != owners for owners in (line.added_by, line.removed_by))
+            if is_added != is_removed:
+                own[line.text, is_added] += 1
+        return own
+
+    def _lines(self, version: Version) -> Counter[bytes]:
+        content = (self._versions.load(version) or MISSING).content or b""
+        return Counter(filter(line_matching.is_significant, content.splitlines()))
+
+    def _since_clean(self, lines: Sequence[Line]) -> list[Line] | None:
+        """``lines`` against the present HEAD, by a replay that has the earlier turns too. None if the two disagree.
+
+        Among equal lines, only that replay tells which ones a commit of some turns has had.
+        """
+        if self._lineage.renames or _UNDO in line_owners.owners(lines):
+            return None
+        exact = self._chosen.by_turn.replay(self.path)
+        if exact is None or line_owners.current(exact) != line_owners.current(lines):
+            return None
+        return exact if self._own_lines(exact) <= self._own_lines(lines) else None
+
+    def _uncommitted(self, lines: Sequence[Line]) -> list[Line] | None:
+        """``lines`` without the marks of changes that HEAD has by now."""
+        file = self._work.file(self.path)
+        recorded = file.owned.lines if file else None
+        if recorded is None or len(line_owners.current(recorded)) != len(line_owners.current(lines)):
+            return None
+        live = (line for line in recorded if not line.removed_by)
+        removed = Counter(line.text.rstrip() for line in recorded if line.removed_by)
+        result = []
+        for _, group in groupby(lines, lambda line: bool(line.added_by or line.removed_by)):
+            block = [(line, line.removed_by or next(live).added_by) for line in group]
+            still_added = [bool(owners) for line, owners in block if line.added_by and not line.removed_by]
+            for line, owners in block:
+                if not line.removed_by:
+                    result.append(line if owners else Line(line.text))
+                elif removed[line.text.rstrip()] or (still_added and all(still_added)):
+                    result.append(line)
+        return result
+
+
+def _is_from_clean(change: Change) -> bool:
+    is_rename = change.before.path != change.after.path
+    return change.stored is not None and change.stored.entry.is_from_head and not is_rename
+
+
+def _others_mode(first: Blob, writes: Sequence[Write], others: Writers) -> int:
+    """The mode that another writer set last, or else that of ``first``."""
+    mode = previous = first.mode
+    for writer, result, *_ in writes:
+        if result and result.mode:
+            if result.mode != previous and writer in others:
+                mode = result.mode
+            previous = result.mode
+    return mode

@@ -1,0 +1,80 @@
+"""The ignored files that an agent's turns destroyed or overwrote. Their undo restores them, or names them."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Collection
+from itertools import takewhile
+
+from synapse_git.changes.undo.by_turn import ChosenTurns
+from synapse_git.changes.undo.request import Left, Updated
+from synapse_git.changes.undo.steps import Proposal, Span, Step, load
+from synapse_git.changes.work.checkout_work import Work, matches
+from synapse_git.history.recovery import databases
+from synapse_git.history.storage import versions
+from synapse_git.history.storage.records import Entry
+from synapse_git.history.storage.store import Stored
+
+
+def _overwritten(work: Work, chosen: ChosenTurns, pathspecs: Collection[str]) -> dict[str, list[Stored]]:
+    """By path, the entries since the turns first took something out of a file that they had not created."""
+    firsts: dict[str, int] = {}
+    created: dict[str, int] = {}
+    for stored in work.store.entries_naming(chosen.agent, chosen.start, chosen.end):
+        entry, path = stored.entry, stored.path
+        is_own = entry.writer.may_be(chosen.agent) and entry.writer.how != "git" and not entry.undone
+        if stored.worktree != work.worktree or not (is_own and entry.ignored and matches(path, pathspecs)):
+            continue
+        previous = work.store.entry_before(stored) if path in created else None
+        if not (entry.before and entry.before.mode) or (previous and previous.id == created[path]):
+            created[path] = stored.id
+        elif not entry.is_disposable:
+            firsts.setdefault(path, stored.id)
+
+    def since_first(path: str) -> list[Stored]:
+        return [*takewhile(lambda stored: stored.id >= firsts[path], work.store.entries_of(work.worktree, path))][::-1]
+
+    return {path: since_first(path) for path in sorted(firsts)}
+
+
+def propose(work: Work, chosen: ChosenTurns, pathspecs: Collection[str], proposal: Proposal) -> list[Updated]:
+    """A file goes back to how it was before the turns. Returns those that stay, as they were written since.
+
+    Raises: CheckoutError.
+    """
+    updated = []
+    for path, history in _overwritten(work, chosen, pathspecs).items():
+        entries = [stored.entry for stored in history]
+        earlier, state = entries[0].before, work.store.file(work.worktree, path)
+        if earlier is None or path in proposal.steps:  # a file may have been ignored for a part of the turn
+            continue
+        if state and state.copy.blob and (state.copy.mode, state.copy.blob) == (earlier.mode, earlier.blob):
+            continue
+        is_alone = all(chosen.includes(stored) or _is_back(stored, history) for stored in history)
+        is_known = state.ignored if state else not os.path.lexists(work.tree.full(path))
+        # Only `recover` writes a database together with its log.
+        lost = versions.before(work.store, work.tree.root, history[0])
+        logged_at = databases.logged_at(work.store, lost, max(chosen.start, earlier.at))
+        has_log = logged_at or databases.standing_logs(lost.full)
+        if has_log or not (is_alone and is_known and any(map(_destroys, entries))):
+            is_kept = work.store.blobs.is_intact(earlier.blob)
+            updated.append(Updated(path, max(earlier.at, logged_at) if is_kept else 0.0))
+        elif target := load(work, earlier):
+            proposal.add(Step(path, state, target, raw=True, heir=min(entries[0].owners, default=None)))
+            proposal.earlier[path] = Span(0.0, entries[0].at)
+        else:
+            detail = "the turn destroyed this ignored file, and the history has no copy of its last content"
+            proposal.left.append(Left(path, "failed", detail=detail))
+    return updated
+
+
+def _is_back(stored: Stored, history: list[Stored]) -> bool:
+    """Is it an undo, or a change that a later undo has taken back?"""
+    undos = (later.entry for later in history if later.id > stored.id and later.entry.undone)
+    earlier = {earlier.entry.before.blob for earlier in history if earlier.id <= stored.id and earlier.entry.before}
+    return bool(stored.entry.undone) or any(undo.after.blob in earlier for undo in undos)
+
+
+def _destroys(entry: Entry) -> bool:
+    """A database that changes during a command may hold a running server's data too, so that is not enough."""
+    return not entry.undone and (entry.removal or bool(entry.victims) or not entry.writer.is_guess)

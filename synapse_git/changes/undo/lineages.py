@@ -1,0 +1,175 @@
+"""Follow a file's recorded changes through its renames. The history has a rename as a deletion and a new file."""
+
+from __future__ import annotations
+
+from collections import defaultdict, deque
+from collections.abc import Sequence
+from functools import cached_property
+from itertools import takewhile
+from typing import NamedTuple
+
+from synapse_git.changes.turns.file_versions import MISSING, Change, FileVersions, Version
+from synapse_git.changes.work.checkout_work import Work
+from synapse_git.history.lines import line_matching
+from synapse_git.history.storage.records import Entry
+from synapse_git.history.storage.store import Stored
+from synapse_git.repo import refs
+
+# The two halves of a rename are recorded within this time, or in one call.
+_SAME_RENAME_S = 2.0
+MAX_ENTRIES = 20_000
+# A file that was renamed and edited at once is compared with this many new ones.
+_MAX_CANDIDATES = 20
+
+
+class Rename(NamedTuple):
+    old: str
+    new: str
+    stored: Stored
+    is_committed: bool = False
+
+
+class Lineage(NamedTuple):
+    """``changes``: oldest first. A rename is one of them, from the version at the old path to that at the new."""
+
+    changes: Sequence[Change]
+    renames: Sequence[Rename] = ()
+
+    @property
+    def lasting_renames(self) -> list[Rename]:
+        """Without the committed ones, and those that the next one has reversed."""
+        lasting: list[Rename] = []
+        for rename in self.renames:
+            if rename.is_committed:
+                lasting.clear()
+            elif lasting and lasting[-1].old == rename.new:
+                lasting.pop()
+            else:
+                lasting.append(rename)
+        return lasting
+
+    @property
+    def path_in_head(self) -> str:
+        committed = [rename.new for rename in self.renames if rename.is_committed]
+        return committed[-1] if committed else self.paths[0]
+
+    @property
+    def paths(self) -> list[str]:
+        """Oldest first."""
+        return [self.changes[0].before.path, *(rename.new for rename in self.renames)]
+
+
+class Lineages:
+    """In one checkout, from the Unix time ``since`` on. Methods may raise `CheckoutError`.
+
+    ``continued``: the ids of the entries that `of` has reached through a rename.
+    """
+
+    def __init__(self, work: Work, versions: FileVersions, since: float) -> None:
+        self._work = work
+        self._versions = versions
+        self._since = since
+        self.continued: set[int] = set()
+        self._head = refs.head(work.tree.git_dir)
+        # By the id of each creation that has been followed, that of its deletion.
+        self._followed: dict[int, int] = {}
+
+    def of(self, path: str, first_id: int) -> Lineage:
+        """From the entry with that id on. A rename is followed if all or nothing of it is committed."""
+        changes: list[Change] = []
+        found: list[Rename] = []
+        waiting = deque(self._changes(path, first_id))
+        while waiting:
+            change = waiting.popleft()
+            # A new file at the old path ends the lineage, unless an undo has put this one back there.
+            is_last = not waiting or bool(waiting[0].stored and waiting[0].stored.entry.undone)
+            creation = self._successor(changes, change) if is_last else None
+            if creation and change.stored and creation.id > (found[-1].stored.id if found else 0):
+                self._followed[creation.id] = change.stored.id
+                found.append(Rename(change.before.path, creation.path, creation, self._is_committed(creation)))
+                waiting = deque(self._changes(creation.path, creation.id))
+                change = Change(change.before, waiting.popleft().after, creation)
+            changes.append(change)
+            if found and change.stored:
+                self.continued.add(change.stored.id)
+        return Lineage(changes, found)
+
+    def _changes(self, path: str, first_id: int) -> list[Change]:
+        entries = self._work.store.entries_of(self._work.worktree, path)
+        newest_first = list(takewhile(lambda stored: stored.id >= first_id, entries))
+        return [self._versions.change(stored) for stored in reversed(newest_first)]
+
+    def _successor(self, earlier: Sequence[Change], change: Change) -> Stored | None:
+        """If ``change`` is a deletion, the creation of the file that took over its content."""
+        deletion, old = change.stored, change.before
+        if deletion is None or change.after.mode or not old.mode:
+            return None
+        is_committed = not all(self.has_same_head(one.stored) for one in (*earlier, change) if one.stored)
+        if is_committed and self._is_in_head(deletion.path):
+            return None
+
+        def may_follow(creation: Stored) -> bool:
+            if not self._may_follow(creation, deletion):
+                return False
+            return self._is_in_head(creation.path) if is_committed else self.has_same_head(creation)
+
+        # If a rename is committed at once, the new file is never seen missing. Then only its content tells.
+        equal = self._arrivals_by_blob.get(old.blob, ())
+        exact = [stored for stored in equal if (is_committed or _is_creation(stored.entry)) and may_follow(stored)]
+        if exact:
+            return min(exact, key=lambda stored: abs(stored.id - deletion.id))
+        candidates = [stored for stored in self._arrivals if _is_creation(stored.entry) and may_follow(stored)]
+        name = deletion.path.rpartition("/")[2]
+        candidates.sort(key=lambda stored: (stored.path.rpartition("/")[2] != name, abs(stored.id - deletion.id)))
+        old_texts = self._texts(old)
+        for stored in candidates[:_MAX_CANDIDATES]:
+            new_texts = self._texts(self._versions.change(stored).after)
+            if line_matching.kept_share(old_texts, new_texts) >= line_matching.RENAME_SHARE:
+                return stored
+        return None
+
+    def _may_follow(self, creation: Stored, deletion: Stored) -> bool:
+        is_taken = self._followed.get(creation.id, deletion.id) != deletion.id
+        if is_taken or creation.entry.writer.agents != deletion.entry.writer.agents:
+            return False
+        if deletion.entry.call or creation.entry.call:
+            is_same_moment = creation.entry.call == deletion.entry.call
+        else:
+            is_same_moment = abs(creation.entry.at - deletion.entry.at) <= _SAME_RENAME_S
+        return is_same_moment and creation.path != deletion.path
+
+    def _is_committed(self, creation: Stored) -> bool:
+        return self._is_in_head(creation.path) and not (creation.entry.before and self.has_same_head(creation))
+
+    def _is_in_head(self, path: str) -> bool:
+        return self._work.tree.objects.entry(self._head, path) is not None
+
+    def has_same_head(self, stored: Stored) -> bool:
+        """Has HEAD the same version of this path as when the change was made?"""
+        entry = self._work.tree.objects.entry(self._head, stored.path)
+        return (stored.entry.at_head or "").partition(" ")[2] == (entry.id if entry else "")
+
+    def _texts(self, version: Version) -> list[bytes]:
+        return line_matching.split((self._versions.load(version) or MISSING).content or b"")
+
+    @cached_property
+    def _arrivals(self) -> list[Stored]:
+        """The entries of new files, and of those that were taken to be as in HEAD."""
+        entries = self._work.store.recent_entries(self._work.worktree, after=self._since, among_last=MAX_ENTRIES)
+        return [stored for stored in entries if _is_creation(stored.entry) or _is_first_edit(stored.entry)]
+
+    @cached_property
+    def _arrivals_by_blob(self) -> dict[str, list[Stored]]:
+        by_blob = defaultdict[str, list[Stored]](list)
+        for stored in self._arrivals:
+            by_blob[stored.entry.after.blob].append(stored)
+        return by_blob
+
+
+def _is_first_edit(entry: Entry) -> bool:
+    return entry.is_from_head and bool(entry.after.mode) and not entry.ignored
+
+
+def _is_creation(entry: Entry) -> bool:
+    was_missing = not entry.before.mode if entry.before else entry.is_from_head and entry.at_head == ""
+    return was_missing and bool(entry.after.mode) and not entry.ignored

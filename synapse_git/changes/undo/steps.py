@@ -1,0 +1,96 @@
+"""What an undo makes of each file. `undo.by_writer` and `undo.by_turn` propose the steps, and `undo.planning` decides."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from synapse_git.changes.dividing.cuts import Cut
+from synapse_git.changes.undo.request import Left
+from synapse_git.changes.work.checkout_work import Blob, Work
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.writers import Writer
+from synapse_git.history.recording.working_tree import git_mode
+from synapse_git.history.storage.file_owners import Owned
+from synapse_git.history.storage.records import Copy, Entry, FileState, Place
+
+ONE_PIECE = "Git converts it with a filter, so it cannot be divided. Undo the writers who changed it later first"
+
+
+class Step(NamedTuple):
+    """The file, recorded as ``state``, becomes ``target``; None stands for HEAD's version.
+
+    ``raw``: the target is in the worktree's form, not in the one that Git stores.
+    ``lines``: the line owners before, if it is text. ``owned``: the owners afterwards, if they are known.
+    ``heir``: otherwise, whose the lines are that come back.
+    ``moves_to``: the path whose step takes over the content of this deleted file.
+    ``places``: where a divided text changes.
+    """
+
+    path: str
+    state: FileState | None
+    target: Blob | None
+    raw: bool = False
+    lines: Sequence[Line] | None = None
+    owned: Owned | None = None
+    heir: Writer | None = None
+    moves_to: str = ""
+    places: tuple[Place, ...] = ()
+
+
+class Span(NamedTuple):
+    """When a file had a version, in Unix seconds."""
+
+    start: float
+    end: float
+
+    @classmethod
+    def before(cls, entry: Entry) -> Span:
+        """Of the version that ``entry`` replaced."""
+        return cls(entry.before.at if entry.before else 0.0, entry.at)
+
+
+@dataclass
+class Proposal:
+    """``steps`` and ``cuts``: by path. ``obstacles``: they stop the whole undo. ``left``: these do not.
+
+    ``earlier``: the files that go back to a version which they have really had, and when that was.
+    ``from_git``: the files whose target comes from Git. ``guessed``: those with changes of a probable writer.
+    """
+
+    steps: dict[str, Step] = field(default_factory=dict)
+    cuts: dict[str, Cut] = field(default_factory=dict)
+    obstacles: list[Left] = field(default_factory=list)
+    left: list[Left] = field(default_factory=list)
+    earlier: dict[str, Span] = field(default_factory=dict)
+    from_git: set[str] = field(default_factory=set)
+    guessed: set[str] = field(default_factory=set)
+
+    def add(self, step: Step) -> None:
+        self.steps[step.path] = step
+
+
+def load(work: Work, copy: Copy) -> Blob | None:
+    """An earlier version in the worktree's form; None if its content was not kept."""
+    if not copy.mode:
+        return Blob(0, b"")
+    content = work.store.blobs.get(copy.blob) if copy.blob and not copy.outdated else None
+    return None if content is None else Blob(git_mode(copy.mode), content)
+
+
+def places_of(cut: Cut) -> tuple[Place, ...]:
+    """Where the result differs from the whole file."""
+    now, then = cut.whole.content.split(b"\n"), cut.result.content.split(b"\n")
+    common = []
+    for row, index in enumerate(cut.whole.indexes):
+        result_row = cut.result.rows.get(index)
+        if result_row is not None and now[row : row + 1] == then[result_row : result_row + 1]:
+            common.append((row, result_row))
+    places = []
+    start = result_start = 0
+    for end, result_end in (*common, (len(cut.whole.indexes), len(cut.result.indexes))):
+        if end > start or result_end > result_start:
+            places.append((start, end, result_end - result_start))
+        start, result_start = end + 1, result_end + 1
+    return tuple(places)

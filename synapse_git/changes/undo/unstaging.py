@@ -1,0 +1,134 @@
+"""Take undone changes out of the index. What only the index has stays there, or gets a copy in the history."""
+
+from __future__ import annotations
+
+import stat
+from collections.abc import Collection, Mapping, Sequence
+
+from synapse_git.base import repo_paths
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.changes.plumbing import index
+from synapse_git.changes.undo.steps import Step
+from synapse_git.changes.work import separation, staged_versions, worktree_files
+from synapse_git.changes.work.checkout_work import Blob, FileWork, Work
+from synapse_git.changes.work.separation import Strip
+from synapse_git.history.lines import line_matching
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.writers import Writer, Writers
+from synapse_git.history.recording.git_objects import TreeEntry
+from synapse_git.history.recording.reading import has_content
+from synapse_git.history.recovery import backups
+from synapse_git.repo import uncommitted
+
+
+class Unstaging:
+    """The caller holds `index.locked`. Methods may raise `CheckoutError` and `OSError`.
+
+    ``files``, ``staged``: the files and their index entries before the undo.
+    ``kept_at``: by path, the time of the copy of a staged version that was in no file.
+    """
+
+    def __init__(
+        self, work: Work, files: Mapping[str, FileWork], staged: Mapping[str, TreeEntry], strip: Strip, actor: Writer
+    ) -> None:
+        self.kept_at: dict[str, float] = {}
+        self._work = work
+        self._files = files
+        self._staged = staged
+        self._strip = strip
+        self._actor = actor
+        self._unstaged: set[str] = set()
+        self._whole: set[str] = set()
+
+    def begin(self, steps: Sequence[Step]) -> None:
+        """Call it before the files change. After a kill, a second undo finds only what the files still have."""
+        steps = [step for step in steps if (file := self._files.get(step.path)) and self._is_staged(file)]
+        if not steps:
+            return
+        entries: dict[str, TreeEntry | None] = {}
+        contents: dict[str, tuple[int, bytes]] = {}
+        with index.private_copy(self._work.tree) as real:
+            listed = real.git("ls-files", "--modified", "-z", "--", *uncommitted.specs([step.path for step in steps]))
+            modified = set(map(repo_paths.from_bytes, listed.split(b"\0")))
+            for step in steps:
+                file, entry = self._files[step.path], self._staged.get(step.path)
+                if entry is None:  # a staged deletion is the writer's only if the file is gone too
+                    entries |= {} if file.mode else {step.path: file.base}
+                elif file.mode and (step.path not in modified or _is_same(entry, file)):
+                    entries[step.path] = file.base
+                    self._whole.add(step.path)
+                elif rest := self._rest(step, file, entry):
+                    if rest.content is None:
+                        entries[step.path] = file.base
+                    else:
+                        contents[step.path] = rest.mode, rest.content
+            real.put(entries)
+            real.put_contents(contents)
+            real.install()
+        self._unstaged = {*entries, *contents}
+
+    def end(self, written: Collection[str]) -> None:
+        """Stage again what the others have in files that were staged whole, and all of the files that stayed."""
+        if not written and not self._unstaged:
+            return
+        entries = {path: self._staged.get(path) for path in self._unstaged.difference(written)}
+        for path in written:
+            file, entry = self._files.get(path), self._staged.get(path)
+            if entry and (file is None or entry == file.base):
+                entries[path] = entry  # drops the cached size, which line endings may have changed
+        changed = {path: file for path in self._whole.intersection(written) if (file := self._work.file(path))}
+        with index.private_copy(self._work.tree) as real:
+            real.put(entries | {path: None for path, file in changed.items() if not file.mode})
+            real.add(path for path, file in changed.items() if file.mode)
+            real.refresh()
+            real.install()
+
+    def _is_undone(self, owners: Writers) -> bool:
+        return bool(owners) and not self._strip(owners)
+
+    def _is_staged(self, file: FileWork) -> bool:
+        return self._staged.get(file.path) != file.base
+
+    def _rest(self, step: Step, file: FileWork, entry: TreeEntry) -> Blob | None:
+        """What remains of a staged version that is not the file's. None: all of it. No content: HEAD's entry."""
+        content = self._work.tree.objects.read(entry.id, HISTORY_MAX_FILE_BYTES)
+        if content is None:
+            return None
+        target = step.target
+        vanishes = not file.base and not (target and target.mode)
+        lines = _stored_lines(step, file)
+        if lines is not None and content and b"\0" not in content and stat.S_ISREG(entry.mode):
+            spans = separation.align(lines, line_matching.split(content))
+            text = separation.join(separation.switched(spans, self._is_undone, on=False))
+            mode = (target.mode if target and target.mode else file.earlier_mode) if entry.mode == file.mode else 0
+            rest = Blob(mode or entry.mode, text if text or file.base else None)
+        elif vanishes or (target is None and self._is_the_writers(step.path, entry)):
+            rest = Blob(0, None)
+        else:
+            return None
+        elsewhere = {*line_matching.split(rest.content or b""), *line_matching.split(file.content or b"")}
+        if not elsewhere.issuperset(line_matching.split(content)):
+            form = worktree_files.checked_out(self._work.tree, {step.path: Blob(entry.mode, content)})[step.path]
+            mode = file.state.copy.mode if file.mode == entry.mode else entry.mode
+            store, worktree = self._work.store, self._work.worktree
+            at = backups.keep_staged(store, worktree, step.path, mode, form.content or b"", self._actor)
+            self.kept_at[step.path] = at
+        return rest
+
+    def _is_the_writers(self, path: str, staged: TreeEntry) -> bool:
+        """Did the writer ever leave the file with this content?"""
+        writers = staged_versions.writers_of(self._work, path, staged)
+        return any(self._is_undone(frozenset({writer})) for writer in writers)
+
+
+def _is_same(entry: TreeEntry, file: FileWork) -> bool:
+    return has_content(entry, file.content) and entry.mode in (file.mode, file.earlier_mode)
+
+
+def _stored_lines(step: Step, file: FileWork) -> Sequence[Line] | None:
+    """The step's lines in the form that the index has; None if a filter has made another text of them."""
+    if step.lines is None or not step.raw or not file.state.stored:
+        return step.lines
+    if (file.load(file.state.copy.blob) or b"").replace(b"\r\n", b"\n") != file.content:
+        return None
+    return [line._replace(text=line.text.replace(b"\r\n", b"\n")) for line in step.lines]

@@ -1,0 +1,1 @@
+"""A checkout's uncommitted work, by writer."""

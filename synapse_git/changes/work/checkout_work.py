@@ -1,0 +1,399 @@
+"""The uncommitted work in one checkout, by writer, as the edit history has it. Reading it changes nothing."""
+
+from __future__ import annotations
+
+import os
+import stat
+from collections.abc import Callable, Collection, Iterable, Sequence
+from fnmatch import fnmatchcase
+from functools import cache, cached_property
+from typing import TYPE_CHECKING, NamedTuple
+
+from msgspec.structs import replace
+
+from synapse_git.agents import agent_names
+from synapse_git.base import repo_paths
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.changes.plumbing import filters
+from synapse_git.changes.work import json_commas, renames, separation
+from synapse_git.history.lines import line_matching, line_owners
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.writers import NOBODY, YOU, Chosen, Writer, Writers, sessions_of
+from synapse_git.history.recording.git_objects import GITLINK, TreeEntry
+from synapse_git.history.recording.working_tree import WorkingTree, git_mode
+from synapse_git.history.storage.file_owners import EXISTS, Owned, Ownership, Run
+from synapse_git.history.storage.records import FileState
+from synapse_git.history.storage.store import FileSet, Store
+from synapse_git.repo import git
+
+if TYPE_CHECKING:
+    from synapse_git.history.recording.recorder import Recorder
+
+GIT = "git"
+"""The name for the untouched result of a merge, pick or rebase in progress."""
+REGULAR = 0o100644
+EXECUTABLE = 0o100755
+
+
+def by(*names: str) -> Chosen:
+    """Selects the changes of these writers: `YOU`, `GIT`, or an agent with its subagents.
+
+    An uncertain change is selected only with all of its candidates, or by its name from `names_of`.
+    """
+
+    def chosen(writer: Writer) -> bool:
+        if writer.how == "git":
+            return GIT in names
+        called = [any(is_called(agent, name) for name in names) for agent in writer.agents or (YOU,)]
+        return (all(called) or _name_of(writer) in names) if writer.is_uncertain else any(called)
+
+    return chosen
+
+
+def is_called(agent: str, name: str) -> bool:
+    return agent == name or agent_names.acts_for(name, agent)
+
+
+def names_of(writers: Iterable[Writer]) -> list[str]:
+    """The names that `by` takes, sorted, with the person last. A subagent counts as its session.
+
+    An uncertain writer has a name of its own: ``claude-1 or claude-2``.
+    """
+    return sorted({*map(_name_of, writers)}, key=lambda name: (name == YOU, len(name), name))
+
+
+def _name_of(writer: Writer) -> str:
+    return GIT if writer.how == "git" else " or ".join(sessions_of(writer.agents)) or YOU
+
+
+def _taken(writer: Writer, names: Sequence[str]) -> Writer:
+    """An uncertain ``writer`` as its first candidate among ``names``, if it has one."""
+    candidates = [agent for agent in writer.agents if any(is_called(agent, name) for name in names)]
+    return replace(writer, agents=(candidates[0],)) if candidates and writer.is_uncertain else writer
+
+
+def matches(path: str, pathspecs: Collection[str]) -> bool:
+    """Is ``path`` one of these, below one, or matched by one's wildcards? An empty list stands for all."""
+    return not pathspecs or any(repo_paths.covers(one, path) or fnmatchcase(path, one) for one in pathspecs)
+
+
+class Blob(NamedTuple):
+    """A version of a file. ``mode``: Git's, 0 for none. ``content``: None if it has to be read from the worktree."""
+
+    mode: int
+    content: bytes | None
+
+
+class Counts(NamedTuple):
+    files: int = 0
+    added: int = 0
+    removed: int = 0
+
+
+class Origin(NamedTuple):
+    """The deleted ``file`` that a new one was renamed from. ``head``: its lines in HEAD."""
+
+    file: FileWork
+    head: Sequence[bytes]
+
+
+class FileWork:
+    """A file that differs from HEAD. ``mode``: the one that Git would record, 0 if the file is deleted.
+
+    ``load`` gives a blob of the history, ``deleted`` the deleted text files of the checkout, and ``filtered`` the
+    paths that have a clean filter.
+    """
+
+    def __init__(
+        self,
+        path: str,
+        state: FileState,
+        mode: int,
+        load: Callable[[str], bytes | None],
+        deleted: Callable[[], Sequence[Origin]],
+        filtered: Callable[[], Collection[str]],
+    ) -> None:
+        self.path = path
+        self.state = state
+        self.mode = mode
+        self.load = load
+        self._deleted = deleted
+        self._filtered = filtered
+
+    @cached_property
+    def base(self) -> TreeEntry | None:
+        """What HEAD has."""
+        return _base(self.state)
+
+    @cached_property
+    def content(self) -> bytes | None:
+        """As Git would store it. None if the file is deleted or large, or the history has no copy."""
+        copy = self.state.copy
+        is_readable = copy.blob and not self.state.pending and copy.size <= HISTORY_MAX_FILE_BYTES
+        return self.load(self.state.stored or copy.blob) if is_readable else None
+
+    @cached_property
+    def is_filtered(self) -> bool:
+        """Does Git store something else than the user sees, line ends aside? Then the file is one piece.
+
+        That is so with a clean filter, and where ``ident`` or ``working-tree-encoding`` change the content.
+        """
+        if not stat.S_ISREG(self.mode):
+            return False
+        if self.state.stored and self.content is not None:
+            seen = self.load(self.state.copy.blob) or b""
+            if seen.replace(b"\r\n", b"\n") != self.content.replace(b"\r\n", b"\n"):
+                return True
+        return self.path in self._filtered()
+
+    @property
+    def divisible_lines(self) -> list[Line] | None:
+        """None for a file that is one piece."""
+        return None if self.owned.lines is None or self.is_filtered else self.owned.lines
+
+    @property
+    def original(self) -> TreeEntry | None:
+        """What HEAD has, for a renamed file under its old name."""
+        return self.origin.file.base if self.origin else self.base
+
+    @cached_property
+    def owned(self) -> Owned:
+        """Against HEAD's version of its `origin`, if it has one. The rename is then a change to the whole."""
+        return self.against(self.origin) if self.origin else self._recorded
+
+    def against(self, origin: Origin) -> Owned:
+        old, lines = origin.file, self._recorded.lines or ()
+        return Owned(renames.against(lines, origin.head, old.owners, old.state.ownership.removals), old.owners)
+
+    @cached_property
+    def origin(self) -> Origin | None:
+        """Known only for a renamed text file that several have written. No other needs it to be divided."""
+        return self.renamed_from if not self.base and len(names_of(self.owners)) > 1 else None
+
+    @cached_property
+    def renamed_from(self) -> Origin | None:
+        """As `origin`, for any number of writers. It reads all deleted files."""
+        if self.base or (lines := self._recorded.lines) is None:
+            return None
+
+        def share(origin: Origin) -> float:
+            return line_matching.kept_share(origin.head, renames.moved_texts(lines, origin.file.owners))
+
+        best = max(self._deleted(), key=share, default=None)
+        return best if best and share(best) >= line_matching.RENAME_SHARE and not self.is_filtered else None
+
+    @cached_property
+    def _recorded(self) -> Owned:
+        ownership = self.state.ownership
+        content = None if ownership.runs is None else self.content
+        return ownership.with_text(None if content is None else line_matching.split(content))
+
+    def runs(self, chosen: Chosen) -> Sequence[Run]:
+        """Its line owners as `only` shows them. The content is read only if one writer has replaced another's line."""
+        runs = self.state.ownership.runs or ()
+        if any(run.added_by and run.removed_by for run in runs) and (lines := self._recorded.lines):
+            return Ownership.of(Owned(separation.as_committed(lines, chosen))).runs or ()
+        return runs
+
+    @cached_property
+    def owners(self) -> Writers:
+        """A deletion is its writer's alone, also if others had removed lines before."""
+        ownership = self.state.ownership
+        deleters = (hunk.owners for hunk in ownership.removals if EXISTS in hunk.removed)
+        return NOBODY.union(*deleters) or ownership.owners
+
+    def others(self, chosen: Chosen) -> Writers:
+        return frozenset(one for one in self.owners if not chosen(one))
+
+    def has_touch_ups_by(self, chosen: Chosen) -> bool:
+        """Have the chosen writers renamed or reformatted something in lines that others have added?"""
+        present = (run for run in self.state.ownership.runs or () if not run.removed_by)
+        foreign = (run for run in present if not any(map(chosen, run.added_by)))
+        touch_ups = (one for run in foreign if run.touch_up for one in run.touch_up.with_earlier())
+        return any(not touch_up.committed and any(map(chosen, touch_up.by)) for touch_up in touch_ups)
+
+    def only(self, chosen: Chosen) -> Blob:
+        """HEAD's version with the chosen writers' changes, or the whole file if it is one piece."""
+        if not self.others(chosen) or (lines := self.divisible_lines) is None:
+            return Blob(self.mode, self.content)
+        return self.part(chosen, line_owners.with_only(separation.as_committed(lines, chosen), chosen))
+
+    def part(self, chosen: Chosen, texts: Sequence[bytes]) -> Blob:
+        """A version that has the lines ``texts``, and a new mode if that is a change of the chosen writers."""
+        whole = self.owned.whole
+        mode = self.mode if not whole or any(map(chosen, whole)) else self.earlier_mode
+        return Blob(mode, separation.join(json_commas.mended(texts, self.content or b"")))
+
+    def place_for(self, chosen: Chosen) -> FileWork:
+        """The file that has `only` the chosen writers' changes: the origin, if the rename is not one of them."""
+        return self.origin.file if self.origin and not any(map(chosen, self.owned.whole)) else self
+
+    @property
+    def earlier_mode(self) -> int:
+        """The mode of a text file before anybody changed it."""
+        return self.original.mode if self.original else REGULAR
+
+    def others_in(self, mode: int, content: bytes | None, chosen: Chosen) -> Writers:
+        """The other writers whose changes are in this version, such as a staged one. In doubt, all of them."""
+        others = self.others(chosen)
+        lines, whole = self.owned.lines, self.owned.whole
+        if not others or lines is None or content is None:
+            return others
+        if Blob(mode, content) == self.part(chosen, separation.to_commit(lines, chosen).texts):
+            return NOBODY
+        changes = {*separation.writers_in(separation.align(lines, line_matching.split(content)))}
+        changes |= {whole} if whole and mode != self.earlier_mode else set()
+        return NOBODY.union(*(owners or others for owners in changes if not any(map(chosen, owners))))
+
+
+class Work:
+    """Ignored and hidden files are left out. Every method may raise `CheckoutError`."""
+
+    def __init__(self, store: Store, worktree: int, tree: WorkingTree) -> None:
+        self.store = store
+        self.worktree = worktree
+        self.tree = tree
+        self._takers: dict[str, Sequence[str]] = {}
+
+    @classmethod
+    def of(cls, recorder: Recorder) -> Work:
+        return cls(recorder.store, recorder.id, recorder.tree)
+
+    def files(self, pathspecs: Collection[str] = ()) -> list[FileWork]:
+        """Sorted by path. ``pathspecs``: see `matches`."""
+        states = self.store.files(self.worktree, FileSet.NOT_IGNORED)
+        return self._visible({path: states[path] for path in sorted(states) if matches(path, pathspecs)})
+
+    def file(self, path: str) -> FileWork | None:
+        state = self.store.file(self.worktree, path)
+        return next(iter(self._visible({path: state})), None) if state and not state.ignored else None
+
+    def lines(self) -> dict[str, Sequence[Line]]:
+        """The line owners of all text files, by path."""
+        return {file.path: file.owned.lines for file in self.files() if file.owned.lines}
+
+    def take_uncertain(self, names: Sequence[str], paths: Iterable[str]) -> None:
+        """These writers have named ``paths``, which gives them the uncertain lines there. Nothing is stored."""
+        self._takers |= dict.fromkeys(paths, names)
+
+    def uncertain(self, names: Sequence[str], pathspecs: Collection[str] = ()) -> dict[str, list[str]]:
+        """The paths with changes that `by` leaves out although they may be theirs, by uncertain writer."""
+        chosen = by(*names)
+        paths: dict[str, list[str]] = {}
+        for file in self.files(pathspecs):
+            for name in names_of(owner for owner in file.others(chosen) if _taken(owner, names) != owner):
+                paths.setdefault(name, []).append(file.path)
+        return paths
+
+    def counts(self, files: Iterable[FileWork] | None = None) -> dict[str, Counts]:
+        """By writer's name, in all files or in these. It reads the content of few files: see `FileWork.runs`."""
+        files = self.files() if files is None else list(files)
+        found = {name: Counts() for name in names_of({owner for file in files for owner in file.owners})}
+        for file in files:
+            for name in names_of(file.owners):
+                added, removed = self.count(file, by(name))
+                known = found[name]
+                found[name] = Counts(known.files + 1, known.added + added, known.removed + removed)
+        return found
+
+    def count(self, file: FileWork, chosen: Chosen) -> tuple[int, int]:
+        """The lines that the chosen writers have added and removed. A binary file has none."""
+        if not file.mode:
+            return 0, len(self.lines_in_head(file))
+        added = removed = 0
+        for run in file.runs(chosen):
+            if any(map(chosen, run.removed_by)):
+                removed += 0 if run.added_by else run.count
+            elif any(map(chosen, run.added_by)):
+                added += run.count
+        return added, removed
+
+    def submodules_with(self, chosen: Chosen) -> list[str]:
+        """The paths of the submodules in which the chosen writers have changes."""
+        roots = {one.root: one.id for one in self.store.worktrees()}
+        found = []
+        for path in self.tree.submodules():
+            inner = (number for root, number in roots.items() if repo_paths.covers(self.tree.full(path), root))
+            states = (state for number in inner for state in self.store.files(number, FileSet.NOT_IGNORED).values())
+            if any(chosen(owner) for state in states for owner in state.ownership.owners):
+                found.append(path)
+        return found
+
+    def lines_in_head(self, file: FileWork) -> list[bytes]:
+        """HEAD's version of the file. Empty for a file that is binary or large."""
+        if not file.base or not stat.S_ISREG(file.base.mode):
+            return []
+        content = self.tree.objects.read(file.base.id, HISTORY_MAX_FILE_BYTES) or b""
+        return [] if b"\0" in content else line_matching.split(content)
+
+    def is_hidden(self, path: str) -> bool:
+        return path in self.tree.hidden_paths()
+
+    def is_as_recorded(self, path: str, state: FileState | None) -> bool:
+        """Has nobody written the file since it had this state? Without a state there is nothing to compare."""
+        if state is None or state.copy.mode == GITLINK:
+            return True
+        if self.tree.is_beyond_link(path):
+            return not state.copy.mode
+        try:
+            found = os.lstat(self.tree.full(path))
+        except OSError:
+            return not state.copy.mode
+        if not state.copy.mode:
+            return stat.S_ISDIR(found.st_mode)
+        stamp = state.stamp
+        return (found.st_mtime_ns, found.st_ctime_ns, found.st_ino) == (
+            stamp.modified_ns,
+            stamp.changed_ns,
+            stamp.inode,
+        )
+
+    @property
+    def records_modes(self) -> bool:
+        """Does Git take the executable bit from the file system?"""
+        return self._supports["filemode"]
+
+    def _visible(self, states: dict[str, FileState]) -> list[FileWork]:
+        hidden = self.tree.hidden_paths() if any(state.base for state in states.values()) else frozenset()
+        deleted = cache(self._deleted)
+        filtered = cache(lambda: filters.with_clean_filter(self.tree.root, states))
+        return [
+            FileWork(path, self._relabelled(path, state), self._mode(state), self.store.blobs.get, deleted, filtered)
+            for path, state in states.items()
+            if path not in hidden and not self._is_nobodys(path, state)
+        ]
+
+    def _relabelled(self, path: str, state: FileState) -> FileState:
+        if names := self._takers.get(path):
+            return replace(state, ownership=state.ownership.relabelled(lambda writer: _taken(writer, names)))
+        return state
+
+    def _deleted(self) -> list[Origin]:
+        states = self.store.files(self.worktree, FileSet.WITHOUT_BLOB_NOT_IGNORED)
+        gone = self._visible({path: state for path, state in states.items() if not state.copy.mode})
+        return [Origin(file, texts) for file in gone if (texts := self.lines_in_head(file))]
+
+    def _is_nobodys(self, path: str, state: FileState) -> bool:
+        """Is it a sandbox's placeholder, or a repository such as a worktree inside this one?"""
+        if state.base:
+            return False
+        return state.copy.is_mount_point or (state.copy.mode == GITLINK and path not in self.tree.submodules())
+
+    def _mode(self, state: FileState) -> int:
+        mode, base = git_mode(state.copy.mode), _base(state)
+        earlier = base.mode if base else REGULAR
+        if mode == earlier or not stat.S_ISREG(mode):
+            return mode
+        if stat.S_ISLNK(earlier):
+            return mode if self._supports["symlinks"] else earlier
+        return mode if self._supports["filemode"] or not stat.S_ISREG(earlier) else earlier
+
+    @cached_property
+    def _supports(self) -> dict[str, bool]:
+        words = ("config", "--type=bool", "--default=true", "--get")
+        return {key: git.output(self.tree.root, *words, f"core.{key}") == "true" for key in ("filemode", "symlinks")}
+
+
+def _base(state: FileState) -> TreeEntry | None:
+    mode, _, object_id = state.base.partition(" ")
+    return TreeEntry(int(mode, 8), object_id) if object_id else None
