@@ -10,7 +10,7 @@ from synapse_git.base.errors import UsageError
 from synapse_git.cli.common.command import command
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.own_writer import writers_option
-from synapse_git.isolation import ignored_files
+from synapse_git.isolation.environment import ignored_files
 
 
 @command(context_settings={"allow_interspersed_args": False})

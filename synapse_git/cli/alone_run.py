@@ -17,8 +17,9 @@ from synapse_git.cli.common import output, progress_line, work_access
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.own_writer import own_writer
 from synapse_git.history.lines.writers import YOU
-from synapse_git.isolation import ignored_files, launch, places, private_copy, running
-from synapse_git.isolation.private_copy import Layer, PrivateCopy
+from synapse_git.isolation.alone import launch, places, private_copy, running
+from synapse_git.isolation.alone.private_copy import Layer, PrivateCopy
+from synapse_git.isolation.environment import ignored_files
 from synapse_git.repo import git
 
 _NOT_EXECUTABLE = 126

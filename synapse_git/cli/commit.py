@@ -256,7 +256,10 @@ def _report(context: Context, work: Work, names: Sequence[str], plan: commit_pla
 
 
 def _whether_tested(context: Context, work: Work, names: Sequence[str], planned: Sequence[Part]) -> str:
-    from synapse_git.isolation.private_copy import LastRun, last_run  # slow to load
+    from synapse_git.isolation.alone.private_copy import (
+        LastRun,
+        last_run,  # slow to load
+    )
 
     if isinstance(work, TurnWork):
         return "That version may be untested. To test it:  synapse-git alone --clean -- COMMAND"

@@ -10,7 +10,7 @@ from synapse_git.base import texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.cli.common.command import command, text
 from synapse_git.cli.common.context import Context
-from synapse_git.isolation import ports
+from synapse_git.isolation.prepare import ports
 
 
 @command()

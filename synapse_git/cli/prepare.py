@@ -14,8 +14,9 @@ from synapse_git.base.interruptions import interruptible
 from synapse_git.cli.common import output, progress_line
 from synapse_git.cli.common.command import command, complete_files, path
 from synapse_git.cli.common.context import Context
-from synapse_git.isolation import differences, missing, project_step
-from synapse_git.isolation.preparation import Preparation
+from synapse_git.isolation.files import differences
+from synapse_git.isolation.prepare import missing, project_step
+from synapse_git.isolation.prepare.preparation import Preparation
 from synapse_git.repo import checkout, refs
 from synapse_git.repo.guard_settings import PREPARE_RUN
 

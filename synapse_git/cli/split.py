@@ -24,10 +24,13 @@ from synapse_git.cli.common.command import command, text
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.own_writer import own_writer
 from synapse_git.history.storage import replacing
-from synapse_git.isolation import differences, foreign_output, moving, prepared_state, project_step, start_point
-from synapse_git.isolation.moving import Obstacle
-from synapse_git.isolation.new_worktree import NewWorktree
-from synapse_git.isolation.preparation import Preparation
+from synapse_git.isolation.environment import foreign_output
+from synapse_git.isolation.files import differences
+from synapse_git.isolation.prepare import prepared_state, project_step
+from synapse_git.isolation.prepare.preparation import Preparation
+from synapse_git.isolation.split import moving, start_point
+from synapse_git.isolation.split.moving import Obstacle
+from synapse_git.isolation.split.new_worktree import NewWorktree
 from synapse_git.repo import checkout
 from synapse_git.repo.guard_settings import PREPARE_RUN
 

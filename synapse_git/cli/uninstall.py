@@ -19,8 +19,8 @@ from synapse_git.cli.common.context import Context
 from synapse_git.cli.install import in_submodules_too, places, stranded_hooks
 from synapse_git.client import hub_client
 from synapse_git.history.storage import location
-from synapse_git.isolation import places as private_copies
-from synapse_git.isolation import prepared_state
+from synapse_git.isolation.alone import places as private_copies
+from synapse_git.isolation.prepare import prepared_state
 from synapse_git.landing import state as landing_state
 from synapse_git.merging import merged_cache
 from synapse_git.repo import checkout, checkout_ids, git, lfs, setup_scope

@@ -10,7 +10,7 @@ from contextlib import ExitStack, contextmanager
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.interruptions import uninterrupted
-from synapse_git.isolation import missing
+from synapse_git.isolation.prepare import missing
 from synapse_git.landing import activity, branches, claims, combine, remarks, results, state, submodules
 from synapse_git.landing.branches import Branch
 from synapse_git.landing.checks import check_finished, nothing_to_push

@@ -13,8 +13,8 @@ from typing import NamedTuple
 from synapse_git.base import repo_paths
 from synapse_git.history.recovery import databases
 from synapse_git.history.storage import selection
-from synapse_git.isolation import prepared_state
-from synapse_git.isolation.virtualenvs import STAMP
+from synapse_git.isolation.prepare import prepared_state
+from synapse_git.isolation.toolchains.virtualenvs import STAMP
 from synapse_git.merging import worktree_changes
 from synapse_git.repo import git
 

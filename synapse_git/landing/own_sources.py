@@ -8,8 +8,9 @@ from collections.abc import Iterator, Mapping
 from itertools import islice
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.isolation import leads_back, variables, virtualenvs
-from synapse_git.isolation.relocation import Relocation
+from synapse_git.isolation.environment import leads_back, variables
+from synapse_git.isolation.files.relocation import Relocation
+from synapse_git.isolation.toolchains import virtualenvs
 from synapse_git.landing.invocation import Invocation
 from synapse_git.landing.outcome import NotLanded, Outcome, Reason
 from synapse_git.repo import checkout

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.versioned_files import Format, NewerFormat
-from synapse_git.isolation import mirror
+from synapse_git.isolation.files import mirror
 
 KEPT_DAYS = 14
 

@@ -62,13 +62,21 @@ def prepare(box):
 
 
 def kill_command(box, step):
-    function = "synapse_git.isolation.new_worktree.NewWorktree.make"
+    function = "synapse_git.isolation.split.new_worktree.NewWorktree.make"
     return box.run(sys.executable, "-c", DIE_AT_A_STEP, "synapse_git", function, str(step), *SPLIT).code != 0
 
 
 def kill_hub(box, step):
     box.stop_hub()
-    words = [sys.executable, "-c", DIE_AT_A_STEP, "synapse_hub", "synapse_git.isolation.moving.move", str(step), "run"]
+    words = [
+        sys.executable,
+        "-c",
+        DIE_AT_A_STEP,
+        "synapse_hub",
+        "synapse_git.isolation.split.moving.move",
+        str(step),
+        "run",
+    ]
     with subprocess.Popen(words, env=box.env, stderr=subprocess.DEVNULL) as hub:
         until(box.hub_pid)
         box.synapse(*SPLIT)  # it may start another hub, and finish

@@ -5,7 +5,7 @@ import sqlite3
 from contextlib import closing
 from pathlib import Path
 
-from tests.isolation.test_environment import virtualenv
+from tests.isolation.environment.test_environment import virtualenv
 from tests.landing.test_tidy import tidy
 
 DOUBTFUL = ["out/results.csv", "logs/run/best.ckpt", "build/notes.md", "model.obj", "run.log", ".venv/src/lib/x.py"]

@@ -8,7 +8,7 @@ import pytest
 
 from synapse_git.base import processes
 from tests.box import PROGRAMS
-from tests.isolation.test_environment import virtualenv
+from tests.isolation.environment.test_environment import virtualenv
 from tests.waiting import until
 
 

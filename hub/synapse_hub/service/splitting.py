@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.undo.request import Outcome, Request
-from synapse_git.isolation import moving
+from synapse_git.isolation.split import moving
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.watch.histories import Histories
 

@@ -15,7 +15,7 @@ from synapse_git.base.errors import CheckoutError, SynapseError
 from synapse_git.history.lines.writers import names
 from synapse_git.history.storage import damage, disk_use, location, moved_repository, selection, upkeep
 from synapse_git.history.storage.store import HistoryDamaged, Store
-from synapse_git.isolation import places as private_copies
+from synapse_git.isolation.alone import places as private_copies
 from synapse_git.repo import checkout, checkout_ids
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.threads import in_thread

@@ -13,7 +13,7 @@ MAY_HOLD_SQL = (
     "hub/synapse_hub/journal/",
     "hub/synapse_hub/team/standby_hubs.py",
     # These copy and check a project's own databases.
-    "synapse_git/isolation/databases.py",
+    "synapse_git/isolation/files/databases.py",
     "synapse_git/history/recovery/databases.py",
 )
 SQL = re.compile(

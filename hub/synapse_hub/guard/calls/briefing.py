@@ -12,7 +12,7 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import AUTOMATIC
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history.storage import upkeep
-from synapse_git.isolation import missing, ports, servers
+from synapse_git.isolation.prepare import missing, ports, servers
 from synapse_git.repo import checkout, guard_settings
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling

@@ -1,0 +1,44 @@
+"""A private copy of one commit with a checkout's environment, for a single command."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Mapping
+from contextlib import ExitStack, closing, contextmanager, suppress
+
+from synapse_git.history.recording.git_objects import GITLINK, GitObjects
+from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.isolation.alone import places
+from synapse_git.isolation.alone.private_copy import Content, PrivateCopy
+from synapse_git.isolation.environment import ignored_files
+from synapse_git.isolation.files import differences, mirror, progress
+from synapse_git.repo import checkout
+
+
+@contextmanager
+def made(root: str, commit: str, env: Mapping[str, str]) -> Iterator[PrivateCopy]:
+    """Copy ``commit`` with the environment of the checkout at ``root``. Raises: CheckoutError, OSError."""
+    root = os.path.realpath(root)
+    with places.reserved(env, checkout.shared(checkout.at(root)), root, [commit]) as folder:
+        try:
+            copy = PrivateCopy(folder, root, env, progress.silent)
+            with ExitStack() as stack:
+                contents = [*_contents(root, "", commit, stack)]
+                listing = ignored_files.start_listing(root)
+                stack.callback(listing.cancel)
+                stack.enter_context(copy.refreshing(contents, listing))
+            yield copy
+        finally:
+            with suppress(OSError):
+                mirror.remove(folder)
+
+
+def _contents(root: str, prefix: str, commit: str, stack: ExitStack) -> Iterator[Content]:
+    """The checkout, and then those of its submodules that ``commit`` has too."""
+    git_dir = checkout.at(root)
+    tree = WorkingTree(root, git_dir, stack.enter_context(closing(GitObjects(checkout.shared(git_dir)))))
+    yield Content(tree, prefix, commit, (), differences.of_commits(root, "HEAD", commit))
+    for path in tree.submodules():
+        entry = tree.objects.entry(commit, path)
+        if entry and entry.mode == GITLINK:
+            yield from _contents(tree.full(path), f"{prefix}{path}/", entry.id, stack)

@@ -1,0 +1,208 @@
+"""Keep the files of one checkout's private copy equal to a commit plus some changes.
+
+Git does that with the original's git dir, so that its filters and ignore rules apply, and with an index of ours.
+"""
+
+from __future__ import annotations
+
+import os
+import stat
+from collections.abc import Collection, Iterable, Sequence
+from contextlib import suppress
+from typing import NamedTuple
+
+import msgspec
+
+from synapse_git.base import repo_paths
+from synapse_git.changes.plumbing import index
+from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.isolation.alone import own_changes, own_repository
+from synapse_git.isolation.alone.own_changes import Change
+from synapse_git.isolation.environment.ignored_files import is_within
+from synapse_git.isolation.files import mirror
+from synapse_git.repo import git, refs
+
+_VERSION = 1
+# Filters may have large files to convert.
+_TIMEOUT_S = 3600.0
+_SETTINGS = (
+    f"core.hooksPath={os.devnull}",
+    "core.splitIndex=false",
+    "core.ignoreStat=false",
+    "core.untrackedCache=true",
+    "status.showUntrackedFiles=all",
+    "index.sparse=false",
+    "submodule.recurse=false",
+    "checkout.workers=0",
+)
+# It saves what it has learned in our index, which makes the next one quick.
+_STATUS = ("status", "--porcelain=v1", "-z", "--no-renames", "--ignore-submodules=all")
+
+
+class _State(msgspec.Struct, frozen=True):
+    """Paths are bytes, since they need not be text.
+
+    ``head``: the commit that the index has, None before the first checkout. ``links``: its symbolic links.
+    ``placed``: what we have put there besides, which Git may take for ignored.
+    """
+
+    version: int = _VERSION
+    head: str | None = None
+    links: Sequence[bytes] = ()
+    placed: Sequence[bytes] = ()
+
+
+class _Status(NamedTuple):
+    changed: list[str]
+    untracked: list[str]
+
+
+class CopiedTree:
+    """The copy of ``original`` at ``root``. Its own files begin with ``state_path``.
+
+    Methods may raise `CheckoutError` and `OSError`.
+    """
+
+    def __init__(self, original: WorkingTree, root: str, state_path: str) -> None:
+        self.root = root
+        self._original = original
+        self._index_file = f"{state_path}.index"
+        self._state_file = f"{state_path}.state"
+        self._state = self._read_state()
+        self._stamps: dict[str, tuple[int, ...]] = {}
+        self._comparison: git.Question | None = None
+
+    @property
+    def links(self) -> list[str]:
+        """The symbolic links of the commit."""
+        return [*map(os.fsdecode, self._state.links)]
+
+    def start_refresh(self, head: str) -> None:
+        """Git compares the files with ``head`` from now on, while the caller does other work."""
+        if self._is_at(head):
+            mirror.remove(f"{self._index_file}.lock")
+            self._comparison = self._ask(*_STATUS)
+        own_repository.write(self._original, self.root, head)
+
+    def cancel(self) -> None:
+        """End what `start_refresh` has started, unless it was finished."""
+        if self._comparison:
+            self._comparison.cancel()
+
+    def finish_refresh(self, head: str, changes: Sequence[Change], spared: Collection[str]) -> None:
+        """Ignored files stay, so builds keep their caches. ``spared``: the paths that the caller fills."""
+        seen = _parsed(self._answer(self._comparison)) if self._comparison else None
+        changed = {change.path for change in changes}
+        placed = [*map(os.fsencode, [*changed, *spared])]
+        obsolete = [*map(os.fsdecode, {*self._state.placed}.difference(placed))]
+        for path in obsolete:
+            mirror.remove_below(self.root, path)
+        is_at_head = self._is_at(head)
+        self._save(_State(head=head if is_at_head else None, links=self._state.links, placed=placed))
+        mirror.remove(f"{self._index_file}.lock")
+        if not is_at_head:
+            self._git("read-tree", *(["--reset", "-u", head] if head else ["--empty"]))
+            self._save(_State(head=head, links=self._list_links(), placed=placed))
+        earlier = {path: self._stamp(path) for path in changed}
+        for change in changes:
+            own_changes.write(change, self._original.root, self.root)
+        self._stamps = {path: self._stamp(path) for path in changed}
+        rewritten = [path for path in changed if earlier[path] != self._stamps[path]]
+        # A new file may have taken the place of a directory, or the reverse.
+        is_as_seen = not (obsolete or _has_ignore_file(rewritten)) and all(earlier[path] for path in rewritten)
+        repaired = self._repair((is_as_seen and seen) or self._status(), changed, {*spared})
+        if _has_ignore_file(repaired):
+            self._repair(self._status(), changed, {*spared})
+        own_repository.put_index(self.root, self._index_file)
+        for path in (*repaired, *rewritten):
+            self._remove_bytecode(path)
+
+    def has_new_commits(self) -> bool:
+        """Has HEAD of the copy's own repository moved since the refresh?"""
+        return refs.head(f"{self.root}/.git") not in ("", self._state.head)
+
+    def changed_since_refresh(self) -> list[str]:
+        """The files of the commit and of the changes that have been written since."""
+        tracked = [path for path in self._status("--untracked-files=no").changed if path not in self._stamps]
+        return sorted([*tracked, *(path for path, stamp in self._stamps.items() if self._stamp(path) != stamp)])
+
+    def _is_at(self, head: str) -> bool:
+        return self._state.head == head and os.path.exists(self._index_file)
+
+    def _repair(self, status: _Status, changed: Collection[str], spared: Collection[str]) -> list[str]:
+        """Take back what differs from the commit, but for those paths. Returns what that was."""
+        strays = [path for path in status.untracked if path not in changed and not is_within(path, spared)]
+        for path in strays:
+            mirror.remove_below(self.root, path)
+        if outdated := [path for path in status.changed if path not in changed]:
+            listed = b"".join(os.fsencode(path) + b"\0" for path in outdated)
+            with git.deadline(_TIMEOUT_S):
+                words = [*self._options(), "checkout-index", "--force", "--index", "-z", "--stdin"]
+                index.run(self.root, words, self._variables(), listed)
+        return [*strays, *outdated]
+
+    def _remove_bytecode(self, path: str) -> None:
+        """Python takes a source for unchanged if it has the same size, and was written in the same second."""
+        folder, name = os.path.split(path)
+        cache = os.path.join(folder, "__pycache__")
+        if name.endswith(".py") and mirror.is_directory(f"{self.root}/{cache}"):
+            for compiled in os.listdir(f"{self.root}/{cache}"):
+                if compiled.startswith(name.removesuffix("py")):
+                    mirror.remove_below(self.root, f"{cache}/{compiled}")
+
+    def _status(self, *options: str) -> _Status:
+        return _parsed(self._git(*_STATUS, *options))
+
+    def _list_links(self) -> list[bytes]:
+        rows = self._git("ls-files", "--stage", "-z").split(b"\0")
+        return [row.partition(b"\t")[2] for row in rows if row.startswith(b"%o " % stat.S_IFLNK)]
+
+    def _git(self, *arguments: str) -> bytes:
+        return self._answer(self._ask(*arguments))
+
+    def _ask(self, *arguments: str) -> git.Question:
+        env = git.scrubbed(os.environ) | self._variables()
+        return git.Question(["-C", self.root, *self._options(), *arguments], env, owns_index=True)
+
+    def _answer(self, question: git.Question) -> bytes:
+        with git.deadline(_TIMEOUT_S):
+            return question.result()
+
+    def _options(self) -> list[str]:
+        return [word for setting in _SETTINGS for word in ("-c", setting)]
+
+    def _variables(self) -> dict[str, str]:
+        return {"GIT_DIR": self._original.git_dir, "GIT_WORK_TREE": self.root, "GIT_INDEX_FILE": self._index_file}
+
+    def _stamp(self, path: str) -> tuple[int, ...]:
+        with suppress(OSError):
+            status = os.lstat(f"{self.root}/{path}")
+            if not stat.S_ISDIR(status.st_mode):
+                return status.st_ino, status.st_mode, status.st_size, status.st_mtime_ns
+        return ()
+
+    def _read_state(self) -> _State:
+        """Raises: OSError, for one that is damaged or of another release."""
+        try:
+            state = msgspec.json.decode(mirror.read(self._state_file), type=_State)
+        except FileNotFoundError:
+            return _State()
+        except msgspec.DecodeError as error:
+            raise OSError(f"{repo_paths.show(self._state_file)} is damaged") from error
+        if state.version != _VERSION:
+            raise OSError(f"{repo_paths.show(self._state_file)} is of another release")
+        return state
+
+    def _save(self, state: _State) -> None:
+        self._state = state
+        mirror.put_file(self._state_file, msgspec.json.encode(state), 0o600)
+
+
+def _parsed(listed: bytes) -> _Status:
+    rows = [(row[1], row[3:].rstrip("/")) for row in os.fsdecode(listed).split("\0")[:-1]]
+    changed = [path for letter, path in rows if letter not in " ?"]
+    return _Status(changed, [path for letter, path in rows if letter == "?"])
+
+
+def _has_ignore_file(paths: Iterable[str]) -> bool:
+    return any(os.path.basename(path) == ".gitignore" for path in paths)

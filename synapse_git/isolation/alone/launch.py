@@ -1,0 +1,80 @@
+"""The command line and the variables of a command in a private copy, with what led into the original relocated."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import CheckoutError
+from synapse_git.isolation.alone.private_copy import PrivateCopy
+from synapse_git.isolation.environment import variables
+from synapse_git.isolation.files import mirror
+from synapse_git.isolation.files.relocation import Relocation
+from synapse_git.isolation.toolchains import cargo, editable_installs, virtualenvs
+
+
+class Launch(NamedTuple):
+    """``warnings``: what still leads into the original."""
+
+    words: list[str]
+    directory: str
+    env: dict[str, str]
+    warnings: list[str]
+
+
+def prepare(copy: PrivateCopy, words: Sequence[str], directory: str, env: Mapping[str, str]) -> Launch:
+    """``directory``: in the original. Raises: CheckoutError."""
+    sources = copy.sources
+    try:
+        prefixes = editable_installs.prefixes_in_use(env, words)
+        thin = _thin_virtualenvs(copy, prefixes, env)
+        there = os.path.normpath(f"{copy.root}/{os.path.relpath(os.path.realpath(directory), copy.original)}")
+        if there != copy.root:
+            mirror.make_directory(mirror.make_parents(copy.root, os.path.relpath(there, copy.root)))
+        installations = [prefix for prefix in prefixes if not virtualenvs.is_virtualenv(prefix)]
+        imported, warnings = _installed_without_virtualenv(installations, sources)
+    except OSError as error:
+        raise CheckoutError(f"the environment of the private copy cannot be made: {error}") from error
+    relocation = copy.relocation.with_moves(thin)
+    if thin:
+        programs = Relocation({f"{original}/bin": f"{path}/bin" for original, path in thin.items()})
+        words = [*map(programs.text, words)]
+    moved = variables.relocated(env, relocation)
+    for name in cargo.shared_directories(copy.root, there, moved):
+        moved[name] = f"{copy.state_folder}/cargo"
+    if any(not repo_paths.covers(copy.original, original) for original in copy.virtualenvs):
+        moved["POETRY_VIRTUALENVS_IN_PROJECT"] = "true"  # a setting may tell Poetry to pass over the thin one
+    if search_path := [*(env["PYTHONPATH"].split(":") if env.get("PYTHONPATH") else ()), *imported]:
+        moved["PYTHONPATH"] = ":".join(map(sources.path, search_path))
+    if named := [word for word in words[1:] if copy.relocation.text(word) != word]:
+        warnings.append(f"the command names the original checkout: {texts.said(named[0], most=80)}. Use relative paths")
+    return Launch([relocation.path_if_there(words[0]), *words[1:]], there, moved | {"PWD": there}, warnings)
+
+
+def _thin_virtualenvs(copy: PrivateCopy, prefixes: Sequence[str], env: Mapping[str, str]) -> dict[str, str]:
+    """Make one for each virtualenv outside the checkout. Returns all that there are, by their originals."""
+    thin = {os.path.realpath(original): path for original, path in copy.virtualenvs.items()}
+    for prefix in filter(virtualenvs.is_virtualenv, prefixes):
+        real = os.path.realpath(prefix)
+        if real not in thin:
+            thin[real] = f"{copy.state_folder}/venv{len(thin)}"
+            for_uv = prefix == os.path.normpath(env.get("UV_PROJECT_ENVIRONMENT", ""))
+            virtualenvs.make(prefix, virtualenvs.Place(thin[real], thin[real]), copy.sources, for_uv=for_uv)
+        thin[prefix] = thin[real]
+    return thin
+
+
+def _installed_without_virtualenv(prefixes: Sequence[str], sources: Relocation) -> tuple[list[str], list[str]]:
+    """Editable installs in conda's, the user's or the system's packages: what PYTHONPATH must have, and warnings."""
+    directories, warnings = [], []
+    for site in (site for prefix in prefixes for site in editable_installs.site_packages(prefix)):
+        startup = editable_installs.startup_files(site)
+        directories += [path for path in startup.directories if sources.path(path) != path]
+        if paths := [path for path in startup.paths_in_code if sources.path(path) != path]:
+            warnings.append(
+                f"an editable install in {repo_paths.show(site)} may import {repo_paths.show(paths[0])} "
+                "from the original checkout. Use a virtualenv"
+            )
+    return directories, warnings

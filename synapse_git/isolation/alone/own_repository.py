@@ -1,0 +1,70 @@
+"""The ``.git`` of a private copy. It borrows the original's objects, and has its refs but no remotes and no hooks.
+
+It is written anew for each run, so whatever a command does with Git there has no lasting effect.
+"""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+
+from synapse_git.changes.plumbing import index
+from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.isolation.files import mirror
+from synapse_git.repo import git, refs
+from synapse_git.repo.guard_settings import SETUP_EXCLUDE
+
+_SETTINGS = r"^(user\.|filter\.|core\.(autocrlf|eol|filemode|symlinks|ignorecase|precomposeunicode|excludesfile)$)"
+_SHARED_FILES = ("shallow", "info/exclude", "info/attributes")
+
+
+def write(original: WorkingTree, root: str, head: str) -> None:
+    """All but the index. ``head``: the commit, '' for none. Raises: CheckoutError, OSError."""
+    git_dir, common_dir = f"{root}/.git", original.common_dir
+    branch = refs.branch(original.git_dir) if head == refs.head(original.git_dir) else ""
+    listed = git.output(
+        original.root, "for-each-ref", "--format=%(objectname) %(refname)", "refs/heads", "refs/tags", "refs/remotes"
+    )
+    contents = {
+        "HEAD": f"ref: refs/heads/{branch}\n" if branch else f"{head}\n",
+        "config": _configuration(original),
+        "packed-refs": listed and f"{listed}\n",
+        "objects/info/alternates": f"{common_dir}/objects\n",
+        **({f"refs/heads/{branch}": f"{head}\n"} if branch and head else {}),
+    }
+    # Replacing the directory would change the root's modification time, and Git would then rewrite our index.
+    mirror.make_empty(git_dir)
+    os.mkdir(f"{git_dir}/refs")
+    for path, text in contents.items():
+        mirror.put_file(mirror.make_parents(git_dir, path), os.fsencode(text), 0o644)
+    for path in _SHARED_FILES:
+        with suppress(FileNotFoundError):
+            mirror.copy_file(f"{common_dir}/{path}", mirror.make_parents(git_dir, path))
+
+
+def put_index(root: str, index_file: str) -> None:
+    """Raises: OSError."""
+    mirror.copy_file(index_file, f"{root}/.git/index")
+
+
+def _configuration(original: WorkingTree) -> str:
+    listed = git.run(
+        ["-C", original.root, "config", "-z", "--get-regexp", _SETTINGS], git.scrubbed(os.environ), ok=(0, 1)
+    )
+    settings = git.parsed(listed) | {SETUP_EXCLUDE: "*"}
+    if (object_format := index.object_format(original)) != "sha1":
+        settings |= {"core.repositoryformatversion": "1", "extensions.objectformat": object_format}
+    lines = []
+    for key, value in settings.items():
+        section, _, rest = key.partition(".")
+        subsection, _, name = rest.rpartition(".")
+        lines += [
+            f"[{section} {_quoted(subsection)}]" if subsection else f"[{section}]",
+            f"\t{name} = {_quoted(value)}",
+        ]
+    return "".join(f"{line}\n" for line in lines)
+
+
+def _quoted(text: str) -> str:
+    escaped = text.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n")
+    return f'"{escaped}"'

@@ -1,0 +1,217 @@
+"""The private copy in which `alone` runs a command: a checkout with its submodules and its environment."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import stat
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import ExitStack, closing, contextmanager, suppress
+from enum import Enum, auto
+from typing import NamedTuple
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import CheckoutError
+from synapse_git.base.read_access import ReadAccess
+from synapse_git.changes.commit import committing as commit
+from synapse_git.changes.commit.committing import Part
+from synapse_git.changes.plumbing import index
+from synapse_git.changes.work.checkout_work import Work, by
+from synapse_git.history.lines.writers import Chosen
+from synapse_git.history.recording.git_objects import GITLINK, GitObjects
+from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.isolation.alone import own_changes, places
+from synapse_git.isolation.alone.copied_tree import CopiedTree
+from synapse_git.isolation.alone.own_changes import Change
+from synapse_git.isolation.environment import foreign_output, ignored_files, pnpm
+from synapse_git.isolation.environment.carrier import Carrier
+from synapse_git.isolation.environment.ignored_files import Environment
+from synapse_git.isolation.files import mirror, relocation
+from synapse_git.isolation.files.progress import Progress
+from synapse_git.repo import checkout, git, refs
+
+
+class Content(NamedTuple):
+    """What the copy has of one repository. ``prefix``: '' or the path of a submodule, with a slash.
+
+    ``differing``: the files that the original has in another version.
+    """
+
+    tree: WorkingTree
+    prefix: str
+    head: str
+    changes: Sequence[Change]
+    differing: Collection[str]
+
+
+class Layer(NamedTuple):
+    """A `Content`, with the writers' work from which it was made."""
+
+    work: Work
+    parts: Sequence[Part]
+    content: Content
+
+
+def layers(
+    work: Work, chosen: Chosen, env: Mapping[str, str], stack: ExitStack, record: Callable[[str], None]
+) -> list[Layer]:
+    """The checkout and then its submodules, which stay open as long as ``stack``. Raises: CheckoutError.
+
+    ``record`` is called with the root of a submodule that the history does not know yet.
+    """
+    access = ReadAccess(env, work.tree.common_dir)
+    numbers = {known.root: known.id for known in work.store.worktrees()}
+
+    def descend(inner: Work, prefix: str, recorded: str) -> Iterator[Layer]:
+        tree = inner.tree
+        changed = inner.files()
+        parts = commit.parts(changed, chosen)
+        for part in parts:
+            access.check(tree.root, part.file.path)
+        head = refs.head(tree.git_dir) if parts or not recorded else recorded
+        differing = foreign_output.of_others(changed, chosen)
+        yield Layer(inner, parts, Content(tree, prefix, head, own_changes.changes(parts, chosen), differing))
+        moved = {part.file.path for part in parts}
+        for path in tree.submodules():
+            root, entry = tree.full(path), tree.objects.entry(head, path)
+            if os.path.islink(root) or not (path in moved or (entry and entry.mode == GITLINK)):
+                continue
+            if root not in numbers:
+                record(root)
+                numbers.update((known.root, known.id) for known in work.store.worktrees())
+            git_dir = checkout.at(root)
+            objects = stack.enter_context(closing(GitObjects(checkout.shared(git_dir))))
+            submodule = Work(work.store, numbers[root], WorkingTree(root, git_dir, objects))
+            in_head = entry.id if entry and path not in moved else ""
+            yield from descend(submodule, f"{prefix}{index.argument(path)}/", in_head)
+
+    return [*descend(work, "", "")]
+
+
+class LastRun(Enum):
+    NEVER = auto()
+    ON_OTHER_VERSIONS = auto()
+    ON_THESE_VERSIONS = auto()
+
+
+def last_run(tree: WorkingTree, writers: Sequence[str], parts: Sequence[Part], env: Mapping[str, str]) -> LastRun:
+    """Is there a copy of these writers, and does it have the files among ``parts`` in just those versions?"""
+    changes = [change for change in own_changes.changes(parts, by(*writers)) if stat.S_ISREG(change.mode)]
+    result = LastRun.NEVER
+    for folder in places.existing(env, tree.common_dir, tree.root, writers):
+        root, result = _root_in(folder, tree.root), LastRun.ON_OTHER_VERSIONS
+        with suppress(OSError):
+            if all(change.content in (None, mirror.read(f"{root}/{change.path}")) for change in changes):
+                return LastRun.ON_THESE_VERSIONS
+    return result
+
+
+def _root_in(folder: str, original: str) -> str:
+    return f"{folder}/{os.path.basename(original) or 'root'}"
+
+
+class PrivateCopy:
+    """The copy of the checkout ``original`` in ``folder``, which the caller has reserved.
+
+    ``warnings``: what still leads into the original. ``sources``: where the original's sources are in the copy.
+    ``virtualenvs``: the original's, each with its thin one.
+    """
+
+    def __init__(self, folder: str, original: str, env: Mapping[str, str], progress: Progress) -> None:
+        self.original = original
+        self.root = _root_in(folder, original)
+        self.state_folder = f"{folder}/.synapse-git"
+        self.relocation = self.sources = relocation.between(original, self.root, env)
+        self.warnings: list[str] = []
+        self.virtualenvs: dict[str, str] = {}
+        self._env = env
+        self._progress = progress
+        self._trees: dict[str, CopiedTree] = {}
+        self._listings: dict[str, git.Question] = {}
+        self._environments: dict[str, Environment] = {}
+
+    @contextmanager
+    def refreshing(self, wanted: Sequence[Content], ignored: git.Question) -> Iterator[None]:
+        """Git scans the files while the block runs, and afterwards the copy is ready. Raises: CheckoutError.
+
+        A copy that a command has damaged is made anew. ``ignored``: `ignored_files.start_listing` of the original.
+        """
+        self._listings = {self.original: ignored}
+        with ExitStack() as scans:
+            started = None
+            if mirror.is_directory(self.root) and mirror.is_directory(self.state_folder):
+                with suppress(CheckoutError, OSError):
+                    started = self._start(wanted[0], scans)
+            yield
+            if started:
+                with suppress(CheckoutError, OSError):
+                    self._refresh(wanted, started, scans)
+                    return
+        self._make_anew(wanted)
+
+    def changed_files(self) -> list[str]:
+        """The tracked files that were written since the refresh. Raises: CheckoutError, OSError."""
+        return [prefix + path for prefix, tree in self._trees.items() for path in tree.changed_since_refresh()]
+
+    def left_out(self) -> list[str]:
+        """What Git ignores in the original, and the copy lacks."""
+        paths = []
+        for prefix, environment in self._environments.items():
+            original, root = (f"{top}/{prefix}".rstrip("/") for top in (self.original, self.root))
+            paths += [prefix + path for path in ignored_files.left_out(original, root, environment)]
+        return paths
+
+    def has_new_commits(self) -> bool:
+        """Has the command committed? The next run discards that."""
+        return any(tree.has_new_commits() for tree in self._trees.values())
+
+    def _make_anew(self, wanted: Sequence[Content]) -> None:
+        self._progress("Making a private copy. Later runs refresh only what differs…")
+        try:
+            for path in (self.state_folder, self.root):
+                mirror.remove(path)
+                os.mkdir(path)
+            with ExitStack() as scans:
+                self._refresh(wanted, self._start(wanted[0], scans), scans)
+        except OSError as error:
+            raise CheckoutError(
+                f"the private copy in {repo_paths.show(self.root)} cannot be made: {error}. "
+                "To use another disk, set TMPDIR"
+            ) from error
+
+    def _start(self, layer: Content, scans: ExitStack) -> CopiedTree:
+        if layer.prefix:
+            mirror.make_directory(mirror.make_parents(self.root, layer.prefix.rstrip("/")))
+        name = hashlib.sha256(os.fsencode(layer.prefix)).hexdigest()[:16]
+        tree = CopiedTree(layer.tree, f"{self.root}/{layer.prefix}".rstrip("/"), f"{self.state_folder}/{name}")
+        scans.callback(tree.cancel)
+        tree.start_refresh(layer.head)
+        return tree
+
+    def _refresh(self, wanted: Sequence[Content], top: CopiedTree, scans: ExitStack) -> None:
+        """A submodule is started only when the repository around it is ready."""
+        self.warnings.clear()
+        for layer in wanted:
+            self._trees[layer.prefix] = tree = self._start(layer, scans) if layer.prefix else top
+            original, root = layer.tree.root, tree.root
+            inner = [other.prefix for other in wanted if other is not layer and other.prefix.startswith(layer.prefix)]
+            submodules = [prefix.removeprefix(layer.prefix).rstrip("/") for prefix in inner]
+            environment = ignored_files.environment(original, self._env, self._listings.pop(original, None))
+            environment, notes = foreign_output.without_compiled(original, environment, layer.differing)
+            notes += foreign_output.lock_file_notes(environment, environment.carried, layer.differing)
+            self._environments[layer.prefix] = environment
+            tree.finish_refresh(layer.head, layer.changes, [*environment.carried, *submodules])
+            carrier = Carrier(original, root, environment, self.relocation, self._progress)
+            self.warnings += [*carrier.carry(root), *notes, *self._links_back(tree, layer)]
+            pnpm.link_local_packages(original, root, environment)
+            self.sources = self.sources.with_moves(carrier.sources.moves)
+            self.virtualenvs |= {source: f"{root}/{path}" for path, source in environment.virtualenvs.items()}
+
+    def _links_back(self, tree: CopiedTree, layer: Content) -> Iterator[str]:
+        paths = dict.fromkeys([*tree.links, *(change.path for change in layer.changes)])
+        links = (path for path in paths if os.path.islink(f"{tree.root}/{path}"))
+        if back := [
+            path for path in links if repo_paths.covers(self.original, os.path.realpath(f"{tree.root}/{path}"))
+        ]:
+            shown = texts.few([repo_paths.show(layer.prefix + path) for path in back])
+            yield f"these links lead into the original checkout: {shown}"

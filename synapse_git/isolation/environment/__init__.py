@@ -1,0 +1,1 @@
+"""Carry a checkout's ignored files, such as dependencies and ``.env``, to another directory."""

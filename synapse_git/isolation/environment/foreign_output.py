@@ -1,0 +1,112 @@
+"""Find the carried files that were made from other sources than those of the copy.
+
+``differing`` is always the set of files, tracked or new, that the original has in another version than the copy.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Collection, Iterable, Iterator
+
+from synapse_git.base import files, repo_paths, texts
+from synapse_git.changes.plumbing import index
+from synapse_git.changes.work.checkout_work import FileWork
+from synapse_git.history.lines.writers import Chosen
+from synapse_git.history.storage import selection
+from synapse_git.isolation.environment import ignored_files
+from synapse_git.isolation.environment.ignored_files import Environment
+from synapse_git.isolation.files import databases
+
+_PROSE = (".md", ".rst")
+# By what they fill: the lock files, each with the command that installs from it.
+_OF_NODE = {
+    "package-lock.json": "npm ci",
+    "npm-shrinkwrap.json": "npm ci",
+    "pnpm-lock.yaml": "pnpm install",
+    "yarn.lock": "yarn install",
+    "bun.lock": "bun install",
+    "bun.lockb": "bun install",
+}
+_OF_PYTHON = {
+    "uv.lock": "uv sync",
+    "poetry.lock": "poetry install",
+    "pdm.lock": "pdm sync",
+    "Pipfile.lock": "pipenv sync",
+    "requirements.txt": "pip install -r requirements.txt",
+    "requirements-dev.txt": "pip install -r requirements-dev.txt",
+}
+_LOCK_FILES = {
+    "node_modules": _OF_NODE,
+    ".pnp.cjs": _OF_NODE,
+    "vendor": {"composer.lock": "composer install", "Gemfile.lock": "bundle install", "go.sum": "go mod vendor"},
+    "Pods": {"Podfile.lock": "pod install"},
+}
+
+
+def of_others(changed: Iterable[FileWork], chosen: Chosen) -> set[str]:
+    """``differing`` for a copy of HEAD with the chosen writers' changes."""
+    return {index.argument(file.path) for file in changed if file.others(chosen)}
+
+
+def without_compiled(
+    original: str, environment: Environment, differing: Collection[str], kept: Collection[str] = ()
+) -> tuple[Environment, list[str]]:
+    """Leave out a small file that is named after a differing one, as ``x.js`` after ``x.ts``. Also returns notes.
+
+    Any other file that was written after a differing one may be a bundle. It comes along, and a note names it.
+    ``kept``: the files that the copy has of its own.
+    """
+    sources = [path for path in differing if not path.endswith(_PROSE)]
+    candidates = [path for path in environment.files if sources and path not in kept and _may_be_output(original, path)]
+    if not candidates:
+        return environment, []
+    stems = {os.path.splitext(path)[0] for path in sources}
+    small_files = {*environment.small_files}
+    compiled = {path for path in candidates if path in small_files and not stems.isdisjoint(_stems(path))}
+    first_change = min(files.written_at(f"{original}/{path}", missing=float("inf")) for path in sources)
+    later = {path for path in candidates if files.written_at(f"{original}/{path}") >= first_change}
+    notes = []
+    if compiled:
+        notes.append(
+            f"{_listed(compiled)} did not come along: the source of the same name is different there. "
+            f"Build there. To copy such a file anyway, list it in {ignored_files.INCLUDE_FILE}"
+        )
+    if doubtful := later - compiled:
+        notes.append(f"{_listed(doubtful)} came along, but may be built from changes that are not there. Build there")
+    return environment._replace(small_files=sorted(small_files - compiled)), notes
+
+
+def lock_file_notes(environment: Environment, arrived: Collection[str], differing: Collection[str]) -> Iterator[str]:
+    """For those of the dependencies and virtualenvs ``arrived`` that were installed from another lock file."""
+    for path in (*environment.virtualenvs, *environment.dependencies):
+        if path not in arrived:
+            continue
+        project, name = os.path.split(path)
+        if project.endswith("vendor"):  # as in vendor/bundle
+            project, name = os.path.split(project)
+        commands = _OF_PYTHON if path in environment.virtualenvs else _LOCK_FILES.get(name, {})
+        for lock_name, command in commands.items():
+            if (lock := os.path.join(project, lock_name)) in differing:
+                shown = repo_paths.show(lock)
+                yield f"{shown} differs from the one that {repo_paths.show(path)} came from. Run there: {command}"
+                break
+
+
+def _may_be_output(original: str, path: str) -> bool:
+    """Settings, notes and data are not."""
+    is_hidden = any(name.startswith(".") for name in path.split("/"))
+    if is_hidden or selection.is_settings(path) or path.endswith(_PROSE):
+        return False
+    return not databases.is_database(f"{original}/{path}")
+
+
+def _stems(path: str) -> Iterator[str]:
+    """``x.d`` and ``x`` for ``x.d.ts``, and ``x`` for ``x_pb2.py``."""
+    while (stem := os.path.splitext(path)[0]) != path:
+        path = stem
+        yield stem
+    yield path.partition("_pb")[0]
+
+
+def _listed(paths: Collection[str]) -> str:
+    return texts.few([*map(repo_paths.show, sorted(paths))])

@@ -1,0 +1,184 @@
+"""Which of a checkout's ignored files are its environment. The rest, such as build output, stays where it is."""
+
+from __future__ import annotations
+
+import os
+import stat
+from collections.abc import Collection, Container, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from typing import NamedTuple
+
+from synapse_git.base import files, layout, repo_paths, texts
+from synapse_git.history.storage import selection
+from synapse_git.history.storage.selection import Patterns, Selection
+from synapse_git.isolation.files import databases
+from synapse_git.isolation.toolchains import poetry, virtualenvs
+from synapse_git.repo import git
+
+INCLUDE_FILE = ".worktreeinclude"
+
+_DEPENDENCIES = (
+    "node_modules bower_components vendor Pods .bundle .yarn .pnp.* *.egg-info "
+    "uv.lock poetry.lock yarn.lock Cargo.lock Gemfile.lock composer.lock"
+)
+# Nobody misses these in a copy.
+_UNIMPORTANT = (
+    "__pycache__ .*cache *.cache .turbo .nx .tox .nox .hypothesis coverage htmlcov .nyc_output log logs *.log *.log.* "
+    "*-wal *-shm *-journal .idea .vscode .claude .codex .cursor .gemini .jj"
+)
+_MOST_NAMED = 8
+_SAMPLED_ENTRIES = 20
+_MAX_SMALL_FILE_BYTES = 1 << 20
+_SNIFFED_BYTES = 512
+
+
+class Environment(NamedTuple):
+    """Paths relative to the root, as the system spells them. ``ignored``: all that Git ignores, by its top.
+
+    ``virtualenvs``: by the path of each thin one, the full path of its original, which may lie outside the checkout.
+    ``included``: the files that `INCLUDE_FILE` lists.
+    """
+
+    ignored: frozenset[str]
+    virtualenvs: dict[str, str]
+    dependencies: list[str]
+    small_files: list[str]
+    included: list[str]
+
+    @property
+    def carried(self) -> list[str]:
+        return [*self.virtualenvs, *self.dependencies, *self.files]
+
+    @property
+    def files(self) -> list[str]:
+        return [*self.small_files, *self.included]
+
+
+def start_listing(root: str) -> git.Question:
+    """Git reads every directory for `environment`, so a caller with other work to do starts that first."""
+    return _untracked(root, "--exclude-standard", "--directory")
+
+
+def environment(root: str, env: Mapping[str, str], listing: git.Question | None = None) -> Environment:
+    """``listing``: from `start_listing`. Raises: CheckoutError."""
+    of_poetry = poetry.outside_virtualenvs(root, env)
+    listed = _paths(listing or start_listing(root))
+    # A virtualenv may ignore itself by a file of its own, and Git then lists what is in it.
+    candidates = {*virtualenvs.USUAL_NAMES, *listed, *map(os.path.dirname, listed)} - {""}
+    venvs = sorted(path for path in candidates if virtualenvs.is_virtualenv(f"{root}/{path}"))
+    # Git also lists a directory that is not ignored itself, if all that is in it is.
+    parents = {above for path in listed for above in repo_paths.upwards(os.path.dirname(path))}
+    ignored = [path for path in listed if path not in parents and not is_within(path, venvs)]
+    is_dependency = Patterns.of(_DEPENDENCIES.split()).cover
+    dependencies = [*filter(is_dependency, ignored), *_link_trees(root, ignored)]
+    others = [path for path in ignored if not is_dependency(path) and not os.path.lexists(f"{root}/{path}/.git")]
+    everything = frozenset({*ignored, *venvs})
+    whole = {*venvs, *dependencies}
+    wanted = (path for path in _included(root) if is_within(path, everything) and not is_within(path, whole))
+    included = [path for path in wanted if _may_be_copied(f"{root}/{path}")]
+    small_files = sorted({*_small_files(root, others)}.difference(included)) if others else []
+    originals = of_poetry | {path: f"{root}/{path}" for path in venvs}
+    return Environment(everything, originals, dependencies, small_files, included)
+
+
+def left_out(original: str, root: str, environment: Environment) -> list[str]:
+    """The ignored directories and large files of ``original`` that ``root`` lacks, without caches and logs."""
+    carried = {*environment.carried}
+    partly_carried = {above for path in carried for above in repo_paths.upwards(os.path.dirname(path))}
+    is_unimportant = Patterns.of(_UNIMPORTANT.split()).cover
+    missing, waiting = [], [*environment.ignored]
+    while waiting:
+        path = waiting.pop()
+        full = f"{original}/{path}"
+        if path in carried or is_unimportant(path) or selection.is_compiled(path) or selection.is_temporary(path):
+            continue
+        with suppress(OSError):
+            if path in partly_carried:
+                waiting += [f"{path}/{name}" for name in os.listdir(full)]
+            elif not os.path.lexists(f"{root}/{path}") and not repo_paths.covers(full, root) and _is_worth_naming(full):
+                missing.append(path)
+    return sorted(missing)
+
+
+def left_out_note(paths: Sequence[str]) -> str:
+    shown = texts.few([*map(repo_paths.show, paths)], _MOST_NAMED)
+    return f"Git ignores {shown}, which did not come along. Build there, or list what is needed in {INCLUDE_FILE}"
+
+
+def not_ignored_in(root: str, paths: Collection[str]) -> list[str]:
+    """Those of ``paths`` that `git add` would take in the checkout at ``root``. Raises: CheckoutError."""
+    listed = git.output(root, "ls-files", "-z", "--others", "--exclude-standard").split("\0")
+    above = {parent for path in listed for parent in repo_paths.upwards(path)}
+    return [path for path in paths if path in above]
+
+
+def is_within(path: str, tops: Container[str]) -> bool:
+    """Is ``path`` one of ``tops``, or below one?"""
+    return any(above in tops for above in repo_paths.upwards(path))
+
+
+def _may_be_copied(full: str) -> bool:
+    return not databases.is_sidecar(full) and not _is_linked_worktree(full)
+
+
+def _is_worth_naming(full: str) -> bool:
+    """Not an empty directory, and no place of worktrees. Raises: OSError."""
+    if not os.path.isdir(full):
+        return full.endswith((".so", ".dylib")) or not _is_small_file(full)
+    places = [f"{full}/{name}" for name in os.listdir(full)]
+    return bool(places) and not any(map(_is_linked_worktree, [full, *places[:_SAMPLED_ENTRIES]]))
+
+
+def _is_linked_worktree(directory: str) -> bool:
+    return os.path.isfile(f"{directory}/.git") and os.path.exists(f"{layout.git_dir_of(directory)}/commondir")
+
+
+def _link_trees(root: str, ignored: Iterable[str]) -> Iterator[str]:
+    """For a strict editable install, setuptools makes a tree of links to the sources in its build directory."""
+    for build in (path for path in ignored if os.path.basename(path) == "build"):
+        with suppress(OSError):
+            yield from [f"{build}/{name}" for name in os.listdir(f"{root}/{build}") if name.startswith("__editable__.")]
+
+
+def _included(root: str) -> list[str]:
+    has_file = os.path.isfile(f"{root}/{INCLUDE_FILE}")
+    return _paths(_untracked(root, f"--exclude-from={INCLUDE_FILE}")) if has_file else []
+
+
+def _small_files(root: str, ignored: Iterable[str]) -> Iterator[str]:
+    """Of an ignored directory, only the settings that lie directly in it."""
+    rules = Selection.read(root)
+    for path in ignored:
+        full = f"{root}/{path}"
+        if _is_output(path) or rules.rebuildable.cover(path):
+            continue
+        with suppress(OSError):
+            if not os.path.isdir(full):
+                yield from [path] if _is_small_file(full) else []
+            elif not rules.looks_rebuildable(root, path):
+                inside = (f"{path}/{name}" for name in os.listdir(full))
+                settings = (file for file in inside if selection.is_settings(path) or selection.is_settings(file))
+                yield from (file for file in settings if _is_small_file(f"{root}/{file}"))
+
+
+def _is_output(path: str) -> bool:
+    return selection.is_compiled(path) or selection.is_generated(path) or selection.is_temporary(path)
+
+
+def _is_small_file(full: str) -> bool:
+    """Not a compiled program. One that may not be read counts, so that the user hears that it is missing."""
+    try:
+        status = os.stat(full)
+        start = files.read(full, _SNIFFED_BYTES)
+    except OSError as error:
+        return isinstance(error, PermissionError)
+    return status.st_size <= _MAX_SMALL_FILE_BYTES and not (status.st_mode & stat.S_IXUSR and b"\0" in start)
+
+
+def _untracked(root: str, *rules: str) -> git.Question:
+    """Those that match the ignore rules which the options ``rules`` name."""
+    return git.Question(["-C", root, "ls-files", "-z", "--others", "--ignored", *rules], git.scrubbed(os.environ))
+
+
+def _paths(listing: git.Question) -> list[str]:
+    return [path.rstrip("/") for path in os.fsdecode(listing.result()).split("\0")[:-1]]

@@ -1,0 +1,1 @@
+"""Copy and compare files, and rewrite the paths in them."""

@@ -1,0 +1,44 @@
+"""Which files two checkouts of one project have in different versions, committed or not."""
+
+from __future__ import annotations
+
+import os
+
+from synapse_git.changes.plumbing import line_ends
+from synapse_git.isolation.files import mirror
+from synapse_git.repo import git
+
+_MAX_COMPARED_BYTES = 16 << 20
+_STATUS = ("status", "--porcelain=v1", "-z", "--no-renames", "--ignore-submodules=all", "--untracked-files=all")
+_TIMEOUT_S = 600.0
+
+
+def between(original: str, root: str) -> set[str]:
+    """Without ignored files. The two may be different clones. Raises: CheckoutError."""
+    env = git.scrubbed(os.environ)
+    commands = [["-C", top, *words] for words in (_STATUS, ("ls-files", "--stage", "-z")) for top in (original, root)]
+    questions = [git.Question(words, env) for words in commands]
+    try:
+        with git.deadline(_TIMEOUT_S):
+            answers = [os.fsdecode(question.result()).split("\0")[:-1] for question in questions]
+    finally:
+        for question in questions:
+            question.cancel()
+    our_status, their_status, our_index, their_index = answers
+    changed = {row[3:] for row in (*our_status, *their_status) if not row.endswith("/")}
+    in_index = {row.partition("\t")[2] for row in {*our_index} ^ {*their_index}}
+    return (in_index - changed) | {path for path in changed if not _are_equal(f"{original}/{path}", f"{root}/{path}")}
+
+
+def of_commits(root: str, old: str, new: str) -> set[str]:
+    """Raises: CheckoutError."""
+    return {*git.output(root, "diff-tree", "-r", "-z", "--name-only", "--no-renames", old, new, "--").split("\0")[:-1]}
+
+
+def _are_equal(first: str, second: str) -> bool:
+    try:
+        if max(os.path.getsize(first), os.path.getsize(second)) > _MAX_COMPARED_BYTES:
+            return False
+        return line_ends.are_all_that_differs(mirror.read(first), mirror.read(second))
+    except OSError:
+        return not os.path.lexists(first) and not os.path.lexists(second)

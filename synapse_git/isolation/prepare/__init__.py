@@ -1,0 +1,1 @@
+"""Make a linked worktree ready for work: its environment, submodules and ports."""

@@ -1,0 +1,176 @@
+"""Give a worktree the environment and the submodules of the original checkout, for `prepare` and `split`.
+
+Nothing that the worktree has is overwritten, so a second run finishes what an interrupted one has begun.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+from collections.abc import Collection, Iterator, Mapping
+from typing import NamedTuple
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import CheckoutError
+from synapse_git.isolation.environment import foreign_output, ignored_files, leads_back, pnpm, variables
+from synapse_git.isolation.environment.carrier import Carrier
+from synapse_git.isolation.environment.ignored_files import Environment
+from synapse_git.isolation.files import differences, mirror, relocation
+from synapse_git.isolation.files.progress import Progress
+from synapse_git.isolation.prepare import missing, prepared_state, staging, submodules
+from synapse_git.isolation.toolchains import poetry
+
+# How a sandbox refuses to have a single path written, such as an editor's settings.
+_DENIED = (errno.EACCES, errno.EPERM, errno.EROFS, errno.EBUSY, errno.EXDEV)
+
+
+class _Layer(NamedTuple):
+    """The worktree, or a submodule in it. ``prefix``: '' or the submodule's path, with a slash."""
+
+    original: str
+    root: str
+    prefix: str
+    environment: Environment
+
+
+class Preparation:
+    """Of the worktree ``root`` from the checkout ``original``. Both paths have no links in them.
+
+    Methods may raise `CheckoutError` and `OSError`. The lists have paths relative to ``root``. ``kept``: what the
+    worktree had already. ``filled``: submodules. ``failed``: submodules that stay empty.
+    """
+
+    def __init__(self, original: str, root: str, env: Mapping[str, str], progress: Progress) -> None:
+        self.copied: list[str] = []
+        self.kept: list[str] = []
+        self.filled: list[str] = []
+        self.failed: list[str] = []
+        self._original = original
+        self._root = root
+        self._env = env
+        self._progress = progress
+        self._relocation = relocation.between(original, root, env)
+        self._layers: list[_Layer] = []
+        self._notes: list[str] = []
+
+    def carry(self, differing: Collection[str]) -> None:
+        """``differing``: the files that the original has in another version than the worktree is to have."""
+        with staging.opened(self._root, self._progress) as staged:
+            self._carry_layer("", differing, staged)
+
+    def finish(self) -> list[str]:
+        """Do what depends on the worktree's sources, and return the notes."""
+        for layer in self._layers:
+            self._link_local_packages(layer)
+            self._notes += self._notes_on(layer)
+        if left_out := self.left_out():
+            self._notes.append(ignored_files.left_out_note(left_out))
+        self._notes += leads_back.warnings(self._original, self._root, self._env)
+        if names := variables.leading_back(self._env, self._relocation):
+            shown = texts.few([*map(repo_paths.show, names)])
+            self._notes.append(f"in this shell, {shown} leads into the original checkout. Change that for the worktree")
+        return [*dict.fromkeys(self._notes)]
+
+    def left_out(self) -> list[str]:
+        """What Git ignores in the original, and the worktree lacks."""
+        paths = []
+        for layer in self._layers:
+            inner = ignored_files.left_out(layer.original, layer.root, layer.environment)
+            paths += [layer.prefix + path for path in inner]
+        return paths
+
+    def command_env(self) -> dict[str, str]:
+        """The variables for a command in the worktree. With the caller's, an installer could change the original."""
+        moves: dict[str, str] = {}
+        for layer in self._layers:
+            moves |= {source: f"{layer.root}/{path}" for path, source in layer.environment.virtualenvs.items()}
+        return variables.relocated(self._env, self._relocation.with_moves(moves))
+
+    def _carry_layer(self, prefix: str, differing: Collection[str], staged: str) -> None:
+        original, root = (f"{top}/{prefix}".rstrip("/") for top in (self._original, self._root))
+        environment = ignored_files.environment(original, self._env)
+        if not prefix:
+            environment = missing.with_active_virtualenv(environment, original, root, self._env)
+        self._layers.append(_Layer(original, root, prefix, environment))
+        kept = {path for path in environment.carried if not staging.is_free(root, path)}
+        self.kept += [prefix + path for path in sorted(kept)]
+        wanted, notes = foreign_output.without_compiled(original, environment, differing, kept)
+        carrier = Carrier(original, root, wanted, self._relocation, self._progress)
+        notes += carrier.carry(staged, kept)
+        arrived = self._publish(staged, root, [path for path in wanted.carried if path not in kept])
+        self.copied += [prefix + path for path in arrived]
+        prepared_state.remember_rewritten(self._root, [prefix + path for path in carrier.rewritten if path in arrived])
+        notes += foreign_output.lock_file_notes(wanted, arrived, differing)
+        self._notes += [f"in {repo_paths.show(prefix.rstrip('/'))}: {note}" if prefix else note for note in notes]
+        for submodule in submodules.listed(root):
+            mirror.make_empty(staged)
+            if self._fill(original, root, prefix, submodule, staged):
+                mirror.make_empty(staged)
+                inner = differences.between(f"{original}/{submodule.path}", f"{root}/{submodule.path}")
+                self._carry_layer(f"{prefix}{submodule.path}/", inner, staged)
+
+    def _publish(self, staged: str, root: str, paths: list[str]) -> list[str]:
+        """Returns those that have arrived."""
+        arrived, denied = [], []
+        for path in paths:
+            try:
+                if staging.publish(staged, root, path):
+                    arrived.append(path)
+            except OSError as error:
+                if error.errno not in _DENIED:
+                    raise
+                denied.append(path)
+        if denied:
+            self._notes.append(f"not copied, for lack of permission to write: {_listed(denied)}")
+        return arrived
+
+    def _fill(self, original: str, root: str, prefix: str, submodule: submodules.Submodule, staged: str) -> bool:
+        """Do both checkouts have the submodule now?"""
+        is_in_original = submodules.is_filled(original, submodule.path)
+        if submodules.is_filled(root, submodule.path):
+            return is_in_original
+        path = prefix + submodule.path
+        why = "the original has not checked it out"
+        if is_in_original:
+            self._progress(f"Filling the submodule {repo_paths.show(path)}…")
+            try:
+                if submodules.fill(original, root, submodule, staged):
+                    self.filled.append(path)
+                    return True
+                why = "its directory has other files"
+            except CheckoutError as error:
+                why = texts.first_line(str(error))
+            self.failed.append(path)
+        fix = f"git -C {texts.shell(root)} submodule update --init --recursive -- {texts.shell(submodule.path)}"
+        self._notes.append(f"the submodule {repo_paths.show(path)} is not filled: {why}. To fill it: {fix}")
+        return False
+
+    def _link_local_packages(self, layer: _Layer) -> None:
+        try:
+            pnpm.link_local_packages(layer.original, layer.root, layer.environment)
+        except OSError as error:
+            self._notes.append(f"pnpm's local packages may have others' changes: {error}. Run there: pnpm install")
+
+    def _notes_on(self, layer: _Layer) -> Iterator[str]:
+        original, root, prefix, environment = layer
+        places = poetry.outside_virtualenvs(original, self._env)
+        if any(poetry.passes_over_venv(os.path.join(root, os.path.dirname(place)), self._env) for place in places):
+            yield "Poetry is set to ignore the worktree's .venv. Run there: export POETRY_VIRTUALENVS_IN_PROJECT=true"
+        copied = {*self.copied}
+        ours = [path for path in environment.carried if prefix + path in copied]
+        if unignored := ours and ignored_files.not_ignored_in(root, ours):
+            shown = _listed([prefix + path for path in unignored])
+            yield f"do not commit {shown}: the rule that ignores it in the original is not on the branch"
+        if links := [prefix + path for path in environment.carried if self._leads_back(f"{root}/{path}")]:
+            yield (
+                f"{_listed(links)} leads into the original checkout, and a write there changes that. "
+                "Remove the link, then run: synapse-git prepare"
+            )
+
+    def _leads_back(self, full: str) -> bool:
+        real = os.path.realpath(full)
+        return repo_paths.covers(self._original, real) and not repo_paths.covers(self._root, real)
+
+
+def _listed(paths: Collection[str]) -> str:
+    return texts.few([*map(repo_paths.show, paths)])

@@ -1,0 +1,53 @@
+"""``synapse.prepare.run``: the project's own step, for what cannot be copied, such as a build."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping
+
+from synapse_git.base import layout, repo_paths
+from synapse_git.base.errors import CheckoutError
+from synapse_git.isolation.alone import running
+from synapse_git.isolation.alone.launch import Launch
+from synapse_git.isolation.prepare import prepared_state
+from synapse_git.repo import git
+from synapse_git.repo.guard_settings import PREPARE_RUN
+
+
+def command(root: str) -> str:
+    """For the worktree ``root``, '' if none is set.
+
+    Raises: CheckoutError, also if Git's configuration includes it from a tracked file. A branch could change that.
+    """
+    listed = git.output(root, "config", "-z", "--show-origin", "--get", PREPARE_RUN, ok=(0, 1))
+    if not listed:
+        return ""
+    origin, value, _ = listed.split("\0")
+    path = os.path.realpath(os.path.join(root, origin.removeprefix("file:")))
+    if value.strip() and _is_tracked_in_repository_of(root, path):
+        raise CheckoutError(
+            f"{PREPARE_RUN} is not run, because it comes from the tracked file {repo_paths.show(path)}. "
+            f"Take it out there, and set it yourself: git config {PREPARE_RUN} COMMAND"
+        )
+    return value.strip()
+
+
+def run(line: str, root: str, env: Mapping[str, str]) -> int:
+    """Its exit status. Its output goes to standard error. Only for the main thread. Raises: OSError."""
+    status = running.run(Launch(["/bin/sh", "-c", line], root, {**env, "PWD": root}, []), quiet=True)
+    if not status:
+        prepared_state.remember_run(root, line)
+    return status
+
+
+def _is_tracked_in_repository_of(root: str, path: str) -> bool:
+    """Also in a submodule. The user's own settings may be tracked in a repository of dotfiles, which is another."""
+    common_dir = _common_dir(root)
+    around = [above for above in layout.upwards(os.path.dirname(path)) if os.path.lexists(f"{above}/.git")]
+    if repo_paths.covers(common_dir, path) or common_dir not in map(_common_dir, around):
+        return False
+    return bool(git.output(around[0], "ls-files", "--", f":(literal){os.path.relpath(path, around[0])}"))
+
+
+def _common_dir(root: str) -> str:
+    return os.path.realpath(layout.common_dir(layout.git_dir_of(root)))

@@ -1,0 +1,1 @@
+"""Move one writer's changes to a new worktree."""

@@ -1,0 +1,106 @@
+"""Make the branch and the worktree for `split`, or finish those that a killed `split` has begun.
+
+Git's own records say how far it got: the branch's reflog names the writer, and the worktree is locked until Git has
+filled it.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from contextlib import suppress
+from itertools import count
+
+from synapse_git.base import files, texts
+from synapse_git.base.errors import CheckoutError, UsageError
+from synapse_git.isolation.files import mirror
+from synapse_git.repo import checkout, git, refs
+from synapse_git.repo.checkout import Checkout
+
+# Filters may have large files to fetch, and the project's post-checkout hook may install things.
+_TIMEOUT_S = 3600.0
+_MAX_REASON_BYTES = 4096
+
+
+class NewWorktree:
+    """For ``branch``, with the changes of ``writer`` in the checkout ``here``. Methods may raise `CheckoutError`.
+
+    ``start``: the revision at which the branch begins, '' for HEAD.
+    """
+
+    def __init__(self, here: Checkout, branch: str, writer: str, start: str = "") -> None:
+        self._here = here
+        self._branch = branch
+        self._ref = f"refs/heads/{branch}"
+        self._reflog_message = f"split: for the changes of {writer}" + (
+            f" from {' '.join(start.split())}" if start else ""
+        )
+        self._start = start or "HEAD"
+        self._lock_reason = f"synapse-git split {branch} has not finished"
+
+    def check_branch(self) -> None:
+        """Raises: UsageError, unless the name is valid, and free or that of an earlier run."""
+        status, _, _ = git.ask(["check-ref-format", self._ref], git.scrubbed(os.environ))
+        if status or self._branch.startswith("-") or self._branch in ("HEAD", "@"):
+            raise UsageError(f"{texts.said(self._branch)} is no valid name for a branch. Choose another")
+        if not refs.head(self._here.git_dir):
+            raise CheckoutError("there is no commit yet, so there can be no second branch. Commit first")
+        if tip := git.commit_id(self._here.root, self._ref):
+            log = self._git("reflog", "show", "--format=%H %gs", self._ref, "--").splitlines()
+            is_here = refs.branch(self._here.git_dir) == self._branch
+            if is_here or log[-1:] != [f"{tip} {self._reflog_message}"]:
+                raise UsageError(f"the branch {texts.said(self._branch)} exists already. Choose another name")
+
+    def first_commit(self) -> str:
+        """Where the branch begins, or has begun in an earlier run. Raises: also UsageError."""
+        root = self._here.root
+        if commit := git.commit_id(root, self._ref) or git.commit_id(root, self._start):
+            return commit
+        raise UsageError(f"--from {texts.said(self._start)} is no commit here. Check the name, or fetch it: git fetch")
+
+    def make(self, commit: str) -> str:
+        """Returns its root. ``commit``: from `first_commit`. Raises: also OSError."""
+        if not git.commit_id(self._here.root, self._ref):
+            self._git("update-ref", "--create-reflog", "-m", self._reflog_message, self._ref, commit, "")
+        git_dir = self._earlier_worktree()
+        if not git_dir:
+            root = self._free_path()
+            self._git("worktree", "add", "--quiet", "--lock", "--reason", self._lock_reason, root, self._branch)
+            git_dir = checkout.at(root)
+        root = os.path.realpath(checkout.linked(git_dir))
+        if self._is_unfinished(git_dir):
+            self._git("worktree", "unlock", root)
+        return root
+
+    def _earlier_worktree(self) -> str:
+        """Its git dir, '' if there is none. One that Git had not filled yet is removed."""
+        for git_dir in checkout.every(self._here.common_dir)[1:]:
+            if self._is_unfinished(git_dir) and not os.path.exists(f"{git_dir}/index"):
+                with suppress(OSError):
+                    if os.path.samefile(checkout.at(root := checkout.linked(git_dir)), git_dir):
+                        mirror.remove(root)
+                mirror.remove(git_dir)
+            elif refs.branch(git_dir) == self._branch:
+                if not os.path.isdir(checkout.linked(git_dir)):
+                    raise CheckoutError(f"the worktree of {texts.said(self._branch)} is gone. Choose another name")
+                return git_dir
+        return ""
+
+    def _is_unfinished(self, git_dir: str) -> bool:
+        with suppress(OSError):
+            return os.fsdecode(files.read(f"{git_dir}/locked", _MAX_REASON_BYTES)).strip() == self._lock_reason
+        return False
+
+    def _free_path(self) -> str:
+        """Beside the checkout. In it, tools would find the original's files above their own."""
+        start = os.path.realpath(self._here.root) + "-" + re.sub(r"[^\w.-]+", "-", self._branch)
+        paths = (start if number == 1 else f"{start}-{number}" for number in count(1))
+        return next(path for path in paths if not os.path.lexists(path) or _is_empty_directory(path))
+
+    def _git(self, *arguments: str) -> str:
+        with git.deadline(_TIMEOUT_S):
+            return git.output(self._here.root, *arguments)
+
+
+def _is_empty_directory(path: str) -> bool:
+    return mirror.is_directory(path) and not os.listdir(path)

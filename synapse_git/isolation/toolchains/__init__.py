@@ -1,0 +1,1 @@
+"""Where package managers and build tools store paths of a checkout."""

@@ -1,0 +1,83 @@
+"""Find the virtualenvs that Poetry keeps outside a checkout. It names each after a hash of its project's path."""
+
+from __future__ import annotations
+
+import base64
+import os
+import sys
+from collections.abc import Mapping
+
+from synapse_git.base import digests, files, hub_process
+from synapse_git.isolation.toolchains import toml_files, virtualenvs
+from synapse_git.repo import git
+
+_HASH_LENGTH = 8
+
+
+def outside_virtualenvs(root: str, env: Mapping[str, str]) -> dict[str, str]:
+    """Each by the relative path at which Poetry would use it in another checkout. Raises: CheckoutError."""
+    is_in_use = any(map(os.path.isdir, (_cache_folder(env), _settings_folder(env))))
+    if not is_in_use and not env.get("POETRY_VIRTUALENVS_PATH"):
+        return {}
+    listed = git.output(root, "ls-files", "-z", "--", ":(glob)**/pyproject.toml").split("\0")
+    by_place = {}
+    for project in dict.fromkeys(map(os.path.dirname, listed)):
+        place = os.path.join(project, ".venv")
+        if not os.path.lexists(f"{root}/{place}") and (virtualenv := _of_project(f"{root}/{project}", env)):
+            by_place[place] = virtualenv
+    return by_place
+
+
+def passes_over_venv(project: str, env: Mapping[str, str]) -> bool:
+    """Is Poetry set never to use the ``.venv`` in the directory ``project``?"""
+    return _setting(project, env, "POETRY_VIRTUALENVS_IN_PROJECT", "virtualenvs", "in-project").lower() in (
+        "false",
+        "0",
+    )
+
+
+def _of_project(project: str, env: Mapping[str, str]) -> str:
+    """The one that `poetry env use` has chosen, or else the one that was made last. '' if there is none."""
+    folder = _virtualenvs_folder(project, env)
+    digest = digests.of("sha256", os.fsencode(os.path.realpath(project)))
+    suffix = "-" + base64.urlsafe_b64encode(digest).decode()[:_HASH_LENGTH]
+    try:
+        names = [name for name in os.listdir(folder) if name.rpartition("-py")[0].endswith(suffix)]
+    except OSError:
+        return ""
+    choices = toml_files.read(f"{folder}/envs.toml")
+
+    def rank(name: str) -> tuple[bool, float]:
+        stem, _, version = name.rpartition("-py")
+        return toml_files.value(choices, stem, "minor") == version, files.written_at(f"{folder}/{name}/pyvenv.cfg")
+
+    usable = (name for name in names if virtualenvs.is_virtualenv(f"{folder}/{name}"))
+    best = max(usable, key=rank, default="")
+    return best and f"{folder}/{best}"
+
+
+def _virtualenvs_folder(project: str, env: Mapping[str, str]) -> str:
+    cache = _setting(project, env, "POETRY_CACHE_DIR", "cache-dir") or _cache_folder(env)
+    folder = _setting(project, env, "POETRY_VIRTUALENVS_PATH", "virtualenvs", "path") or "{cache-dir}/virtualenvs"
+    return os.path.normpath(os.path.join(project, os.path.expanduser(folder.replace("{cache-dir}", cache))))
+
+
+def _setting(project: str, env: Mapping[str, str], variable: str, *keys: str) -> str:
+    layers = map(toml_files.read, (f"{project}/poetry.toml", f"{_settings_folder(env)}/config.toml"))
+    return env.get(variable) or next(filter(None, (toml_files.value(layer, *keys) for layer in layers)), "")
+
+
+def _cache_folder(env: Mapping[str, str]) -> str:
+    return env.get("POETRY_CACHE_DIR") or _users_folder(env, "XDG_CACHE_HOME", ".cache", "Library/Caches")
+
+
+def _settings_folder(env: Mapping[str, str]) -> str:
+    usual = _users_folder(env, "XDG_CONFIG_HOME", ".config", "Library/Application Support")
+    return env.get("POETRY_CONFIG_DIR") or usual
+
+
+def _users_folder(env: Mapping[str, str], variable: str, on_linux: str, on_macos: str) -> str:
+    """On macOS, only newer versions of Poetry follow the XDG variables."""
+    usual = f"{hub_process.home(env)}/{on_macos if sys.platform == 'darwin' else on_linux}/pypoetry"
+    chosen = f"{env[variable]}/pypoetry" if env.get(variable) else ""
+    return chosen if os.path.isdir(chosen) else usual

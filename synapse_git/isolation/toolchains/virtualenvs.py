@@ -1,0 +1,199 @@
+"""Make the virtualenv of a copy from that of the original.
+
+It is thin: the copy's sources come first, and the original's packages behind them. Installers see only what is
+installed in the thin one, so they never change or remove a package of the original's.
+
+`uv run` would therefore install everything again. A virtualenv that uv manages is instead made whole, as uv would make
+it: a file that is a hard link into uv's cache gets one more link, and any other is copied.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import stat
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+from typing import NamedTuple
+
+from synapse_git.base import files
+from synapse_git.isolation.files import mirror
+from synapse_git.isolation.files.relocation import Relocation
+from synapse_git.isolation.toolchains import editable_installs
+
+USUAL_NAMES = (".venv", "venv")
+
+_CONFIGURATION = "pyvenv.cfg"
+# Python reads .pth files in the order of their names, and the others may import from the original's packages.
+_SEARCH_PATH = "00-synapse-git.pth"
+STAMP = ".synapse-git-stamp"
+_MAX_SCRIPT_BYTES = 1 << 18
+_MAX_STAMP_BYTES = 1 << 20
+_ACTIVATED_PATH = re.compile(r"""VIRTUAL_ENV=['"]?(/[^'"\n]+)""")
+_MADE_BY_UV = re.compile(rb"^uv = ", re.MULTILINE)
+
+
+class Place(NamedTuple):
+    """A virtualenv for ``path``. It is written at ``built_at``, from where the caller moves it if the two differ."""
+
+    path: str
+    built_at: str
+
+
+class _Contents(NamedTuple):
+    """What has to lead to the new sources, by its paths in the virtualenv."""
+
+    files: dict[str, bytes]
+    links: dict[str, str]
+
+
+def is_virtualenv(directory: str) -> bool:
+    return os.path.isfile(f"{directory}/{_CONFIGURATION}")
+
+
+def make(
+    original: str, place: Place, sources: Relocation, count: Callable[[], None] = lambda: None, *, for_uv: bool = False
+) -> None:
+    """What was installed into it stays until the original changes, unless it hides something. Raises: OSError.
+
+    ``sources``: where editable installs are to lead. ``count`` is called for each file of a whole one.
+    ``for_uv``: uv manages it, although it is not beside a ``uv.lock``.
+    """
+    real, new = os.path.realpath(original), place.built_at
+    sources = sources.with_moves({original: original, real: real})
+    moved = sources.with_moves(dict.fromkeys([original, real, *_own_spellings(real)], place.path))
+    is_whole = for_uv or _is_managed_by_uv(original)
+    contents = _whole_contents(original, moved) if is_whole else _thin_contents(original, sources)
+    watched = [f"{original}/{_CONFIGURATION}", f"{original}/bin", *editable_installs.site_packages(original)]
+    stamp = ascii((place.path, [*map(files.written_at, watched)], contents)).encode()
+    if _is_current(original, new, stamp, contents, is_whole=is_whole):
+        return
+    if is_whole:
+        _copy_packages(original, new, moved, count)
+    else:
+        mirror.remove(new)
+        os.makedirs(new)
+    _copy_programs(original, new, moved)
+    if os.path.islink(f"{original}/lib64"):
+        mirror.put_link(f"{new}/lib64", "lib")
+    for path, target in contents.links.items():
+        mirror.put_link(mirror.make_parents(new, path), target)
+    # Data that packages have installed, such as Jupyter's, is not linked: an installer would write through the link.
+    own_files = {_CONFIGURATION: mirror.read(f"{original}/{_CONFIGURATION}"), ".gitignore": b"*\n"}
+    for path, content in (own_files | contents.files | {STAMP: stamp}).items():
+        mirror.put_file(mirror.make_parents(new, path), content, 0o644)
+
+
+def _own_spellings(real: str) -> list[str]:
+    """How the virtualenv's scripts spell its path. ``uv venv ../venv`` leaves the ``..`` in it."""
+    with suppress(OSError):
+        named = _ACTIVATED_PATH.findall(os.fsdecode(mirror.read(f"{real}/bin/activate")))
+        return [path for path in named if os.path.realpath(path) == real]
+    return []
+
+
+def _is_managed_by_uv(virtualenv: str) -> bool:
+    has_lock_file = os.path.exists(f"{os.path.dirname(virtualenv)}/uv.lock")
+    return has_lock_file and bool(_MADE_BY_UV.search(mirror.read(f"{virtualenv}/{_CONFIGURATION}")))
+
+
+def _is_current(original: str, new: str, stamp: bytes, contents: _Contents, *, is_whole: bool) -> bool:
+    """Is ``new`` made from the original as it is, and has no command removed or hidden anything in it?"""
+    try:
+        if not mirror.is_directory(new) or files.read(f"{new}/{STAMP}", _MAX_STAMP_BYTES) != stamp:
+            return False
+    except OSError:
+        return False
+    expected = [_CONFIGURATION, *contents.files, *contents.links, *(f"bin/{name}" for name in _programs(original))]
+    if not all(os.path.lexists(f"{new}/{path}") for path in expected) or editable_installs.snapshots(new):
+        return False
+    installed = _versions(new)
+    wanted = _versions(original) if installed or is_whole else {}
+    if is_whole and not wanted.keys() <= installed.keys():
+        return False
+    return all(wanted.get(name, version) == version for name, version in installed.items())
+
+
+def _versions(virtualenv: str) -> dict[str, str]:
+    folders = editable_installs.distributions(virtualenv)
+    return {name: os.path.basename(folder).lower() for name, folder in folders.items()}
+
+
+def _programs(virtualenv: str) -> list[str]:
+    with os.scandir(f"{virtualenv}/bin") as entries:
+        return [entry.name for entry in entries if entry.is_symlink() or entry.is_file()]
+
+
+def _thin_contents(original: str, sources: Relocation) -> _Contents:
+    contents = _Contents({}, {})
+    for site in editable_installs.site_packages(original):
+        startup, folder = editable_installs.startup_files(site), os.path.relpath(site, original)
+        moved = [_moved_directory(directory, sources) for directory in startup.directories]
+        own = [directory for directory in moved if directory not in startup.directories]
+        search_path = dict.fromkeys([*own, site, *moved])
+        contents.files[f"{folder}/{_SEARCH_PATH}"] = os.fsencode("".join(f"{path}\n" for path in search_path))
+        in_code = sources.with_moves({path: sources.path(path) for path in startup.paths_in_code})
+        for name, text in startup.code.items():
+            contents.files[f"{folder}/{name}"] = os.fsencode(in_code.text(text))
+        for name, target in editable_installs.linked_packages(site).items():
+            if sources.path(target) != target:
+                contents.links[f"{folder}/{name}"] = sources.path(target)
+    return contents
+
+
+def _whole_contents(original: str, relocation: Relocation) -> _Contents:
+    """Links are redirected while the packages are copied."""
+    contents = _Contents({}, {})
+    for site in editable_installs.site_packages(original):
+        startup, folder = editable_installs.startup_files(site), os.path.relpath(site, original)
+        in_code = relocation.with_moves({path: relocation.path(path) for path in startup.paths_in_code})
+        for name, lines in editable_installs.path_files(site).items():
+            moved = (_moved_line(line, site, in_code) for line in lines)
+            contents.files[f"{folder}/{name}"] = os.fsencode("".join(f"{line}\n" for line in moved))
+        for name, text in startup.code.items():
+            contents.files.setdefault(f"{folder}/{name}", os.fsencode(in_code.text(text)))
+    for folder in editable_installs.distributions(original).values():
+        with suppress(OSError, ValueError, LookupError, TypeError, AttributeError):
+            origin = json.loads(mirror.read(f"{folder}/direct_url.json"))
+            directory = editable_installs.path_of_url(origin["url"])
+            if (moved_directory := relocation.path(directory)) != directory:
+                origin["url"] = Path(moved_directory).as_uri()
+                contents.files[f"{os.path.relpath(folder, original)}/direct_url.json"] = json.dumps(origin).encode()
+    return contents
+
+
+def _moved_line(line: str, site: str, relocation: Relocation) -> str:
+    if editable_installs.is_code(line):
+        return relocation.text(line)
+    return _moved_directory(os.path.normpath(os.path.join(site, line)), relocation)
+
+
+def _moved_directory(directory: str, relocation: Relocation) -> str:
+    """The original may be thin itself. The packages behind it stay where they are."""
+    return directory if os.path.basename(directory) == "site-packages" else relocation.path(directory)
+
+
+def _copy_packages(original: str, new: str, relocation: Relocation, count: Callable[[], None]) -> None:
+    def retarget(link: str, target: str) -> str:
+        return relocation.path(os.path.normpath(os.path.join(os.path.dirname(link), target)))
+
+    skipped = frozenset(("__pycache__", STAMP))
+    mirror.remove(f"{new}/{STAMP}" if mirror.is_directory(new) else new)
+    mirror.copy_tree(original, new, mirror.Rules(retarget, relocation.content, count, skipped, keeps_hard_links=True))
+
+
+def _copy_programs(original: str, new: str, relocation: Relocation) -> None:
+    """Scripts name the interpreter of their virtualenv. Links to an interpreter outside stay as they are."""
+    mirror.make_directory(f"{new}/bin")
+    for name in _programs(original):
+        source, target = f"{original}/bin/{name}", f"{new}/bin/{name}"
+        status = os.lstat(source)
+        if stat.S_ISLNK(status.st_mode):
+            link = os.readlink(source)
+            mirror.put_link(target, relocation.path(os.path.join(f"{original}/bin", link)) if "/" in link else link)
+        elif status.st_size > _MAX_SCRIPT_BYTES:
+            mirror.copy_file(source, target)
+        else:
+            mirror.put_file(target, relocation.content(mirror.read(source)), stat.S_IMODE(status.st_mode))

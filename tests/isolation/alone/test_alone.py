@@ -1,0 +1,144 @@
+"""What the private copy of `alone` has, and that the original does not change."""
+
+import os
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+from synapse_git.isolation.alone import places
+from tests.box import PROGRAMS
+from tests.changes.recorded import numbered
+from tests.waiting import until
+
+FILES = "find . -name .git -prune -o ! -type d -print | sort"
+
+
+def test_the_copy_has_head_and_the_changes_of_the_named_writers(project):
+    project.edit("ana", "long.txt", "line 2\n", "by ana\n")
+    project.edit("ben", "long.txt", "line 9\n", "by ben\n")
+    project.run("ana", r"rm src/shop.py; printf '\0' >'new é'; chmod +x 'new é'; ln -s long.txt link")
+    project.write("you", "mine", "1\n")
+
+    assert project.seen("cat link; test -x 'new é'", "--of", "ana") == numbered().replace("line 2\n", "by ana\n")
+    assert project.seen(FILES, "--of", "ana").split("\n") == ["./.gitignore", "./link", "./long.txt", "./new é", ""]
+    assert project.seen("cat long.txt", "--of", "ana", "--of", "ben") == project.read("long.txt")
+    assert project.seen("git status --short") == "?? mine\n"
+    assert project.seen("git status --short; git log --format=%s", "--clean") == "base\n"
+    assert project.seen("ls; exit 0", "--clean", cwd=project.root / "src") == "shop.py\n"
+
+
+def test_a_divided_file_keeps_its_line_ends_and_loses_anothers_mode(project):
+    project.run("you", "echo '*.txt eol=crlf' >.gitattributes; git add .; git commit -qm crlf; rm long.txt")
+    project.run("you", "git checkout long.txt")
+    project.edit("ana", "long.txt", "line 2\r\n", "by ana\r\n")
+    project.run("ben", "chmod +x long.txt")
+    copy = project.alone("true", "--of", "ana")["copy"]
+    assert Path(copy, "long.txt").read_bytes() == (project.root / "long.txt").read_bytes()
+    assert not os.access(f"{copy}/long.txt", os.X_OK)
+
+
+def test_the_next_run_repairs_the_copy_follows_head_and_keeps_caches(project):
+    project.write("you", "new", "1\n")
+    project.write("you", "other", "1\n")
+    before = project.picture(), project.git("for-each-ref"), project.status()
+    first = project.alone(
+        "mkdir build; echo cache >build/out; echo x >>long.txt; echo x >>new; echo stray >>.gitignore; touch stray; "
+        f"git add long.txt; git commit -qm x; git branch other; rm -r src; ln -s {project.root}/src src; exit 3"
+    )
+    assert (first["status"], first["changed"]) == (3, [".gitignore", "long.txt", "new", "src/shop.py"])
+    untouched = os.stat(f"{first['copy']}/other")
+
+    assert project.seen("git status --short; git branch; cat new build/out") == "?? new\n?? other\n* main\n1\ncache\n"
+    assert os.stat(f"{first['copy']}/other").st_ctime_ns == untouched.st_ctime_ns
+    assert (project.picture(), project.git("for-each-ref"), project.status()) == before
+
+    project.run("you", "rm new; git rm -q long.txt; git add other; git commit -qm next")
+    assert project.seen(FILES).split() == ["./.gitignore", "./build/out", "./other", "./src/shop.py"]
+    removed = project.box.synapse("alone", "sh", "-c", 'rm -rf "$PWD"')
+    assert removed.code == 0 and "cannot be checked for changes" in removed.err
+    assert project.seen("cat other") == "1\n"
+
+
+def test_what_happens_to_the_copy_between_runs_is_repaired(project):
+    project.write("you", "new", "1\n")
+    copy = Path(project.alone("true")["copy"])
+    (copy / "long.txt").write_text("by a process that the command left\n")
+    (copy / "src/shop.py").unlink()
+    (copy / "stray").touch()
+    assert project.seen("git status --short") == "?? new\n"
+
+
+def test_a_file_that_a_changed_ignore_rule_no_longer_hides_is_removed(project):
+    project.run("you", "echo '*.out' >>.gitignore")
+    project.alone("touch a.out")
+    project.run("you", "git checkout -q .gitignore; echo '*.bak' >>.gitignore")
+    assert project.seen("git status --short") == " M .gitignore\n"
+
+
+def test_python_does_not_run_the_bytecode_of_an_earlier_version(project):
+    line = f'touch -t 202001010000 src/shop.py; cd src; {sys.executable} -c "import shop"'
+    for word in ("one", "two"):
+        project.write("you", "src/shop.py", f'print("{word}")\n')
+        assert project.seen(line) == f"{word}\n"
+
+
+def test_it_says_where_the_copy_is_not_just_the_writers_work(project):
+    project.run("ana", r"printf '\0a' >image; echo 'def f():' >>long.txt")
+    project.run("ben", f"printf '\\0b' >image; echo '    pass' >>long.txt; ln -s {project.root}/src back")
+    notes = "\n".join(project.alone(f"ls {project.root}/src", "--of", "ben")["notes"])
+    for expected in ("build on those of ana", "lead into the original checkout: back", "names the original checkout"):
+        assert expected in notes
+    assert "runs on HEAD" in project.alone("true")["notes"][0]
+    assert "HEAD has moved" in project.box.synapse("alone", "--of", "ana", "git", "commit", "-qam", "x").err
+
+
+def test_a_submodule_has_only_the_writers_changes_too(project, box):
+    box.done("sh", "-c", "git init -q ../lib; cd ../lib; echo 1 >a; git add a; git commit -qm lib")
+    project.run("you", "git -c protocol.file.allow=always submodule add -q ../lib lib; git commit -qm lib")
+    box.write("lib/a", "by hand\n")
+    assert project.seen("cat lib/a; git status --short", "--clean") == "1\n"
+    assert project.seen("cat lib/a") == "by hand\n"
+
+
+def test_wrong_usage_and_missing_programs(project, box):
+    assert box.synapse("alone", "--clean", "--of", "you", "--", "true").code == 2
+    assert box.synapse("alone", "--of", "nobody", "--", "true").code == 2
+    ended = box.synapse("alone", "--", "make test")
+    assert ended.code == 127 and "sh -c" in ended.err
+    assert box.synapse("alone", "./long.txt").code == 126
+
+
+def test_input_and_signals_reach_the_command_and_a_copy_in_use_stays(project, box):
+    line = "trap 'exit 5' TERM; read word; echo $word $PWD; while :; do sleep 0.05; done"
+    words = [PROGRAMS / "synapse-git", "alone", "--", "sh", "-c", line]
+    pipe = subprocess.PIPE
+    with subprocess.Popen(words, cwd=project.root, env=box.env, stdin=pipe, stdout=pipe, text=True) as running:
+        try:
+            print("hello", file=running.stdin, flush=True)
+            word, in_use = running.stdout.readline().split()
+            second = project.alone("true")["copy"]
+            assert word == "hello" and second != in_use
+            assert os.path.dirname(in_use) in project.synapse("uninstall")
+            assert os.path.exists(in_use) and not os.path.exists(second)
+        finally:
+            running.send_signal(signal.SIGTERM)
+        until(lambda: running.poll() is not None)
+    assert running.returncode == 5
+
+
+def test_copies_are_private_and_old_ones_are_removed(project):
+    old, recent = (Path(project.alone("true", *options)["copy"]).parent for options in (["--clean"], []))
+    assert old.stat().st_mode & 0o077 == old.parent.stat().st_mode & 0o077 == 0
+    os.utime(old, (0, old.stat().st_mtime - places.MAX_UNUSED_S - 1))
+    project.alone("true")
+    assert recent.exists() and not old.exists()
+
+
+def test_commit_says_whether_a_command_has_run_on_its_version(project):
+    project.edit("ben", "long.txt", "line 9\n", "by ben\n")
+    project.edit("ana", "long.txt", "line 2\n", "by ana\n")
+    project.alone("true", "--of", "ana")
+    assert "the ones that `alone` ran on" in project.synapse("commit", "-m", "one", "--of", "ana")
+    project.edit("ana", "long.txt", "line 4\n", "more by ana\n")
+    assert "never tested: edits or commits have changed" in project.synapse("commit", "-m", "two", "--of", "ana")
