@@ -25,7 +25,7 @@ from synapse_git.cli.common.context import Context
 from synapse_git.cli.finding import Finding
 from synapse_git.client import hub_client
 from synapse_git.isolation.alone import places
-from synapse_git.landing import set_aside
+from synapse_git.landing.model import set_aside
 from synapse_git.repo import checkout, checkout_ids, git, guard_settings, lfs, setup_scope
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.setup_scope import LeftAlone

@@ -10,13 +10,16 @@ from synapse_git.cli import land_options, land_report
 from synapse_git.cli.common import output
 from synapse_git.cli.common.command import command, path, text
 from synapse_git.cli.common.context import Context
-from synapse_git.landing import branches, checks, forges, permission, proposal, remarks, selection, turn
-from synapse_git.landing.branches import Branch
-from synapse_git.landing.combine import Method
-from synapse_git.landing.destination import Destinations
-from synapse_git.landing.invocation import Invocation
-from synapse_git.landing.local_main import LocalMain
-from synapse_git.landing.outcome import Status
+from synapse_git.landing import selection, turn
+from synapse_git.landing.destinations import forges, proposal
+from synapse_git.landing.destinations.local_main import LocalMain
+from synapse_git.landing.model import branches
+from synapse_git.landing.model.branches import Branch
+from synapse_git.landing.model.invocation import Invocation
+from synapse_git.landing.model.outcome import Status
+from synapse_git.landing.stages import checks, permission, remarks
+from synapse_git.landing.stages.combine import Method
+from synapse_git.landing.stages.destination import Destinations
 from synapse_git.repo import guard_settings, remotes
 from synapse_git.repo.checkout import Checkout
 
@@ -126,6 +129,6 @@ def _destinations(
     if options is None:
         main = land_options.local_base(context, known, into) if into else branches.main_name(context.checkout, known)
         return LocalMain(invocation, main)
-    from synapse_git.landing.pull_request import PullRequests  # a local landing starts sooner without it
+    from synapse_git.landing.destinations.pull_request import PullRequests  # a local landing starts sooner without it
 
     return PullRequests(invocation, land_options.remote_base(context, known, into) if into else None, options)

@@ -9,8 +9,10 @@ import click
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import UsageError
 from synapse_git.cli.common.context import Context
-from synapse_git.landing import branches, proposal, selection
-from synapse_git.landing.branches import Branch
+from synapse_git.landing import selection
+from synapse_git.landing.destinations import proposal
+from synapse_git.landing.model import branches
+from synapse_git.landing.model.branches import Branch
 from synapse_git.repo import remotes
 from synapse_git.repo.remotes import RemoteBranch
 

@@ -12,8 +12,8 @@ from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.cli.common import output, path_display, worktree_setup
 from synapse_git.cli.common.context import Context
-from synapse_git.landing.invocation import Conflict, Invocation, Progress
-from synapse_git.landing.outcome import Outcome, Status
+from synapse_git.landing.model.invocation import Conflict, Invocation, Progress
+from synapse_git.landing.model.outcome import Outcome, Status
 
 _PROGRESS_EVERY_S = 30.0
 

@@ -14,7 +14,7 @@ from synapse_git.history.recording.git_objects import GITLINK
 from synapse_git.history.storage import periods, selection
 from synapse_git.history.storage.store import FileSet
 from synapse_git.history.storage.versions import Version
-from synapse_git.landing import set_aside
+from synapse_git.landing.model import set_aside
 from synapse_git.views import lost_commits
 
 _SHOWN = 30

@@ -13,7 +13,7 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.cli.common.context import Context
 from synapse_git.history.storage import location
-from synapse_git.landing import results as landing_results
+from synapse_git.landing.model import results as landing_results
 from synapse_git.repo import checkout, guard_settings
 from synapse_git.repo.checkout import Checkout
 from synapse_git.views import backlog, marks

@@ -1,4 +1,4 @@
-"""``tidy``: its options and its report. The work is done in `synapse_git.landing.tidying`."""
+"""``tidy``: its options and its report. The work is done in `synapse_git.landing.tidy.tidying`."""
 
 from __future__ import annotations
 
@@ -14,12 +14,13 @@ from synapse_git.cli import land_report
 from synapse_git.cli.common import output
 from synapse_git.cli.common.command import command
 from synapse_git.cli.common.context import Context
-from synapse_git.landing import activity, branches, merged, removal, set_aside, state, tidying
-from synapse_git.landing.invocation import Invocation
-from synapse_git.landing.network import Network
-from synapse_git.landing.people import people_in
-from synapse_git.landing.removal import Verdict
-from synapse_git.landing.steps import Steps
+from synapse_git.landing.destinations.network import Network
+from synapse_git.landing.model import activity, branches, set_aside, state
+from synapse_git.landing.model.invocation import Invocation
+from synapse_git.landing.model.steps import Steps
+from synapse_git.landing.stages.people import people_in
+from synapse_git.landing.tidy import merged, removal, tidying
+from synapse_git.landing.tidy.removal import Verdict
 
 
 @command()

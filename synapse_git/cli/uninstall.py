@@ -21,7 +21,7 @@ from synapse_git.client import hub_client
 from synapse_git.history.storage import location
 from synapse_git.isolation.alone import places as private_copies
 from synapse_git.isolation.prepare import prepared_state
-from synapse_git.landing import state as landing_state
+from synapse_git.landing.model import state as landing_state
 from synapse_git.merging import merged_cache
 from synapse_git.repo import checkout, checkout_ids, git, lfs, setup_scope
 from synapse_git.repo.checkout import Checkout

@@ -17,8 +17,9 @@ from synapse_git.changes.work.checkout_work import Work, by
 from synapse_git.history.recording.git_objects import GitObjects, TreeEntry
 from synapse_git.history.recording.working_tree import WorkingTree
 from synapse_git.history.storage.store import Store
-from synapse_git.landing import branches, selection
-from synapse_git.landing.branches import Branch
+from synapse_git.landing import selection
+from synapse_git.landing.model import branches
+from synapse_git.landing.model.branches import Branch
 from synapse_git.merging import merged_branches
 from synapse_git.repo import checkout, git, refs, remotes
 from synapse_git.repo.checkout import Checkout

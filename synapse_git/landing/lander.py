@@ -11,16 +11,17 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.interruptions import uninterrupted
 from synapse_git.isolation.prepare import missing
-from synapse_git.landing import activity, branches, claims, combine, remarks, results, state, submodules
-from synapse_git.landing.branches import Branch
-from synapse_git.landing.checks import check_finished, nothing_to_push
-from synapse_git.landing.combine import Method
-from synapse_git.landing.destination import Candidate, Destination, Destinations
-from synapse_git.landing.invocation import Invocation
-from synapse_git.landing.outcome import NotLanded, Outcome, Reason, Status
-from synapse_git.landing.people import people_in, tell
-from synapse_git.landing.steps import Steps
-from synapse_git.landing.tester import RedTests, Tester
+from synapse_git.landing.model import activity, branches, results, state
+from synapse_git.landing.model.branches import Branch
+from synapse_git.landing.model.invocation import Invocation
+from synapse_git.landing.model.outcome import NotLanded, Outcome, Reason, Status
+from synapse_git.landing.model.steps import Steps
+from synapse_git.landing.stages import claims, combine, remarks, submodules
+from synapse_git.landing.stages.checks import check_finished, nothing_to_push
+from synapse_git.landing.stages.combine import Method
+from synapse_git.landing.stages.destination import Candidate, Destination, Destinations
+from synapse_git.landing.stages.people import people_in, tell
+from synapse_git.landing.stages.tester import RedTests, Tester
 from synapse_git.merging import merged_branches
 from synapse_git.repo import guard_settings
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from synapse_git.landing.branches import Branch
+from synapse_git.landing.model.branches import Branch
 from synapse_git.merging import conflicts
 from synapse_git.repo.checkout import Checkout
 

@@ -7,13 +7,14 @@ from collections.abc import Sequence
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
-from synapse_git.landing import branches, order, own_commits, state
-from synapse_git.landing.branches import Branch
-from synapse_git.landing.checks import check_finished, nothing_to_push
-from synapse_git.landing.destination import Destination, Destinations
-from synapse_git.landing.invocation import Invocation
-from synapse_git.landing.outcome import NotLanded, Outcome, Reason, Status
-from synapse_git.landing.people import people_in
+from synapse_git.landing import order
+from synapse_git.landing.model import branches, own_commits, state
+from synapse_git.landing.model.branches import Branch
+from synapse_git.landing.model.invocation import Invocation
+from synapse_git.landing.model.outcome import NotLanded, Outcome, Reason, Status
+from synapse_git.landing.stages.checks import check_finished, nothing_to_push
+from synapse_git.landing.stages.destination import Destination, Destinations
+from synapse_git.landing.stages.people import people_in
 from synapse_git.repo import git
 
 

@@ -6,7 +6,7 @@ import os
 
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import UsageError
-from synapse_git.landing.branches import Branch
+from synapse_git.landing.model.branches import Branch
 from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
 

@@ -11,13 +11,14 @@ from synapse_git.base.constants import LANDING_QUEUE
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.interruptions import interruptible
 from synapse_git.client import claiming
-from synapse_git.landing import branches, set_aside, state, waiting
-from synapse_git.landing.combine import Method
-from synapse_git.landing.destination import Destinations
-from synapse_git.landing.invocation import Invocation
+from synapse_git.landing import waiting
 from synapse_git.landing.lander import Lander
-from synapse_git.landing.outcome import NotLanded, Outcome, Status
-from synapse_git.landing.people import people_in
+from synapse_git.landing.model import branches, set_aside, state
+from synapse_git.landing.model.invocation import Invocation
+from synapse_git.landing.model.outcome import NotLanded, Outcome, Status
+from synapse_git.landing.stages.combine import Method
+from synapse_git.landing.stages.destination import Destinations
+from synapse_git.landing.stages.people import people_in
 
 
 def land_all(
@@ -54,7 +55,7 @@ def _plan_all(invocation: Invocation, destinations: Destinations) -> list[Outcom
 
 
 def _remove(invocation: Invocation, lander: Lander, outcome: Outcome, destinations: Destinations) -> None:
-    from synapse_git.landing import removal
+    from synapse_git.landing.tidy import removal
 
     here = invocation.checkout
     try:

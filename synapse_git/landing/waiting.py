@@ -6,7 +6,7 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
-from synapse_git.landing import activity
+from synapse_git.landing.model import activity
 
 _EVERY_S = 30.0
 

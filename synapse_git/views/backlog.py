@@ -13,8 +13,8 @@ from synapse_git.agents import agent_names
 from synapse_git.base import files, repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history.storage import location
-from synapse_git.landing import activity, branches, results, state
-from synapse_git.landing.results import Result
+from synapse_git.landing.model import activity, branches, results, state
+from synapse_git.landing.model.results import Result
 from synapse_git.repo import checkout
 from synapse_git.repo.checkout import Checkout
 from synapse_git.views import branch_states, marks

@@ -13,9 +13,10 @@ from typing import Any, NamedTuple
 
 from synapse_git.base import files, repo_paths, texts
 from synapse_git.base.errors import CheckoutError
-from synapse_git.landing import branches, merged, results, state
-from synapse_git.landing.branches import Branch
-from synapse_git.landing.results import Result
+from synapse_git.landing.model import branches, results, state
+from synapse_git.landing.model.branches import Branch
+from synapse_git.landing.model.results import Result
+from synapse_git.landing.tidy import merged
 from synapse_git.repo import checkout, git, refs
 from synapse_git.repo.checkout import Checkout
 

@@ -14,7 +14,7 @@ from synapse_git.history.lines.writers import YOU
 from synapse_git.history.storage import activity, location, turns
 from synapse_git.history.storage.activity import Action
 from synapse_git.history.storage.store import Store
-from synapse_git.landing import results
+from synapse_git.landing.model import results
 from synapse_git.repo import git
 from synapse_git.views.reader import Reader
 

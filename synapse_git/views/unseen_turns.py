@@ -18,7 +18,7 @@ from synapse_git.history.storage import activity, turn_ends, turns
 from synapse_git.history.storage.store import Store, Stored
 from synapse_git.history.storage.turn_ends import TurnEnd
 from synapse_git.history.storage.turns import Turn
-from synapse_git.landing import results
+from synapse_git.landing.model import results
 from synapse_git.views import branch_states, marks
 from synapse_git.views.branch_states import BranchState
 

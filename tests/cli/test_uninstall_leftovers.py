@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from synapse_git.landing import state
+from synapse_git.landing.model import state
 from synapse_git.repo import checkout
 
 

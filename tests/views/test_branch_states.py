@@ -6,8 +6,8 @@ import threading
 
 import pytest
 
-from synapse_git.landing import results
-from synapse_git.landing.outcome import NotLanded, Outcome, Reason, Status
+from synapse_git.landing.model import results
+from synapse_git.landing.model.outcome import NotLanded, Outcome, Reason, Status
 from synapse_git.views import branch_states, side_by_side, worktree_rows
 from synapse_git.views.branch_states import BranchState
 from synapse_hub.service.overview.refreshed import Refreshed, Source

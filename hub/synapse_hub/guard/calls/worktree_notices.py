@@ -12,7 +12,7 @@ from synapse_git.history import sharing
 from synapse_git.history.lines import line_owners
 from synapse_git.history.recording.recorder import Recorder
 from synapse_git.history.storage.records import FileState
-from synapse_git.landing import forges
+from synapse_git.landing.destinations import forges
 from synapse_git.merging import changelogs, hunks
 from synapse_git.repo import checkout, guard_settings, remotes
 from synapse_git.repo.checkout import Checkout

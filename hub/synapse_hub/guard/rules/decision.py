@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import TypeAlias, assert_never
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.landing import permission
+from synapse_git.landing.stages import permission
 from synapse_hub.guard.rules import advice
 from synapse_hub.guard.rules.facts import (
     PERSON,

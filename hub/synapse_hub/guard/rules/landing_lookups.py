@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from synapse_git.base.errors import CheckoutError, UsageError
-from synapse_git.landing import branches, permission, selection
-from synapse_git.landing.branches import Branch
+from synapse_git.landing import selection
+from synapse_git.landing.model import branches
+from synapse_git.landing.model.branches import Branch
+from synapse_git.landing.stages import permission
 from synapse_git.repo import git, guard_settings, remotes
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules import ref_lookups

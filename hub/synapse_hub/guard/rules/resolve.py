@@ -13,7 +13,7 @@ from synapse_git.agents import agent_names
 from synapse_git.base import layout
 from synapse_git.base.libgit2 import pygit2
 from synapse_git.isolation.prepare import staging
-from synapse_git.landing import tidying
+from synapse_git.landing.tidy import tidying
 from synapse_git.repo import checkout, git
 from synapse_hub.guard.rules.table import step_of
 from synapse_hub.guard.shell.command import Command, joined

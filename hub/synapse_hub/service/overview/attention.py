@@ -12,7 +12,7 @@ from itertools import chain
 from synapse_git.agents import agent_names, agent_tasks, pending_calls
 from synapse_git.base import files, layout, texts
 from synapse_git.base.repo_paths import from_wire
-from synapse_git.landing import activity, results
+from synapse_git.landing.model import activity, results
 from synapse_git.views import backlog, branch_states, needs_you
 from synapse_git.views.branch_states import BranchState
 from synapse_git.views.items import Item

@@ -1,0 +1,40 @@
+"""Remember the base of a branch's pull request.
+
+It is kept in the branch's section of Git's configuration, which Git renames and deletes with the branch.
+"""
+
+from __future__ import annotations
+
+from synapse_git.landing.model import branches, results
+from synapse_git.landing.model.branches import Branch
+from synapse_git.landing.model.steps import Steps
+from synapse_git.repo import git, remotes
+from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.remotes import RemoteBranch
+
+
+def read(here: Checkout, branch: Branch) -> RemoteBranch | None:
+    """Raises: CheckoutError."""
+    name = remotes.setting(here.common_dir, _key(branch.name)) or _of_last_landing(here, branch)
+    return remotes.parse(here.common_dir, name) if name else None
+
+
+def write(here: Checkout, steps: Steps, branch: str, base: RemoteBranch | None) -> None:
+    """Store ``base``, or forget the stored one."""
+    script = 'git config "$key" "$base"' if base else 'git config --unset "$key"'
+    steps.run(here.common_dir, script, key=_key(branch), base=base.short if base else "")
+
+
+def _key(branch: str) -> str:
+    return f"branch.{branch}.synapseBase"
+
+
+def _of_last_landing(here: Checkout, branch: Branch) -> str:
+    """The fallback for a detached worktree, a sandbox that protects the configuration, and a push by release 0.5.0."""
+    for result in reversed(results.read(here.common_dir)):
+        if result.branch == branch.name and result.by_pr and result.into:
+            if result.into.partition("/")[2] in branches.USUAL_MAINS:
+                return ""
+            earlier_tips = git.output(here.common_dir, "rev-list", "--walk-reflogs", branch.ref, "--").split()
+            return result.into if result.tip in earlier_tips else ""
+    return ""

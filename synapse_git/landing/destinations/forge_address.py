@@ -1,0 +1,64 @@
+"""Name the repositories of a pull request as ``gh`` and ``glab`` need them."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Mapping
+from typing import NamedTuple
+
+from synapse_git.base import trusted_programs
+from synapse_git.landing.destinations import network
+from synapse_git.landing.destinations.push_target import Target
+from synapse_git.repo import checkout, remotes
+
+_SSH_TIMEOUT_S = 10.0
+_HOST_NAME = re.compile(r"^hostname (\S*[a-z])$", re.MULTILINE)
+# The forges serve ssh on port 443 under these prefixes.
+_SSH_SUBDOMAIN = re.compile(r"^(alt)?ssh\.")
+
+
+class Address(NamedTuple):
+    """The branch ``head`` of ``head_repository`` is to be merged in ``repository``. Each is ``HOST/OWNER/NAME``.
+
+    ``is_ambiguous``: the program must be told which repository is meant. Otherwise it knows best.
+    """
+
+    head: str
+    repository: str
+    head_repository: str
+    is_ambiguous: bool
+
+    @property
+    def host(self) -> str:
+        return self.repository.partition("/")[0]
+
+    @property
+    def head_project(self) -> str:
+        """Such as ``ana/shop``."""
+        return self.head_repository.partition("/")[2]
+
+    @property
+    def is_from_fork(self) -> bool:
+        return self.head_project.lower() != self.repository.partition("/")[2].lower()
+
+
+def of(common_dir: str, base_remote: str, target: Target, env: Mapping[str, str]) -> Address:
+    """Raises: CheckoutError."""
+    repository = _repository(remotes.url(common_dir, base_remote), env)
+    is_ambiguous = len(remotes.names(common_dir)) > 1 or not target.is_tracked
+    return Address(target.name, repository, _repository(target.url, env), is_ambiguous)
+
+
+def _repository(url: str, env: Mapping[str, str]) -> str:
+    """`checkout.canonical`, with the real host in place of an alias from ssh's configuration."""
+    repository = checkout.canonical(url)
+    host, _, path = repository.partition("/")
+    is_ssh = url.startswith("ssh://") or ("://" not in url and ":" in url.partition("/")[0])
+    ssh = trusted_programs.find("ssh", env)
+    if is_ssh and ssh:
+        # With -G, ssh prints its settings and connects to nothing.
+        settings = network.run([ssh, "-G", "--", host], "/", env, _SSH_TIMEOUT_S)
+        if found := _HOST_NAME.search(os.fsdecode(settings.printed)):
+            return f"{_SSH_SUBDOMAIN.sub('', found[1])}/{path}"
+    return repository

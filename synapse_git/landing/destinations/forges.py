@@ -1,0 +1,173 @@
+"""Find or open a pull request with the forge's own program: ``gh`` for GitHub, ``glab`` for GitLab."""
+
+from __future__ import annotations
+
+import json
+import re
+from abc import ABC, abstractmethod
+from collections.abc import Iterator, Mapping, Sequence
+from typing import ClassVar, NamedTuple
+from urllib.parse import quote
+
+from synapse_git.base import texts, trusted_programs
+from synapse_git.landing.destinations import network
+from synapse_git.landing.destinations.forge_address import Address
+from synapse_git.landing.destinations.proposal import Proposal
+from synapse_git.landing.model.steps import Done
+
+_TIMEOUT_S = 60.0
+_NO_PROMPTS = {"GH_PROMPT_DISABLED": "1", "NO_COLOR": "1"}
+_URL = re.compile(r"https?://\S+/(?:pull|merge_requests)/\d+")
+_MAX_PROBLEM_CHARACTERS = 400
+
+
+class Answer(NamedTuple):
+    """``url``: '' if there is no pull request, and then ``problem`` says why."""
+
+    url: str = ""
+    is_new: bool = False
+    problem: str = ""
+
+
+class _Open(NamedTuple):
+    url: str
+    base: str
+
+
+class _Forge(ABC):
+    """The pull requests at one `Address`, through the program at ``path``."""
+
+    program: ClassVar[str]
+    host_word: ClassVar[str]
+
+    def __init__(self, path: str, address: Address, directory: str, env: Mapping[str, str]) -> None:
+        self._path = path
+        self._address = address
+        self._directory = directory
+        self._env = {**env, **_NO_PROMPTS}
+        self._repository_option = ["--repo", f"https://{address.repository}"] if address.is_ambiguous else []
+
+    def open_requests(self) -> list[_Open]:
+        """Empty also if the program fails. The forge itself refuses a second pull request."""
+        try:
+            return [*self._list()]
+        except (ValueError, LookupError, TypeError, AttributeError):
+            return []
+
+    def propose(self, proposal: Proposal) -> Answer:
+        if existing := self.open_requests():
+            best = max(existing, key=lambda request: request.base == proposal.base)
+            return Answer(texts.said(best.url, most=None))
+        created = self._run(*self._create_words(proposal), *self._repository_option)
+        complaint = " ".join(" ".join(created.errors).split())
+        if created.ok and (urls := _URL.findall(created.printed.decode("utf-8", "replace"))):
+            return Answer(texts.said(urls[-1], most=None), is_new=True)
+        if "already exists" in complaint and (urls := _URL.findall(complaint)):
+            return Answer(urls[-1])
+        if len(complaint) > _MAX_PROBLEM_CHARACTERS:  # the cause comes last
+            complaint = "…" + complaint[-_MAX_PROBLEM_CHARACTERS:]
+        return Answer(problem=complaint or "it printed no address")
+
+    def _run(self, *words: str) -> Done:
+        return network.run([self._path, *words], self._directory, self._env, _TIMEOUT_S)
+
+    @abstractmethod
+    def _list(self) -> Iterator[_Open]:
+        """The open pull requests of our branch. Somebody else's fork may have a branch of the same name."""
+
+    @abstractmethod
+    def _create_words(self, proposal: Proposal) -> list[str]: ...
+
+
+class _GitHub(_Forge):
+    program = "gh"
+    host_word = "github"
+
+    def _list(self) -> Iterator[_Open]:
+        fields = "url,baseRefName,isCrossRepository,headRepositoryOwner"
+        words = ["pr", "list", "--head", self._address.head, "--state", "open", "--json", fields]
+        for listed in json.loads(self._run(*words, *self._repository_option).printed):
+            if self._address.is_from_fork:
+                is_ours = listed["headRepositoryOwner"]["login"].lower() == self._owner().lower()
+            else:
+                is_ours = not listed.get("isCrossRepository")
+            if is_ours:
+                yield _Open(str(listed["url"]), str(listed.get("baseRefName", "")))
+
+    def _create_words(self, proposal: Proposal) -> list[str]:
+        # With --head, gh neither pushes nor forks.
+        head = f"{self._owner()}:{self._address.head}" if self._address.is_from_fork else self._address.head
+        body = proposal.body([f"{folder}pull_request_template" for folder in (".github/", "", "docs/")])
+        words = ["pr", "create", "--head", head, "--base", proposal.base, "--title", proposal.title, "--body", body]
+        if proposal.options.is_draft:
+            words.append("--draft")
+        return words
+
+    def _owner(self) -> str:
+        return self._address.head_project.partition("/")[0]
+
+
+class _GitLab(_Forge):
+    program = "glab"
+    host_word = "gitlab"
+
+    def _list(self) -> Iterator[_Open]:
+        words = ["mr", "list", "--source-branch", self._address.head, "--output", "json"]
+        requests = json.loads(self._run(*words, *self._repository_option).printed)
+        fork_id = self._fork_id() if requests and self._address.is_from_fork else None
+        for listed in requests:
+            if listed.get("source_project_id") == (fork_id or listed.get("target_project_id")):
+                yield _Open(str(listed["web_url"]), str(listed.get("target_branch", "")))
+
+    def _fork_id(self) -> int:
+        route = f"projects/{quote(self._address.head_project, safe='')}"
+        return int(json.loads(self._run("api", route, "--hostname", self._address.host).printed)["id"])
+
+    def _create_words(self, proposal: Proposal) -> list[str]:
+        # --fill would push, and the description "-" would open an editor.
+        body = proposal.body([".gitlab/merge_request_templates/default"])
+        words = ["mr", "create", "--source-branch", self._address.head, "--target-branch", proposal.base, "--yes"]
+        words += ["--title", proposal.title, "--description", "" if body == "-" else body]
+        if self._address.is_ambiguous:
+            words += ["--head", self._address.head_project]
+        if proposal.options.is_draft:
+            words.append("--draft")
+        return words
+
+
+_FORGES: Sequence[type[_Forge]] = (_GitHub, _GitLab)
+
+
+def is_any_installed(env: Mapping[str, str]) -> bool:
+    return any(trusted_programs.find(forge.program, env) for forge in _FORGES)
+
+
+def open_bases(address: Address, directory: str, env: Mapping[str, str]) -> list[str]:
+    """The names of the branches into which pull requests are open. Empty if no program can tell."""
+    for forge in _installed(address, directory, env):
+        if requests := forge.open_requests():
+            return sorted({request.base for request in requests if request.base})
+    return []
+
+
+def propose(address: Address, proposal: Proposal, directory: str, env: Mapping[str, str]) -> Answer:
+    """Find the branch's open pull request, or else open one."""
+    problems = []
+    for forge in _installed(address, directory, env):
+        answer = forge.propose(proposal)
+        if answer.url:
+            return answer
+        problems.append(f"{forge.program} failed: {answer.problem}")
+    missing = f"install {' or '.join(forge.program for forge in _fitting(address))} to have it opened"
+    return Answer(problem="; ".join(problems) or missing)
+
+
+def _fitting(address: Address) -> Sequence[type[_Forge]]:
+    """The forge that the host's name tells, or else all."""
+    return [forge for forge in _FORGES if forge.host_word in address.host] or _FORGES
+
+
+def _installed(address: Address, directory: str, env: Mapping[str, str]) -> Iterator[_Forge]:
+    for forge in _fitting(address):
+        if path := trusted_programs.find(forge.program, env):
+            yield forge(path, address, directory, env)

@@ -1,0 +1,105 @@
+"""Run a program that talks to a remote with the caller's credentials.
+
+Unlike a `Steps` script it can be interrupted, and it may ask for a password if a person sits at a terminal.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import signal
+import subprocess
+import tempfile
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+
+from synapse_git.base import texts
+from synapse_git.landing.model import steps
+from synapse_git.landing.model.outcome import NotLanded, Reason
+from synapse_git.landing.model.steps import Done
+from synapse_git.repo import git
+from synapse_git.repo.remotes import RemoteBranch
+
+_FETCH_TIMEOUT_S = 120.0
+# A pre-push hook may run a test suite.
+_PUSH_TIMEOUT_S = 900.0
+_KILL_AFTER_S = 2.0
+_WANTS_LOGIN = re.compile(r"terminal prompts disabled|Permission denied \(|Host key verification|/dev/tty")
+_NO_PROMPTS = {"GIT_TERMINAL_PROMPT": "0", "GCM_INTERACTIVE": "never"}
+
+
+def run(words: Sequence[str], directory: str, env: Mapping[str, str], timeout_s: float | None) -> Done:
+    """``timeout_s``: None if a person may be asked. Otherwise the program gets no terminal, so ssh cannot ask."""
+    is_unattended = timeout_s is not None
+    with tempfile.TemporaryFile() as printed, tempfile.TemporaryFile() as errors:
+        try:
+            child = subprocess.Popen(
+                words,
+                cwd=directory,
+                env={**env, **_NO_PROMPTS} if is_unattended else env,
+                stdin=subprocess.DEVNULL,
+                stdout=printed,
+                stderr=errors,
+                start_new_session=is_unattended,
+            )
+        except OSError as error:
+            return Done(False, b"", [texts.said(error)])
+        try:
+            status = child.wait(timeout_s)
+        except subprocess.TimeoutExpired as expired:
+            return Done(False, b"", [*steps.last_lines(errors), f"no answer within {texts.span(expired.timeout)}"])
+        finally:
+            _end(child, has_own_group=is_unattended)
+        printed.seek(0)
+        return Done(status == 0, printed.read(), steps.last_lines(errors))
+
+
+def _end(child: subprocess.Popen[bytes], *, has_own_group: bool) -> None:
+    for number in (signal.SIGTERM, signal.SIGKILL):
+        if child.poll() is not None:
+            return
+        with suppress(ProcessLookupError, subprocess.TimeoutExpired):
+            (os.killpg if has_own_group else os.kill)(child.pid, number)
+            child.wait(_KILL_AFTER_S)
+
+
+class Network:
+    """Git's fetch and push. ``env``: the caller's. ``attended``: a person at a terminal can answer questions."""
+
+    def __init__(self, env: Mapping[str, str], *, attended: bool) -> None:
+        self._env = steps.without_location(env)
+        self._attended = attended
+
+    def fetch(self, directory: str, branch: RemoteBranch) -> Done:
+        """Update its remote-tracking ref, also in a single-branch clone. Fails if the remote has no such branch."""
+        return self._fetch(directory, branch.remote, f"+refs/heads/{branch.name}:{branch.ref}")
+
+    def fetch_if_present(self, directory: str, branch: RemoteBranch) -> Done:
+        """The same, but the ref is deleted if the remote has no such branch. Only a pattern may match nothing."""
+        return self._fetch(directory, branch.remote, f"+refs/heads/{branch.name}*:{branch.ref}*", "--prune")
+
+    def fetch_commits(self, directory: str, url: str, ref: str) -> Done:
+        """Fetch the commits of ``ref`` from an address. No local ref changes."""
+        return self._fetch(directory, url, ref)
+
+    def list_refs(self, directory: str, remote: str, *refs: str) -> Done:
+        return self._git(directory, _FETCH_TIMEOUT_S, "ls-remote", "--symref", "--", remote, *refs)
+
+    def push(self, directory: str, source: str, target: RemoteBranch, expected: str) -> Done:
+        """Move ``target`` to the ref or commit ``source`` if it is at ``expected``, which is '' for a new branch."""
+        ref = f"refs/heads/{target.name}"
+        options = ("--quiet", "--no-follow-tags", f"--force-with-lease={ref}:{expected}")
+        return self._git(directory, _PUSH_TIMEOUT_S, "push", *options, "--", target.remote, f"{source}:{ref}")
+
+    def failure(self, done: Done, detail: str, fix: str) -> NotLanded:
+        """The error for a failed call. Where Git wanted a password, that advice replaces ``fix``."""
+        if not self._attended and any(map(_WANTS_LOGIN.search, done.errors)):
+            fix = "Git cannot ask for a password here. Land in a terminal, or use a credential helper or ssh-agent"
+        return NotLanded(Reason.REMOTE, detail, fix, output=done.errors)
+
+    def _fetch(self, directory: str, remote: str, refspec: str, prune: str = "--no-prune") -> Done:
+        options = ("--quiet", "--no-tags", "--no-write-fetch-head", "--no-auto-maintenance", prune)
+        return self._git(directory, _FETCH_TIMEOUT_S, "fetch", *options, "--", remote, refspec)
+
+    def _git(self, directory: str, timeout_s: float, *arguments: str) -> Done:
+        return run([git.program(self._env), *arguments], directory, self._env, None if self._attended else timeout_s)

@@ -1,0 +1,183 @@
+"""The `Destination` that pushes a branch and opens its pull request. No main branch moves, here or there."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from contextlib import suppress
+
+from synapse_git.base.errors import CheckoutError, UsageError
+from synapse_git.landing.destinations import (
+    chosen_base,
+    forge_address,
+    forges,
+    held_commits,
+    proposal,
+    pushed_commits,
+    pushing,
+)
+from synapse_git.landing.destinations.push_target import Target
+from synapse_git.landing.destinations.remote_view import LiveRemoteView, RemoteView
+from synapse_git.landing.destinations.routing import Route, Router
+from synapse_git.landing.model import branches
+from synapse_git.landing.model.branches import Branch
+from synapse_git.landing.model.invocation import Invocation
+from synapse_git.landing.model.outcome import Outcome, Status
+from synapse_git.landing.model.steps import Steps, without_location
+from synapse_git.landing.stages import combine, remarks
+from synapse_git.landing.stages.combine import Method
+from synapse_git.landing.stages.destination import Candidate
+from synapse_git.merging import merged_branches
+from synapse_git.repo import git, remotes
+from synapse_git.repo.remotes import RemoteBranch
+
+_MAX_NAME_WORDS = 6
+# An upstream that the user has chosen stays. That of the base comes from `git worktree add -b NAME origin/main`.
+_TRACK = """
+[ -z "$tracking" ] || git update-ref -m "update by push" "$tracking" "$commit"
+case $(git config "branch.$name.merge") in
+"" | "refs/heads/$base")
+    git config "branch.$name.remote" "$remote" && git config "branch.$name.merge" "refs/heads/$pushed_as"
+esac"""
+
+
+class PullRequests:
+    """The `Destinations` of ``land --pr``. ``into``: the value of ``--into``. Raises: UsageError, CheckoutError."""
+
+    by_pr = True
+
+    def __init__(self, invocation: Invocation, into: RemoteBranch | None, options: proposal.Options) -> None:
+        here = invocation.checkout
+        if not remotes.names(here.common_dir):
+            raise UsageError(
+                "a pull request needs a remote. Add one: git remote add origin URL    "
+                "Or land here: synapse-git land --no-pr"
+            )
+        self._invocation = invocation
+        self._into = into
+        self._options = options
+        known = branches.read(here)
+        self._usual = into or branches.remote_main(here, known)
+        self.local_name = _local_name(self._usual, known) if self._usual else ""
+
+    def main(self) -> Branch:
+        here, usual = self._invocation.checkout, self._usual
+        if usual and (commit := git.commit_id(here.common_dir, usual.ref)):
+            return Branch(usual.short, commit, "", "", usual.ref)
+        known = branches.read(here)
+        return known[branches.main_name(here, known)]._replace(upstream="")
+
+    def plan(self, branch: Branch) -> PullRequest:
+        view = RemoteView(self._invocation.checkout.common_dir)
+        route = Router(self._invocation.checkout, branch, self._into, view).route()
+        return PullRequest(self._invocation, route, view, self._options)
+
+    def fetch(self, branch: Branch, steps: Steps) -> PullRequest:
+        here = self._invocation.checkout
+        view = LiveRemoteView(self._invocation, steps.env)
+        route = Router(here, branch, self._into, view).route()
+        if not branch.is_detached:  # before the tests, so that a second attempt has the same base
+            chosen_base.write(here, steps, branch.name, route.base if route.is_chosen else None)
+        return PullRequest(self._invocation, route, view, self._options)
+
+
+class PullRequest:
+    def __init__(self, invocation: Invocation, route: Route, view: RemoteView, options: proposal.Options) -> None:
+        self._invocation = invocation
+        self._here = invocation.checkout
+        self._env = without_location(invocation.caller.env)
+        self._route = route
+        self._view = view
+        self._options = options
+        self.notes = route.notes
+
+    def main(self) -> Branch:
+        base = self._route.base
+        return Branch(base.short, self._view.fetch(base), "", "", base.ref)
+
+    def is_pushed(self, branch: Branch) -> bool:
+        tip = self._route.target.tip
+        return bool(tip) and not branches.count(self._here, f"{tip}..{branch.commit}")
+
+    def check_branch(self, branch: Branch) -> None:
+        pushed_commits.check_replaceable(self._here, branch, self.main(), self._route.target, self._env)
+
+    def method(self, branch: Branch, main: Branch, wanted: Method, notes: list[str]) -> Method | None:
+        apart = branches.divergence(self._here, branch, main)
+        if not apart.behind and wanted is not Method.SQUASH:
+            return None
+        if wanted is Method.MERGE:
+            return Method.MERGE_MAIN
+        held_commits.check_tags(self._here, branch, main)
+        target = self._route.target
+        if not self._route.is_chosen:
+            held_commits.check_release(branch, main, target)
+        if target.tip and pushed_commits.by_others(self._here, self._env, target.tip, *self._merged(branch, main)):
+            notes.append("somebody else has pushed to it, so its commits are not rewritten")
+            return Method.MERGE_MAIN if apart.behind else None
+        if wanted is Method.REBASE and apart.has_merges:
+            notes.append(combine.MERGED_INSTEAD)
+            return Method.MERGE_MAIN
+        held_commits.check_remote_branches(self._here, branch, main, target.name, self._view)
+        return wanted
+
+    def check_paths(self, main: Branch, paths: Sequence[str], people: Sequence[str]) -> None:
+        """No checkout of main changes."""
+
+    def deliver(self, candidate: Candidate, steps: Steps, outcome: Outcome) -> bool:  # noqa: ARG002
+        branch, base, target = candidate.branch, self._route.base, self._route.target
+        messages = proposal.messages(self._here.common_dir, candidate.commit, *self._merged(branch, candidate.main))
+        if branch.is_detached:
+            target = target._replace(name=_new_name(messages[0], candidate.commit))
+        printed = pushing.push(self._invocation, candidate, target)
+        outcome.status, outcome.commit, outcome.pushed_to = Status.PUSHED, candidate.commit, target.short
+        with suppress(CheckoutError):  # it is pushed, whatever fails now
+            outcome.notes += remarks.on_pushed(self._invocation, candidate, base.name, outcome)
+        self._track(candidate, target, outcome)
+        address = forge_address.of(self._here.common_dir, base.remote, target, self._env)
+        proposed = proposal.Proposal(self._here.common_dir, base.name, candidate.main.commit, messages, self._options)
+        answer = forges.propose(address, proposed, branch.root, candidate.own_steps.env)
+        outcome.pull_request, outcome.opened = answer.url, answer.is_new
+        # What the remote says is a link for opening a pull request. Hooks may have warned, too.
+        said = [line for line in printed if line.removeprefix("remote:").strip()]
+        outcome.notes += [f"| {line}" for line in said if not (answer.url and line.startswith("remote:"))]
+        if not answer.url:
+            outcome.notes.append(f"no pull request was opened: {answer.problem}")
+        elif not answer.is_new and self._options != proposal.Options():
+            outcome.notes.append("the pull request was open already, so --title, --body-file and --draft had no effect")
+        return True
+
+    def _track(self, candidate: Candidate, target: Target, outcome: Outcome) -> None:
+        """Make the local branch track what was pushed. A detached worktree gets a branch first."""
+        branch, steps, base = candidate.branch, candidate.own_steps, self._route.base
+        if branch.is_detached:
+            if not combine.create_branch(steps, branch.root, target.name):
+                return
+            outcome.notes.append(f"it had no branch, and is now on {target.name}")
+            outcome.branch = target.name
+            if self._route.is_chosen:
+                chosen_base.write(self._here, steps, target.name, base)
+        given = {"commit": candidate.commit, "remote": target.remote, "base": base.name, "pushed_as": target.name}
+        tracking = target.branch.ref if target.is_tracked else ""
+        steps.run(self._here.common_dir, _TRACK, **given, tracking=tracking, name=outcome.branch)
+
+    def _merged(self, branch: Branch, main: Branch) -> list[str]:
+        """Revisions that exclude all that is merged."""
+        last = merged_branches.merged_part(self._here.common_dir, branch.commit, main.commit).last
+        return [f"^{main.commit}", f"^{last}"]
+
+
+def _local_name(base: RemoteBranch, known: dict[str, Branch]) -> str:
+    """What ``base`` is called here. A local ``master`` may track ``origin/main``."""
+    for name in (base.name, *branches.USUAL_MAINS):
+        if name in known and known[name].upstream == base.ref:
+            return name
+    return base.name
+
+
+def _new_name(message: str, commit: str) -> str:
+    """Name a branch after its first commit, since Codex names each worktree after the repository."""
+    subject = message.partition("\n")[0]
+    stem = "-".join(re.findall(r"[a-z0-9]+", subject.lower())[:_MAX_NAME_WORDS])[:60] or "change"
+    # The commit's id makes it unique, also among branches that were never fetched.
+    return f"{stem}-{commit[:7]}"

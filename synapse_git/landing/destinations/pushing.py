@@ -1,0 +1,52 @@
+"""Push a tested commit as the user's own ``git push`` would: with the same hooks, and the same input for them."""
+
+from __future__ import annotations
+
+import io
+import os
+
+from synapse_git.base import repo_paths
+from synapse_git.landing.destinations.network import Network
+from synapse_git.landing.destinations.push_target import Target
+from synapse_git.landing.model import steps
+from synapse_git.landing.model.branches import Branch
+from synapse_git.landing.model.invocation import Invocation
+from synapse_git.landing.model.outcome import NotLanded, Reason
+from synapse_git.landing.stages import combine
+from synapse_git.landing.stages.destination import Candidate
+from synapse_git.repo import git
+from synapse_git.repo.checkout import Checkout
+
+
+def push(invocation: Invocation, candidate: Candidate, target: Target) -> list[str]:
+    """Push if the remote is still at ``target.tip``. Returns what hooks and the remote printed. Raises: NotLanded."""
+    branch, shown = candidate.branch, repo_paths.show(target.short)
+    invocation.reporter.message(f"pushing {shown}")
+    directory = _directory(invocation.checkout, branch)
+    # A hook reads the source's name. Only if a commit has arrived during the tests is the tested one named by its id.
+    source = "HEAD" if branch.is_detached else branch.ref
+    if git.commit_id(directory, source) != candidate.commit:
+        source = candidate.commit
+    network = Network(candidate.own_steps.env, attended=invocation.attended)
+    done = network.push(directory, source, target.branch, target.tip)
+    output = [*steps.last_lines(io.BytesIO(done.printed)), *done.errors]
+    if done.ok:
+        return output
+    if any("(stale info)" in line for line in done.errors):
+        raise NotLanded(Reason.REMOTE, f"somebody has pushed to {shown} meanwhile", "Land again")
+    detail = f"Git could not push it to {shown}"
+    raise network.failure(done._replace(errors=output), detail, "Mend that, then land again")
+
+
+def _directory(here: Checkout, branch: Branch) -> str:
+    """The branch's worktree, unless that lacks the hook which the caller's checkout has.
+
+    Husky keeps its hooks in an ignored directory, which a new worktree does not have.
+    """
+    if combine.is_temporary(branch.root):
+        return here.root
+    for folder in git.output(here.root, "config", "--get-all", "core.hooksPath", ok=(0, 1)).splitlines():
+        ours, theirs = (os.path.join(root, folder, "pre-push") for root in (here.root, branch.root))
+        if os.path.exists(ours) and not os.path.exists(theirs):
+            return here.root
+    return branch.root

@@ -1,0 +1,105 @@
+"""What the remotes and the forge have. A landing asks them, and a plan goes by the last fetch."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Mapping
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.landing.destinations import forge_address, forges
+from synapse_git.landing.destinations.network import Network
+from synapse_git.landing.destinations.push_target import Target
+from synapse_git.landing.model.invocation import Invocation
+from synapse_git.landing.model.steps import Done
+from synapse_git.repo import git, remotes
+from synapse_git.repo.remotes import RemoteBranch
+
+_DEFAULT_BRANCH = re.compile(r"^ref: refs/heads/(\S+)\tHEAD$", re.MULTILINE)
+
+
+class RemoteView:
+    """As last fetched. It does not use the network. Methods may raise `CheckoutError`."""
+
+    def __init__(self, common_dir: str) -> None:
+        self._common_dir = common_dir
+
+    def fetch(self, branch: RemoteBranch) -> str:
+        """The branch's commit, '' if it does not exist. A local branch stands in for one that was never fetched."""
+        return self._fetched(branch) or git.commit_id(self._common_dir, f"refs/heads/{branch.name}")
+
+    def tip(self, target: Target) -> str:
+        """The commit that a push to ``target`` would replace, '' for none."""
+        return self._fetched(target.branch)
+
+    def default(self, remote: str) -> str:
+        """The name of the remote's default branch, '' if it has none."""
+        return self.known_default(remote)
+
+    def known_default(self, remote: str) -> str:
+        """`default`, as far as it is known without another request."""
+        is_named = remote in remotes.names(self._common_dir)
+        return remotes.default_branch(self._common_dir, remote) if is_named else ""
+
+    def open_bases(self, remote: str, target: Target) -> list[RemoteBranch]:  # noqa: ARG002
+        """The branches of ``remote`` into which ``target`` has an open pull request."""
+        return []
+
+    def _fetched(self, branch: RemoteBranch) -> str:
+        return git.commit_id(self._common_dir, branch.ref)
+
+
+class LiveRemoteView(RemoteView):
+    """Asks the remotes, and fetches each branch once. Methods may also raise `NotLanded`."""
+
+    def __init__(self, invocation: Invocation, env: Mapping[str, str]) -> None:
+        super().__init__(invocation.checkout.common_dir)
+        self._root = invocation.checkout.root
+        self._reporter = invocation.reporter
+        self._env = env
+        self._network = Network(env, attended=invocation.attended)
+        self._tips: dict[RemoteBranch, str] = {}
+        self._defaults: dict[str, str] = {}
+
+    def fetch(self, branch: RemoteBranch) -> str:
+        if branch not in self._tips:
+            self._reporter.message(f"fetching {repo_paths.show(branch.short)}")
+            self._check(self._network.fetch_if_present(self._root, branch), branch.short)
+            self._tips[branch] = self._fetched(branch)
+        return self._tips[branch]
+
+    def tip(self, target: Target) -> str:
+        ref = f"refs/heads/{target.name}"
+        listed = self._list(target.remote, target.remote if target.is_tracked else target.url, target.short, ref)
+        tip = listed.get(ref, "")
+        if target.is_tracked:
+            return tip if tip == self._fetched(target.branch) else self.fetch(target.branch)
+        if tip and not git.commit_id(self._common_dir, tip):
+            self._check(self._network.fetch_commits(self._root, target.url, ref), target.short)
+        return tip
+
+    def default(self, remote: str) -> str:
+        self._list(remote, remote, remote)
+        return self.known_default(remote)
+
+    def known_default(self, remote: str) -> str:
+        return self._defaults.get(remote) or super().known_default(remote)
+
+    def open_bases(self, remote: str, target: Target) -> list[RemoteBranch]:
+        address = forge_address.of(self._common_dir, remote, target, self._env)
+        return [RemoteBranch(remote, name) for name in forges.open_bases(address, self._root, self._env)]
+
+    def _list(self, remote: str, source: str, subject: str, *refs: str) -> dict[str, str]:
+        """The commits of ``refs`` at ``source``. The same request tells the default branch of ``remote``."""
+        done = self._network.list_refs(self._root, source, "HEAD", *refs)
+        self._check(done, subject)
+        printed = os.fsdecode(done.printed)
+        if default := _DEFAULT_BRANCH.search(printed):
+            self._defaults[remote] = default[1]
+        rows = (line.partition("\t") for line in printed.splitlines())
+        return {ref: commit for commit, _, ref in rows}
+
+    def _check(self, done: Done, subject: str) -> None:
+        if not done.ok:
+            detail = f"Git could not fetch {texts.said(subject)}"
+            raise self._network.failure(done, detail, "Land again once Git can reach the remote")

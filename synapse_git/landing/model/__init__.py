@@ -1,0 +1,1 @@
+"""What all stages of a landing share: branches, outcomes, stored state and Git steps."""

@@ -1,0 +1,201 @@
+"""The local branches of a repository: which one is main, and where each is checked out.
+
+A worktree with a detached HEAD counts as a branch whose name is its absolute path. No real branch can have such a name.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import NamedTuple
+
+from synapse_git.base import files, repo_paths
+from synapse_git.base.errors import CheckoutError
+from synapse_git.landing.model import state
+from synapse_git.merging import merged_branches
+from synapse_git.repo import checkout, git, refs, remotes
+from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.remotes import RemoteBranch
+
+_HEADS = "refs/heads/"
+_ORIGIN = "refs/remotes/origin/"
+USUAL_MAINS = ("main", "master", "trunk", "develop")
+_RELEASE_NAME = re.compile(r"(releases?|stable|maint|maintenance|support)($|[-_/]v?\d)|v?\d+\.(\d+|x)\b")
+_MAX_REF_BYTES = 8192
+
+
+class Branch(NamedTuple):
+    """``root``: the worktree that has it checked out or is rebasing it, '' for none. ``upstream``: a full ref or ''.
+
+    ``ref``: what Git calls it in any worktree, such as ``refs/heads/main`` or ``worktrees/one/HEAD``.
+    """
+
+    name: str
+    commit: str
+    root: str
+    upstream: str
+    ref: str
+
+    @property
+    def is_detached(self) -> bool:
+        return os.path.isabs(self.name)
+
+    def is_checked_out_at(self, commit: str) -> bool:
+        """Is its worktree still on it, and at ``commit``? Raises: CheckoutError."""
+        git_dir = checkout.at(self.root)
+        return (refs.branch(git_dir) or self.root, refs.head(git_dir)) == (self.name, commit)
+
+    @property
+    def shown(self) -> str:
+        return repo_paths.show(self.name)
+
+
+def read(here: Checkout) -> dict[str, Branch]:
+    """All local branches by name. Raises: CheckoutError."""
+    form = "%(refname)%00%(objectname)%00%(worktreepath)%00%(upstream)%00"
+    detached = {root: git_dir for root, git_dir in git_dirs(here.common_dir).items() if not refs.branch(git_dir)}
+    away = _left_for_a_while(here, detached)
+    found = {}
+    for row in git.output(here.common_dir, "for-each-ref", f"--format={form}", _HEADS).split("\0\n"):
+        if row:
+            ref, commit, root, upstream = row.split("\0")[:4]
+            name = ref.removeprefix(_HEADS)
+            found[name] = Branch(name, commit, _files_of(root, here) or away.get(ref, ""), upstream, ref)
+    taken = {branch.root for branch in found.values()}
+    for root, git_dir in detached.items():
+        if root not in taken and (commit := refs.head(git_dir)):
+            found[root] = Branch(root, commit, root, "", _head_ref(here.common_dir, git_dir))
+    return found
+
+
+def git_dirs(common_dir: str) -> dict[str, str]:
+    """By the root of each worktree that Git lists, also if that is deleted."""
+    first = checkout.work_tree(common_dir, os.environ)
+    found = {} if first == common_dir else {first: common_dir}  # a bare repository has no files
+    for git_dir in checkout.every(common_dir)[1:]:
+        with suppress(OSError):  # it is being added or removed
+            found[checkout.linked(git_dir)] = git_dir
+    return found
+
+
+def head_refs(common_dir: str) -> dict[str, str]:
+    """By the root of each worktree: the name under which all worktrees find its HEAD."""
+    return {root: _head_ref(common_dir, git_dir) for root, git_dir in git_dirs(common_dir).items()}
+
+
+def _head_ref(common_dir: str, git_dir: str) -> str:
+    return "main-worktree/HEAD" if git_dir == common_dir else f"worktrees/{os.path.basename(git_dir)}/HEAD"
+
+
+def tip(common_dir: str, name: str) -> str:
+    """The commit of a branch, '' if there is no such branch. Raises: CheckoutError."""
+    if not os.path.isabs(name):
+        return git.commit_id(common_dir, _HEADS + name)
+    git_dir = git_dirs(common_dir).get(name)
+    return refs.head(git_dir) if git_dir else ""
+
+
+def current(here: Checkout, name: str) -> Branch:
+    """The branch as it is now. Raises: CheckoutError."""
+    return pick(read(here), name)
+
+
+def pick(branches: dict[str, Branch], name: str) -> Branch:
+    """Raises: CheckoutError."""
+    if found := branches.get(name):
+        return found
+    raise CheckoutError(f"the branch {repo_paths.show(name)} was deleted meanwhile")
+
+
+def main_name(here: Checkout, branches: dict[str, Branch]) -> str:
+    """Origin's default branch, else one with a usual name, else that of the first checkout. Raises: CheckoutError.
+
+    Among usual names, that of the first checkout wins.
+    """
+    default = git.output(here.common_dir, "symbolic-ref", "--quiet", f"{_ORIGIN}HEAD", ok=(0, 1))
+    first = refs.branch(here.common_dir)
+    usual = sorted(USUAL_MAINS, key=lambda name: name != first)
+    for name in (default.removeprefix(_ORIGIN), *usual, first):
+        if name in branches:
+            return name
+    raise CheckoutError("there is no main branch. Name the branch to land on: synapse-git land --into BRANCH")
+
+
+def remote_main(here: Checkout, branches: dict[str, Branch]) -> RemoteBranch | None:
+    """The remote's main as far as it is known offline: main's upstream, else the remote's default branch.
+
+    Unlike `main_name`, it never takes a branch for main only because it is checked out. Raises: CheckoutError.
+    """
+    remote = remotes.primary(here.common_dir)
+    default = remotes.default_branch(here.common_dir, remote) if remote else ""
+    first = refs.branch(here.common_dir)
+    for name in (default, *sorted(USUAL_MAINS, key=lambda name: name != first)):
+        found = remotes.counterpart(here.common_dir, name) if name in branches else None
+        if found and default in ("", name, found.name):
+            return found
+    if default:
+        return RemoteBranch(remote, default)
+    for name in USUAL_MAINS if remote else ():
+        if git.commit_id(here.common_dir, RemoteBranch(remote, name).ref):
+            return RemoteBranch(remote, name)
+    return None
+
+
+def is_release_name(name: str) -> bool:
+    """Does it look like ``release/2.1``, ``stable`` or ``1.x``? That is only ever a reason to leave a branch alone."""
+    return bool(_RELEASE_NAME.match(name))
+
+
+def is_merged(here: Checkout, branch: Branch, main: Branch) -> bool:
+    """Raises: CheckoutError."""
+    return merged_branches.has_changes_of(here.common_dir, main.commit, branch.commit)
+
+
+def count(here: Checkout, *revisions: str) -> int:
+    """How many commits ``git rev-list`` finds. Raises: CheckoutError."""
+    return int(git.output(here.common_dir, "rev-list", "--count", "--ignore-missing", *revisions, "--"))
+
+
+class Divergence(NamedTuple):
+    """``behind``: main has commits that the branch lacks. ``has_merges``: among the branch's unmerged commits."""
+
+    behind: bool
+    has_merges: bool
+
+
+def divergence(here: Checkout, branch: Branch, main: Branch) -> Divergence:
+    """Compare two branches that have a common history. Raises: CheckoutError."""
+    part = merged_branches.merged_part(here.common_dir, branch.commit, main.commit)
+    merges = count(here, "--merges", branch.commit, f"^{part.last}", f"^{main.commit}")
+    return Divergence(behind=part.base != main.commit, has_merges=bool(merges))
+
+
+def changes(here: Checkout, *revisions: str) -> dict[str, str]:
+    """Each path that differs between two commits, with Git's letter for it, such as ``A``. Raises: CheckoutError."""
+    listed = git.output(here.common_dir, "diff-tree", "-r", "-z", "--name-status", "--no-renames", *revisions, "--")
+    fields = listed.split("\0")[:-1]
+    return dict(zip(fields[1::2], fields[::2], strict=True))
+
+
+def _files_of(root: str, here: Checkout) -> str:
+    """For a submodule or a separate git dir Git names that directory instead of the checkout."""
+    if root != os.path.realpath(here.common_dir):
+        return root
+    return here.root if here.git_dir == here.common_dir else checkout.work_tree(here.common_dir, os.environ)
+
+
+def _left_for_a_while(here: Checkout, detached: Mapping[str, str]) -> dict[str, str]:
+    """Roots by ref. Git lists no worktree for a branch during a rebase, a bisection, or 0.5.0's test of main."""
+    found = {}
+    for root, git_dir in detached.items():
+        for file, prefix in (("rebase-merge/head-name", ""), ("rebase-apply/head-name", ""), ("BISECT_START", _HEADS)):
+            with suppress(OSError):
+                name = os.fsdecode(files.read(f"{git_dir}/{file}", _MAX_REF_BYTES)).removesuffix("\n")
+                found[prefix + name] = root
+    with suppress(CheckoutError):
+        running = state.read(here).running if detached else None
+        if running and running.detached_at and running.root in detached:
+            found[running.ref] = running.root
+    return found

@@ -1,0 +1,79 @@
+"""How the latest landings ended, for `status` and `log`. They are kept in ``synapse/land/`` of the git dir."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+from synapse_git.agents import agent_names
+from synapse_git.base import texts
+from synapse_git.base.errors import CheckoutError
+from synapse_git.base.versioned_files import Format
+from synapse_git.landing.model import branches, state
+from synapse_git.landing.model.outcome import Outcome, Status
+from synapse_git.repo.checkout import Checkout
+
+_FORMAT = Format(version=1, max_bytes=4 << 20)
+_MAX_RESULTS = 200
+_MAX_DETAIL_CHARACTERS = 1000
+
+
+class Result(NamedTuple):
+    """``tip``: the branch's commit afterwards. ``failure``: why it did not land, '' if it did. ``at``: Unix seconds.
+
+    ``by_pr``: it was pushed instead, or was to be. ``pull_request``: the URL, if it is known.
+    """
+
+    branch: str
+    into: str
+    tip: str
+    at: float
+    failure: str = ""
+    by_pr: bool = False
+    pull_request: str = ""
+
+
+def path(common_dir: str) -> str:
+    return f"{common_dir}/synapse/land/results.json"
+
+
+def read(common_dir: str) -> list[Result]:
+    """Oldest first. A damaged or newer file counts as empty, since it is only for display."""
+    try:
+        return [*map(_result, _FORMAT.read(path(common_dir))["results"])]
+    except (CheckoutError, LookupError, TypeError, ValueError):
+        return []
+
+
+def _result(row: Mapping[str, Any]) -> Result:
+    result = Result(str(row["branch"]), str(row["into"]), str(row["tip"]), float(row["at"]), str(row["failure"]))
+    return result._replace(by_pr=bool(row.get("by_pr")), pull_request=str(row.get("pull_request", "")))
+
+
+def record(common_dir: str, outcome: Outcome, *, by_pr: bool = False) -> None:
+    """Best effort: the landing is over, whatever fails here. The caller has the landing lock."""
+    if outcome.status in (Status.ALREADY, Status.SKIPPED):
+        return
+    failure = outcome.failure.detail[:_MAX_DETAIL_CHARACTERS] if outcome.failure else ""
+    with suppress(CheckoutError, OSError):
+        tip = branches.tip(common_dir, outcome.branch)
+        latest = Result(outcome.branch, outcome.into, tip, time.time(), failure, by_pr, outcome.pull_request)
+        results = [*read(common_dir), latest]
+        _FORMAT.write(path(common_dir), {"results": [result._asdict() for result in results[-_MAX_RESULTS:]]})
+
+
+def unattended_failures(here: Checkout) -> dict[str, state.Failure]:
+    """By branch: those that have not changed since, with no agent left to mend them. Raises: CheckoutError."""
+    return {
+        name: failure
+        for name, failure in state.read(here).failures.items()
+        if not agent_names.at_work(failure.told, os.environ) and branches.tip(here.common_dir, name) == failure.commit
+    }
+
+
+def retry_advice(branch: str, *, by_pr: bool) -> str:
+    command = "synapse-git land --pr" if by_pr else "synapse-git land"
+    return f"Try again: {command} {texts.shell_operand(branch)}"

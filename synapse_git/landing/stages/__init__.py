@@ -1,0 +1,1 @@
+"""The stages of a landing before its delivery: check, combine and test."""

@@ -1,0 +1,87 @@
+"""May `land` run, and may it touch a branch's worktree and main's checkout?"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from contextlib import closing, nullcontext
+
+from synapse_git.agents import agent_names, pending_calls
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import Refused
+from synapse_git.landing.model import state, uncommitted_files
+from synapse_git.landing.model.branches import Branch
+from synapse_git.landing.model.invocation import Invocation
+from synapse_git.landing.model.outcome import NotLanded, Reason
+from synapse_git.landing.stages import claims, permission
+from synapse_git.landing.stages.people import people_in, with_owners
+
+
+def check_approved(invocation: Invocation, request: permission.Request, chosen: Sequence[Branch], main: Branch) -> None:
+    """Raises Refused if an agent needs the user's yes and lacks it. A yes to another question does not count."""
+    caller, here = invocation.caller, invocation.checkout
+    if not agent_names.by_agent(caller.env) or permission.is_unrestricted(here):
+        return
+    reason = permission.against_request(here, request) or _against_branches(invocation, chosen, main)
+    if not reason:
+        return
+    if any(permission.AT_STAKE in answered for answered in pending_calls.yes_reasons(caller.hub, caller.agent)):
+        return
+    how = pending_calls.refuse_running(caller.hub, caller.agent, permission.question("synapse-git land", reason))
+    detail = f"this landing needs the user's yes: {reason}"
+    fix = f"{how} They can also allow it for good: git config synapse.land.agents allow"
+    raise Refused({"reason": "NOT_AUTHORISED", "detail": detail, "fix": fix})
+
+
+def _against_branches(invocation: Invocation, chosen: Sequence[Branch], main: Branch) -> str:
+    from synapse_git.history import opening  # slow to load, and only agents need it
+
+    caller, here = invocation.caller, invocation.checkout
+
+    def works_in(root: str) -> bool:
+        return any(agent_names.related(name, caller.agent) for name in people_in(invocation, root))
+
+    store = opening.open_store(caller.env, here)
+    with closing(store) if store else nullcontext():
+        agent = permission.Applicant(caller.agent, works_in, caller.hub, store)
+        return permission.against_branches(here, chosen, main, agent)
+
+
+def check_finished(invocation: Invocation, branch: Branch, known: state.State) -> None:
+    """Raises NotLanded unless the branch's worktree, if it has one, is there and has no uncommitted work."""
+    if not branch.root:
+        return
+    if not os.path.isdir(branch.root):
+        raise NotLanded(
+            Reason.BUSY, f"its worktree {repo_paths.show(branch.root)} is gone", "Forget it: git worktree prune"
+        )
+    _check_idle(branch, "its worktree")
+    if paths := uncommitted_files.work(branch.root, known.leftovers.get(branch.root, {})):
+        detail = f"its worktree has uncommitted work: {with_owners(invocation, branch.root, paths)}"
+        raise NotLanded(Reason.UNCOMMITTED, detail, "Commit or remove that, then land again", paths=paths)
+
+
+def nothing_to_push(branch: Branch) -> NotLanded:
+    """Why ``--all --pr`` skips a branch that the remote has already. It may be a release, or a colleague's."""
+    command = f"synapse-git land --pr {texts.shell_operand(branch.name)}"
+    return NotLanded(Reason.REMOTE, f"it has nothing to push. To update it anyway, name it: {command}")
+
+
+def check_main(invocation: Invocation, main: Branch, paths: Sequence[str], people: Sequence[str]) -> None:
+    """Raises NotLanded if changing ``paths`` on main would hurt somebody."""
+    if main.root:
+        if not os.path.isdir(main.root):
+            raise NotLanded(Reason.BUSY, f"the checkout of {main.shown} is gone", "Forget it: git worktree prune")
+        _check_idle(main, f"the checkout of {main.shown}")
+        if found := uncommitted_files.in_the_way(main.root, paths):
+            files_named = with_owners(invocation, main.root, found)
+            detail = f"it would overwrite uncommitted work in the checkout of {main.shown}: {files_named}"
+            raise NotLanded(Reason.IN_THE_WAY, detail, "Land again once that is committed or moved away", paths=found)
+    claims.check_claims(invocation, main, paths, people)
+
+
+def _check_idle(branch: Branch, place: str) -> None:
+    if operation := uncommitted_files.operation(branch.root):
+        abort = "reset" if operation == "bisect" else "--abort"
+        fix = f"Finish it, or give it up: git -C {texts.shell(branch.root)} {operation} {abort}"
+        raise NotLanded(Reason.BUSY, f"a {operation} is unfinished in {place}", fix)

@@ -1,0 +1,78 @@
+"""The claim that a landing holds on a branch's worktree, and the claims of others that stop it."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import ExitStack, contextmanager, suppress
+
+from synapse_git.agents import agent_names
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.constants import LANDING, MINIMUM_TTL_SECONDS
+from synapse_git.base.errors import Refused
+from synapse_git.client import claiming, hub_client
+from synapse_git.landing.model.branches import Branch
+from synapse_git.landing.model.invocation import Conflict, Invocation
+from synapse_git.landing.model.outcome import NotLanded, Reason
+from synapse_git.repo import checkout
+
+_RENEW_S = MINIMUM_TTL_SECONDS / 3
+
+
+@contextmanager
+def worktree_held(invocation: Invocation, branch: Branch, people: Collection[str]) -> Iterator[str]:
+    """Keep others out of the branch's worktree. Yields another name for Git to act under, or ''. Raises: NotLanded.
+
+    The branch's own agent may keep claims until the merge. They stay, and its commits are rebased under its name.
+    """
+    there = invocation.checkout_at(branch.root)
+    tree = there.tree(create=True)
+    wanted = {"worktree": tree, "paths": [], "ttl_s": MINIMUM_TTL_SECONDS, "note": f"landing {branch.shown}"}
+    invocation.worktrees.ensure_listed(there)
+    say = invocation.reporter.message
+    with ExitStack() as stack:
+        try:
+            stack.enter_context(claiming.held(invocation.caller, LANDING + tree, wanted, 0.0, _RENEW_S, say))
+            holders = set[str]()
+        except Refused as refusal:
+            if refusal.reason != "SCOPE_CONFLICT":
+                raise
+            conflicts = refusal.problem["conflicts"]
+            holders = {claim["owner"] for claim in conflicts}
+            if len({name.partition(agent_names.SUBAGENT)[0] for name in holders}) > 1:
+                raise _claimed(invocation, "several agents hold its worktree", conflicts) from refusal
+        if there.shares():
+            shared = hub_client.claims(invocation.caller.hub, namespace=there.namespace())
+            holders |= {claim["owner"] for claim in shared if not claim["worktree"] and claim["owner"] in people}
+        yield min(holders, default="")
+
+
+def release_abandoned(invocation: Invocation) -> None:
+    """Release what a killed landing held, before its lease runs out. The caller has the landing lock."""
+    here = invocation.checkout
+    for claim in hub_client.claims(invocation.caller.hub, namespace=here.namespace()):
+        if claim["task_id"].startswith(LANDING):
+            for known in invocation.caller.query("/v2/worktrees", worktree=claim["worktree"]).document["worktrees"]:
+                if checkout.shared(checkout.at(repo_paths.from_wire(known["root"]))) == here.common_dir:
+                    released = {"agent": claim["owner"], "namespace": claim["namespace"], "task_id": claim["task_id"]}
+                    with suppress(Refused):
+                        invocation.caller.command("/v2/release", released)
+
+
+def check_claims(invocation: Invocation, main: Branch, paths: Sequence[str], authors: Collection[str]) -> None:
+    """Raises NotLanded if somebody has claimed one of ``paths`` in main's checkout.
+
+    Claims of the branch's ``authors`` on all worktrees at once are for this very work.
+    """
+    there = invocation.checkout_at(main.root) if main.root else invocation.checkout
+    tree = there.tree() if main.root else ""
+    caller = invocation.caller
+    verdict = hub_client.judge(caller.hub, caller.agent, there.namespace(), tree, map(there.spell, paths)).document
+    if held := [claim for claim in verdict["conflicts"] if claim["worktree"] or claim["owner"] not in authors]:
+        raise _claimed(invocation, f"it changes files that are claimed on {main.shown}", held)
+
+
+def _claimed(invocation: Invocation, detail: str, conflicts: Sequence[Conflict]) -> NotLanded:
+    spelled = invocation.reporter.spelled(conflicts)
+    fix = f"Wait, or ask for them: synapse-git send --to {texts.shell(spelled[0]['owner'])} TEXT"
+    paths = [repo_paths.from_wire(path) for claim in spelled for path in claim.get("changed") or claim["paths"]]
+    return NotLanded(Reason.CLAIMED, f"{detail}: {'; '.join(map(texts.conflict, spelled))}", fix, paths=paths)

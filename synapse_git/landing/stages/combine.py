@@ -1,0 +1,250 @@
+"""Combine a branch with main in the branch's clean worktree, and put it back.
+
+The branch is checked out before and after each step, with all of its changes, so a killed landing leaves nothing to
+repair.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+import tempfile
+from collections.abc import Sequence
+from enum import Enum, auto
+from typing import NamedTuple
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import CheckoutError
+from synapse_git.landing.model import branches, state, uncommitted_files
+from synapse_git.landing.model.branches import Branch
+from synapse_git.landing.model.outcome import NotLanded, Reason
+from synapse_git.landing.model.steps import Steps
+from synapse_git.landing.stages import partial_checkout
+from synapse_git.merging import merged_branches
+from synapse_git.repo import checkout, git, refs
+from synapse_git.repo.checkout import Checkout
+
+MERGED_INSTEAD = "it contains merges, whose resolutions a rebase would drop, so it is merged instead"
+
+_TEMPORARY = "synapse-git-land-"
+_LIST_CONFLICTS = "git diff-files -z --name-only --diff-filter=U"
+# An abort resets every file, so what somebody has saved during the rebase is taken along as a patch.
+_REBASE = f"""
+git -c rebase.updateRefs=false -c rebase.rebaseMerges=false \
+    rebase --quiet --merge --no-autostash --no-autosquash --no-rerere-autoupdate --onto "$base" "$last" >&2 && exit
+{_LIST_CONFLICTS}
+git diff-files -0 --patch --binary --diff-filter=MT --ignore-submodules >"$saved"
+if git rebase --abort >/dev/null 2>&1 && [ -s "$saved" ]; then
+    git apply --whitespace=nowarn "$saved" || exit
+fi
+rm -f "$saved"
+false"""
+# After a squash, Git's merge base is older than the last merged commit. A copy of main with that commit as a second
+# parent corrects this. `recommit` then gives the result its real parents.
+_FOR_MERGES = """
+other=$base
+if [ -n "$merged" ]; then other=$(git commit-tree -p "$base" -p "$merged" -m "$title" "$base^{tree}") || exit; fi
+recommit() {
+    sign=$(git config --bool commit.gpgSign)
+    [ "$sign" = true ] && sign=-S || sign=
+    commit=$(git commit-tree $sign "$@" 'HEAD^{tree}') && git update-ref -m "commit (land): $title" HEAD "$commit"
+}
+set_parents() { [ -z "$merged" ] || recommit -p "$1" -p "$2" -m "$(git log -1 --no-show-signature --format=%B)"; }
+"""
+# On a detached HEAD, so that main is the first parent. A squash is that merge without its second parent.
+# A worktree without a branch has no $ref, and stays detached.
+_MERGE = f"""
+attach() {{ [ -z "$ref" ] || git symbolic-ref HEAD "$ref"; }}
+if git checkout --quiet --detach --no-overwrite-ignore "$other" &&
+    git merge --quiet --no-ff --no-edit --no-autostash --no-rerere-autoupdate $unchecked -m "$title" "$tip" >&2 &&
+    finish && {{ [ -z "$ref" ] || git update-ref -m "land: $title" "$ref" HEAD "$tip"; }}
+then
+    attach
+else
+    {_LIST_CONFLICTS}
+    git reset --quiet --merge
+    git checkout --quiet --detach "$tip" || git update-ref --no-deref HEAD "$tip"
+    attach
+    false
+fi"""
+_MERGE_MAIN = f"""
+git merge --quiet --no-ff --no-edit --no-autostash --no-rerere-autoupdate -m "$title" "$other" >&2 &&
+    set_parents "$tip" "$base" && exit
+{_LIST_CONFLICTS}
+git reset --quiet --merge "$tip" --
+false"""
+_NO_SQUASH = 'finish() { set_parents "$base" "$tip"; }'
+_SQUASH = """
+finish() {
+    export GIT_AUTHOR_NAME="$name" GIT_AUTHOR_EMAIL="$email"
+    recommit -p "$base" -F "$message"
+}"""
+
+
+class Method(Enum):
+    """`MERGE` merges the branch into main, and `MERGE_MAIN` main into the branch."""
+
+    REBASE = auto()
+    MERGE = auto()
+    MERGE_MAIN = auto()
+    SQUASH = auto()
+
+
+class Combined(NamedTuple):
+    """``changelogs``: those in which the new entries of both sides were kept."""
+
+    commit: str
+    changelogs: Sequence[str] = ()
+
+
+def combine(here: Checkout, steps: Steps, branch: Branch, main: Branch, method: Method) -> Combined:
+    """Move ``branch`` to a commit that contains ``main``. Raises: NotLanded, CheckoutError."""
+    _protect_ignored(here, branch, main)
+    try:
+        return Combined(_run_git(here, steps, branch, main, method))
+    except NotLanded as failure:
+        if failure.reason is not Reason.CONFLICT:
+            raise
+        from synapse_git.landing.stages import changelog_entries  # loads pygit2
+
+        expected = changelog_entries.mergeable(here, branch, main)
+        if expected.keys().isdisjoint(failure.paths):
+            raise
+    with_driver = steps.with_settings(changelog_entries.driver_settings(here, expected, steps.env))
+    commit = _run_git(here, with_driver, branch, main, method)
+    # Merging commit by commit must give what merging the branch as a whole does.
+    if paths := changelog_entries.differing(here, commit, expected):
+        put_back(steps, branch, commit)
+        raise _conflict(here, branch, main, method, paths)
+    return Combined(commit, sorted(expected))
+
+
+def _run_git(here: Checkout, steps: Steps, branch: Branch, main: Branch, method: Method) -> str:
+    """Returns the branch's new commit. Raises: NotLanded."""
+    given = {"base": main.commit, "tip": branch.commit, "ref": "" if branch.is_detached else branch.ref}
+    part = merged_branches.merged_part(here.common_dir, branch.commit, main.commit)
+    given |= {"last": part.last, "merged": part.last if part.is_rewritten else ""}
+    title = f"Merge commit '{branch.commit[:10]}'" if branch.is_detached else f"Merge branch '{branch.name}'"
+    saved = f"{state.folder(here)}/saved-{os.urandom(4).hex()}.patch"
+    if method is Method.REBASE:
+        done = steps.run(branch.root, _REBASE, **given, saved=saved)
+    elif method is Method.MERGE_MAIN:
+        done = steps.run(branch.root, _FOR_MERGES + _MERGE_MAIN, **given, title=f"Merge branch '{main.name}'")
+    elif method is Method.MERGE:
+        done = steps.run(branch.root, _FOR_MERGES + _NO_SQUASH + _MERGE, **given, title=title, unchecked="")
+    else:
+        given |= _squash_details(here, branch, main, part.last)
+        done = steps.run(branch.root, _FOR_MERGES + _SQUASH + _MERGE, **given, title=title, unchecked="--no-verify")
+    if done.ok:
+        return refs.head(checkout.at(branch.root))
+    if os.path.lexists(saved):
+        detail = f"Git could not rebase it on {main.shown}, and files in its worktree were saved meanwhile"
+        fix = f"Bring those edits back: git -C {texts.shell(branch.root)} apply --3way {texts.shell(saved)}"
+        raise NotLanded(Reason.GIT, detail, fix)
+    if paths := sorted(set(os.fsdecode(done.printed).split("\0")[:-1])):
+        if method in (Method.MERGE, Method.SQUASH):  # a save may have blocked the way back from main
+            partial_checkout.put_back(here, steps, branch.root, branch.commit, main.commit)
+        raise _conflict(here, branch, main, method, paths)
+    fix = partial_checkout.put_back(here, steps, branch.root, branch.commit, main.commit)
+    raise NotLanded(Reason.GIT, f"Git could not combine it with {main.shown}", fix, output=done.errors)
+
+
+def is_temporary(root: str) -> bool:
+    return os.path.basename(root).startswith(_TEMPORARY)
+
+
+def rebase_command(here: Checkout, branch: Branch, main: Branch) -> str:
+    """The command that puts the branch's unmerged commits on top of main. Raises: CheckoutError."""
+    part = merged_branches.merged_part(here.common_dir, branch.commit, main.commit)
+    if part.is_rewritten or part.is_reverted:
+        return in_its_worktree(here, branch, f"git rebase --onto {texts.shell(main.name)} {part.last[:10]}")
+    return in_its_worktree(here, branch, f"git rebase {texts.shell_operand(main.name)}")
+
+
+def in_its_worktree(here: Checkout, branch: Branch, command: str) -> str:
+    """``command`` as whoever is in ``here`` has to type it. A temporary worktree will be gone by then."""
+    is_here = os.path.realpath(branch.root) == os.path.realpath(here.root)
+    return command if is_temporary(branch.root) or is_here else f"cd {texts.shell(branch.root)} && {command}"
+
+
+def _conflict(here: Checkout, branch: Branch, main: Branch, method: Method, paths: Sequence[str]) -> NotLanded:
+    is_partly_merged = merged_branches.merged_part(here.common_dir, branch.commit, main.commit).is_rewritten
+    if method is Method.REBASE or (is_partly_merged and method is not Method.MERGE_MAIN):
+        command = rebase_command(here, branch, main)
+    else:
+        command = in_its_worktree(here, branch, f"git merge {texts.shell_operand(main.name)}")
+    return NotLanded(
+        Reason.CONFLICT,
+        f"it conflicts with {main.shown} in {texts.few([*map(repo_paths.show, paths)], 10)}",
+        f"Resolve that on the branch, then land again: {command}",
+        paths=paths,
+    )
+
+
+def put_back(steps: Steps, branch: Branch, combined: str) -> bool:
+    """Return the branch from ``combined`` to where it was. False if newer commits or edits are in the way."""
+    if combined == branch.commit:
+        return True
+    if not branch.is_checked_out_at(combined):
+        return False
+    return steps.run(branch.root, 'git reset --quiet --keep "$tip" --', tip=branch.commit).ok
+
+
+def attach(steps: Steps, root: str, ref: str) -> bool:
+    """Check out the branch ``ref`` again. Unlike ``git switch``, this takes any name."""
+    script = 'git checkout --quiet --detach --no-overwrite-ignore "$ref" -- && git symbolic-ref HEAD "$ref"'
+    return steps.run(root, script, ref=ref).ok
+
+
+def create_branch(steps: Steps, root: str, name: str) -> bool:
+    """Put the detached worktree at ``root`` on a new branch. No file changes."""
+    script = 'git update-ref -m "branch: Created from HEAD" "$ref" HEAD "" && git symbolic-ref HEAD "$ref"'
+    return steps.run(root, script, ref=f"refs/heads/{name}").ok
+
+
+def add_temporary_worktree(here: Checkout, steps: Steps, branch: Branch) -> Branch:
+    """``branch``, checked out in a new worktree. Raises: NotLanded."""
+    root = os.path.realpath(tempfile.mkdtemp(prefix=_TEMPORARY))
+    script = """
+    git worktree add --quiet --detach "$root" "$tip" && cd "$root" && git symbolic-ref HEAD "$ref" && exit
+    rmdir "$root"
+    false"""
+    done = steps.run(here.common_dir, script, root=root, tip=branch.commit, ref=branch.ref)
+    if not done.ok:
+        raise NotLanded(Reason.GIT, "Git could not make a temporary worktree for it", output=done.errors)
+    return branch._replace(root=root)
+
+
+def remove_temporary_worktrees(here: Checkout, steps: Steps) -> None:
+    """Also those of a landing that was killed."""
+    for git_dir in checkout.every(here.common_dir)[1:]:
+        if is_temporary(git_dir):
+            try:
+                root = checkout.linked(git_dir)
+            except OSError as error:
+                raise CheckoutError(f"{git_dir} is damaged. Remove it: git worktree prune") from error
+            shutil.rmtree(root, ignore_errors=True)
+            steps.run(here.common_dir, 'git worktree remove --force "$root"', root=root)
+
+
+def _protect_ignored(here: Checkout, branch: Branch, main: Branch) -> None:
+    """Git overwrites an ignored file without asking if main, or an earlier commit of the branch, tracks that path."""
+    differing = branches.changes(here, branch.commit, main.commit)
+    options = ("--format=", "-z", "--name-only", "--no-renames", "--no-show-signature", "--diff-filter=D")
+    deleted = git.output(here.common_dir, "log", *options, f"{main.commit}..{branch.commit}", "--").split("\0")
+    written = {path for path, letter in differing.items() if letter == "A"}.union(filter(None, deleted))
+    if paths := uncommitted_files.in_the_way(branch.root, written):
+        names = texts.few([*map(repo_paths.show, paths)])
+        detail = f"combining it with {main.shown} would overwrite untracked files in its worktree: {names}"
+        raise NotLanded(Reason.IN_THE_WAY, detail, "Move them away, then land again", paths=paths)
+
+
+def _squash_details(here: Checkout, branch: Branch, main: Branch, last: str) -> dict[str, str]:
+    """The author of the first commit after ``last``, and a file with the messages of all those."""
+    options = ("--reverse", "--no-merges", "--no-show-signature", "-z", "--format=%an%n%ae%n%B")
+    listed = git.output(here.common_dir, "log", *options, f"{main.commit}..{branch.commit}", f"^{last}", "--")
+    commits = [one.split("\n", 2) for one in listed.split("\0") if one] or [["synapse-git", "", branch.name]]
+    message = f"{state.folder(here)}/message"
+    with open(message, "wb") as file:
+        file.write(os.fsencode("\n\n".join(text.strip() for _, _, text in commits) + "\n"))
+    return {"name": commits[0][0], "email": commits[0][1], "message": message}

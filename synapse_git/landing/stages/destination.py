@@ -1,0 +1,71 @@
+"""Where a tested branch goes: onto the local main, or into a pull request."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple, Protocol
+
+from synapse_git.landing.model.branches import Branch
+from synapse_git.landing.model.outcome import Outcome
+from synapse_git.landing.model.steps import Steps
+from synapse_git.landing.stages.combine import Method
+
+
+class Candidate(NamedTuple):
+    """``branch``, as it was before, has been combined with ``main`` into ``commit``.
+
+    ``changes``: see `branches.changes`. ``people``: who works in its worktree. ``own_steps``: how to run Git there.
+    """
+
+    branch: Branch
+    main: Branch
+    commit: str
+    changes: Mapping[str, str]
+    people: Sequence[str]
+    own_steps: Steps
+
+
+class Destinations(Protocol):
+    """Gives each branch its `Destination`. Methods may raise `NotLanded` and `CheckoutError`."""
+
+    @property
+    def local_name(self) -> str:
+        """The name of `main` as a local branch, which may not exist."""
+
+    @property
+    def by_pr(self) -> bool: ...
+
+    def main(self) -> Branch:
+        """Where a branch goes unless it has a base of its own, as this repository has it now."""
+
+    def plan(self, branch: Branch) -> Destination:
+        """Where the branch would go. This changes nothing, and does not use the network."""
+
+    def fetch(self, branch: Branch, steps: Steps) -> Destination:
+        """Where the branch goes, with all that this depends on brought up to date."""
+
+
+class Destination(Protocol):
+    """Where one branch goes. Methods may raise `NotLanded` and `CheckoutError`."""
+
+    @property
+    def notes(self) -> Sequence[str]:
+        """What the user should know about this choice."""
+
+    def main(self) -> Branch:
+        """The branch to combine with, such as ``main`` or ``origin/main``."""
+
+    def is_pushed(self, branch: Branch) -> bool:
+        """Would delivering it be a push without any new commit of its own?"""
+
+    def check_branch(self, branch: Branch) -> None:
+        """Refuse a branch that may not go there, before anything is changed."""
+
+    def method(self, branch: Branch, main: Branch, wanted: Method, notes: list[str]) -> Method | None:
+        """How to combine them; None if there is no need. For another method than ``wanted``, add a note."""
+
+    def check_paths(self, main: Branch, paths: Sequence[str], people: Sequence[str]) -> None:
+        """Refuse if changing ``paths`` there would hurt somebody."""
+
+    def deliver(self, candidate: Candidate, steps: Steps, outcome: Outcome) -> bool:
+        """Fill in ``outcome`` on success. False if main has moved, so that the branch must be combined again."""

@@ -1,0 +1,73 @@
+"""Who works in a worktree, whose its uncommitted files are, and messages to them."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import closing, suppress
+
+from synapse_git.agents import agent_names
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.constants import LANDING, MAX_MESSAGE_BYTES
+from synapse_git.base.errors import SynapseError
+from synapse_git.landing.model.invocation import Invocation
+from synapse_git.repo import checkout
+
+_NAMED_FILES = 5
+
+
+def people_in(invocation: Invocation, root: str) -> list[str]:
+    """Who holds claims in the worktree, and the live sessions that work there."""
+    if not root or not os.path.isdir(root):
+        return []
+    there = invocation.checkout_at(root)
+    names = {session.name for session in agent_names.sessions(invocation.caller.hub) if root in session.places}
+    if tree := there.tree():
+        known = invocation.caller.query("/v2/worktrees", worktree=tree).document["worktrees"]
+        names.update(name for worktree in known for name in worktree["agents"])
+    names.discard(agent_names.person(invocation.caller.hub))
+    return agent_names.at_work(sorted(names), invocation.caller.hub)
+
+
+def with_owners(invocation: Invocation, root: str, paths: Sequence[str]) -> str:
+    """``a.py (claude-1), b.py (yours) and 3 more``. Without an edit history nobody is named."""
+    person = "the user's" if agent_names.by_agent(invocation.caller.env) else "yours"
+    shown = {path: repo_paths.show(path) for path in paths[:_NAMED_FILES]}
+    with suppress(SynapseError):
+        for path, owners in _owners(invocation, root, [*shown]):
+            shown[path] += f" ({' and '.join(texts.said(name) if name else person for name in owners)})"
+    return texts.few([*shown.values()], _NAMED_FILES, len(paths))
+
+
+def _owners(invocation: Invocation, root: str, paths: Sequence[str]) -> Iterator[tuple[str, Sequence[str]]]:
+    """Each path with the agents that changed it, '' for the person. Raises: SynapseError."""
+    # Slow to load, and only needed when a branch cannot land.
+    from synapse_git.history import opening
+    from synapse_git.history.lines import writers
+    from synapse_git.history.recovery.recover import Archive
+
+    root = os.path.realpath(root)
+    there = checkout.find(root, invocation.caller.env)
+    store = opening.open_store(invocation.caller.env, there)
+    if store is None:
+        return
+    with closing(store):
+        opening.bring_up_to_date(invocation.caller, Archive(store, there.common_dir), root, invocation.reporter.message)
+        worktree = store.worktree(root).id
+        for path in paths:
+            recorded = store.file(worktree, path)
+            # What was never recorded was written while no agent was at work.
+            yield path, (recorded and writers.names(recorded.ownership.owners)) or [""]
+
+
+def tell(invocation: Invocation, agents: Collection[str], text: str) -> list[str]:
+    """Send ``text`` to each of ``agents`` but the caller. Returns who has it, the caller included."""
+    body = text.encode("utf-8", "replace")[:MAX_MESSAGE_BYTES].decode("utf-8", "ignore")
+    told = []
+    for agent in agents:
+        with suppress(SynapseError):  # the caller reads it in any case
+            if agent != invocation.caller.agent:
+                message = {"agent": invocation.caller.agent, "to": agent, "body": body}
+                invocation.caller.command("/v2/messages", message | {"client_msg_id": LANDING + os.urandom(8).hex()})
+            told.append(agent)
+    return told

@@ -1,0 +1,102 @@
+"""Does an agent's `land` need the person's yes?
+
+The guard applies this rule before the call runs. `land` applies it again, because the guard cannot see into a script.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+
+from synapse_git.agents import agent_names
+from synapse_git.base import texts
+from synapse_git.history.storage import makers
+from synapse_git.history.storage.store import Store
+from synapse_git.landing.model.branches import Branch
+from synapse_git.repo import checkout, git, guard_settings
+from synapse_git.repo.checkout import Checkout
+
+AT_STAKE = "would land a branch"
+"""Every question about a landing has these words, so that a yes to another question does not count for it."""
+_MAX_COMMITS = 1000
+
+
+@dataclass(frozen=True)
+class Request:
+    """The options of `land`. ``pull_request``: the branch is pushed, and main does not move."""
+
+    everything: bool = False
+    into: bool = False
+    pull_request: bool = False
+
+
+@dataclass(frozen=True)
+class Applicant:
+    """The agent that wants to land. ``works_in``: does it work in the checkout with this top directory?
+
+    ``env`` leads to the hub's state directory. ``history`` is None if the repository has none.
+    """
+
+    name: str
+    works_in: Callable[[str], bool]
+    env: Mapping[str, str]
+    history: Store | None
+
+
+def is_unrestricted(here: Checkout) -> bool:
+    return guard_settings.read(here).policy.land_agents == "allow"
+
+
+def against_request(here: Checkout, request: Request) -> str:
+    """Why a yes is needed whichever branch is meant; '' if that depends on the branch."""
+    if request.everything:
+        return "--all includes the branches of others"
+    if request.pull_request:
+        return ""  # an agent may run `git push` unasked too
+    if request.into:
+        return "--into chooses the branch that moves"
+    if guard_settings.read(here).policy.land_agents == "ask":
+        return "synapse.land.agents is set to ask"
+    if not here.settings.get(guard_settings.LAND_TEST, "").strip():
+        return f"no test command is set in {guard_settings.LAND_TEST}"
+    return ""
+
+
+def against_branches(here: Checkout, chosen: Sequence[Branch], main: Branch, agent: Applicant) -> str:
+    """Why one of ``chosen`` is not the agent's own branch; '' if all are. Raises: CheckoutError."""
+    for branch in chosen:
+        if not _is_linked_worktree(branch.root) or not agent.works_in(branch.root):
+            return f"{branch.shown} is not the branch of a worktree in which {texts.said(agent.name)} works"
+        if others := _other_authors(here, branch, main, agent):
+            return f"{branch.shown} has commits of {texts.few([texts.said(name) for name in others])}"
+    return ""
+
+
+def question(command: str, reason: str) -> str:
+    return f"{command} {AT_STAKE}, and {reason}."
+
+
+def _is_linked_worktree(root: str) -> bool:
+    if not root or checkout.root_around(root) != root:
+        return False
+    git_dir = checkout.at(root)
+    return git_dir != checkout.shared(git_dir)
+
+
+def _other_authors(here: Checkout, branch: Branch, main: Branch, agent: Applicant) -> list[str]:
+    """The other live agents that made commits which ``branch`` would bring to ``main``."""
+    if agent.history is None:
+        return []
+    live = {}
+    for session in agent_names.sessions(agent.env):
+        if not agent_names.is_over(session):
+            live[session.first_id or session.id] = session.name
+    span = f"{main.commit}..{branch.commit}"
+    authors = set()
+    for commit in git.output(here.common_dir, "rev-list", f"--max-count={_MAX_COMMITS}", span, "--").split():
+        maker = makers.of(agent.history, "commit", commit)
+        if maker is None or not maker.agent or agent_names.related(maker.agent, agent.name):
+            continue
+        if maker.session in live or not agent_names.is_session(maker.agent):
+            authors.add(maker.agent)
+    return sorted(authors)

@@ -1,0 +1,95 @@
+"""Notes for the report on what the user may want to look at after a landing."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.landing.model import branches, uncommitted_files
+from synapse_git.landing.model.branches import Branch
+from synapse_git.landing.model.invocation import Invocation
+from synapse_git.landing.model.outcome import Outcome, Status
+from synapse_git.landing.stages import own_sources
+from synapse_git.landing.stages.destination import Candidate
+from synapse_git.merging import numbered_files
+from synapse_git.repo import checkout, git, guard_settings, refs
+from synapse_git.repo.checkout import Checkout
+
+_DONE = (Status.LANDED, Status.PUSHED)
+_NAMED_COMMITS = 10
+
+
+def on_landed(
+    invocation: Invocation, branch: Branch, main: Branch, changes: Mapping[str, str], outcome: Outcome
+) -> Iterator[str]:
+    """``branch`` and ``main`` are as they were before the landing. Raises: CheckoutError."""
+    yield from _on_tests(invocation, branch, outcome)
+    pushed = branch.upstream.startswith("refs/remotes/") and branch.upstream != main.upstream
+    if pushed and branches.count(invocation.checkout, branch.upstream, f"^{outcome.commit}"):
+        yield f"{repo_paths.show(branch.upstream.removeprefix('refs/remotes/'))} still has its earlier commits"
+    yield from _on_numbered_files(invocation, branch, main, changes)
+
+
+def on_pushed(invocation: Invocation, candidate: Candidate, local_main: str, outcome: Outcome) -> Iterator[str]:
+    """Raises: CheckoutError."""
+    here, branch, main = invocation.checkout, candidate.branch, candidate.main
+    yield from _on_tests(invocation, branch, outcome)
+    unmerged = f"{main.commit}..{branch.commit}"
+    if along := branches.count(here, unmerged) - branches.count(here, unmerged, f"^refs/heads/{local_main}"):
+        yield f"it includes {texts.count(along, 'commit')} of {repo_paths.show(local_main)} that {main.shown} lacks"
+    yield from _on_numbered_files(invocation, branch, main, candidate.changes)
+
+
+def _on_tests(invocation: Invocation, branch: Branch, outcome: Outcome) -> Iterator[str]:
+    if not outcome.tested:
+        return
+    moved = refs.head(checkout.at(branch.root)) != outcome.commit
+    if later := moved and branches.count(invocation.checkout, f"{outcome.commit}..{branch.ref}"):
+        yield f"{later} commit{'s' * (later > 1)} arrived during the tests, and did not land"
+    yield from changed_by_tests(outcome.root, {})
+    yield from own_sources.warnings(invocation, outcome)
+
+
+def _on_numbered_files(
+    invocation: Invocation, branch: Branch, main: Branch, changes: Mapping[str, str]
+) -> Iterator[str]:
+    if numbered_files.taken(changes):
+        of_main = branches.changes(invocation.checkout, "--merge-base", branch.commit, main.commit)
+        for pair in numbered_files.taken_twice(changes, of_main):
+            yield f"{' and '.join(map(repo_paths.show, pair))} have the same number"
+
+
+def changed_by_tests(root: str, leftovers: Mapping[str, int]) -> Iterator[str]:
+    """A note on the files besides ``leftovers``. They are not reset, since one may be somebody's save."""
+    if root and (left := uncommitted_files.work(root, leftovers)):
+        yield f"changed during the tests, and not landed: {texts.few([*map(repo_paths.show, left)])}"
+
+
+def on_all(invocation: Invocation, main: Branch, outcomes: Sequence[Outcome]) -> list[str]:
+    """What concerns no single branch."""
+    here, notes = invocation.checkout, []
+    if not invocation.test_command and any(outcome.status in (*_DONE, Status.PLANNED) for outcome in outcomes):
+        notes.append(
+            f"no test command is set, so nothing is tested. Set one: git config {guard_settings.LAND_TEST} COMMAND"
+        )
+    if behind := main.upstream and branches.count(here, main.upstream, f"^{main.ref}"):
+        upstream = repo_paths.show(main.upstream.removeprefix("refs/remotes/"))
+        notes.append(f"{main.shown} is {behind} commit{'s' * (behind > 1)} behind {upstream}. Pull before you push")
+    for outcome in outcomes:
+        if outcome.tested and outcome.status not in _DONE:
+            notes += own_sources.warnings(invocation, outcome)
+    return notes
+
+
+def new_commits(here: Checkout, branch: Branch, main: Branch) -> Iterator[str]:
+    """Name the commits of main that the branch lacks, since one of them may be why its tests fail."""
+    revisions = ("--no-merges", f"{branch.commit}..{main.commit}")
+    total = branches.count(here, *revisions)
+    if not total:
+        return
+    yield f"{main.shown} has {texts.count(total, 'commit')} that the branch lacks:"
+    options = ("--no-commit-header", "--format=%h %s", f"--max-count={_NAMED_COMMITS}")
+    for line in git.output(here.common_dir, "rev-list", *options, *revisions, "--").split("\n"):
+        yield f"  {texts.said(line, most=100)}"
+    if total > _NAMED_COMMITS:
+        yield f"  For all of them: git log --oneline {branch.commit[:10]}..{main.commit[:10]}"

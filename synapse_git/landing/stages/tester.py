@@ -1,0 +1,186 @@
+"""Test a branch with main in the branch's worktree, and any other commit in a private copy."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping, Sequence
+from functools import partial
+from typing import NamedTuple
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import CheckoutError
+from synapse_git.base.interruptions import uninterrupted
+from synapse_git.landing.model import activity, state, uncommitted_files
+from synapse_git.landing.model.branches import Branch
+from synapse_git.landing.model.invocation import Invocation
+from synapse_git.landing.model.outcome import NotLanded, Outcome, Reason
+from synapse_git.landing.model.steps import Steps
+from synapse_git.landing.stages import combine, own_sources, remarks, submodules, testing
+from synapse_git.repo import checkout, guard_settings, refs
+
+# Tests go on for this long at most after `land` was killed.
+_ORPHANED_TESTS_S = 3.0
+_MAX_REMEMBERED_OUTPUT = 1000
+
+
+class RedTests(NotLanded):
+    """The tests ran to their end, and failed."""
+
+
+class _PrivateRun(NamedTuple):
+    """``written``: the files that the tests changed or made. ``left_out``: the ignored files that the copy lacked."""
+
+    result: testing.Result
+    written: Sequence[str]
+    left_out: Sequence[str]
+
+
+class Tester:
+    """``remembered`` is shared with the caller. It is written before and after each run, in case `land` is killed."""
+
+    def __init__(self, invocation: Invocation, steps: Steps, lock: int, remembered: state.State) -> None:
+        self._invocation = invocation
+        self._here = invocation.checkout
+        self._command = invocation.test_command
+        self._reporter = invocation.reporter
+        self._steps = steps
+        self._lock = lock
+        self._state = remembered
+        self._runs_of_main: dict[str, _PrivateRun] = {}
+
+    def recover(self) -> None:
+        """Clean up after the tests of a landing that was killed."""
+        running = self._state.running
+        if running and running.detached_at and os.path.lexists(f"{running.root}/.git"):
+            self._return_to_branch(running)
+        self._note_leftovers(_ORPHANED_TESTS_S)
+
+    def run_together(self, branch: Branch, main: Branch, combined: str, outcome: Outcome) -> None:
+        """Test the commit ``combined``, which the branch's worktree has checked out. Raises: NotLanded."""
+        own_sources.check(self._invocation, branch.root)
+        earlier = self._state.leftovers.get(branch.root, {})
+        result = self._run_in_worktree(branch, f"{branch.shown} with {main.shown}")
+        outcome.tested = True
+        if result.is_timed_out:
+            key = guard_settings.LAND_TIMEOUT
+            detail = f"the tests did not finish within {texts.said(self._here.settings[key])} ({key}), and were ended"
+            fix = f"Find the test that hangs, then land again. To allow more time: git config {key} TIME"
+            raise NotLanded(Reason.TESTS, detail, fix, output=result.output)
+        if result.status:
+            outcome.notes += remarks.changed_by_tests(outcome.root, self._state.leftovers.get(outcome.root, {}))
+            if not outcome.root:
+                outcome.notes.append("it has no worktree, so it was tested in a new one, without ignored dependencies")
+            detail = f"the tests fail together with {main.shown} (exit status {result.status})"
+            command = combine.rebase_command(self._here, branch, main)
+            fix = f"Mend the branch on top of {main.shown}, then land again: {command}"
+            raise RedTests(Reason.TESTS, detail, fix, output=result.output)
+        if outcome.root:
+            self._check_uncommitted(branch, combined, earlier)
+
+    def is_red_alone(self, branch: Branch, main: Branch, notes: list[str]) -> bool:
+        """Is main known to fail without the branch too? One more run, unless that commit's result is known."""
+        if self._state.green == [main.commit, self._command]:
+            return False
+        if main.commit not in self._runs_of_main:
+            try:
+                self._runs_of_main[main.commit] = self._run_in_copy(branch, main.commit, f"{main.shown} alone")
+            except CheckoutError as error:
+                notes.append(f"{main.shown} could not be tested alone: {texts.said(error)}")
+                return False
+        run = self._runs_of_main[main.commit]
+        if run.result.is_green:
+            self.remember_green(main.commit)
+            return False
+        if run.left_out:
+            notes.append(f"the tests also fail on {main.shown} alone, in a copy that lacks {_listed(run.left_out)}")
+            return False
+        return True
+
+    def remember_green(self, commit: str) -> None:
+        """Main passes at ``commit``, so it need not be tested alone there."""
+        self._state.green = [commit, self._command]
+
+    def _check_uncommitted(self, branch: Branch, combined: str, earlier: Mapping[str, int]) -> None:
+        """Make sure that green tests do not depend on a file that somebody saved while they ran.
+
+        ``earlier``: the files that appeared during the last run. The tests' own have been written again by now.
+        """
+        known = set(self._state.test_output)
+        doubtful = [path for path in uncommitted_files.work(branch.root, {}) if path not in known]
+        if not doubtful:
+            return
+        fix = "Commit, remove or ignore that, then land again"
+        rewritten = set(uncommitted_files.work(branch.root, earlier))
+        if saved := [path for path in doubtful if path not in rewritten]:
+            detail = f"its worktree has uncommitted work: {_listed(saved)}"
+            raise NotLanded(Reason.UNCOMMITTED, detail, fix, paths=saved)
+        run = self._run_in_copy(branch, combined, f"again in a copy, since {_listed(doubtful)} changed meanwhile")
+        saved = sorted(set(doubtful).difference(run.written))
+        if saved and not run.result.is_green:
+            detail = f"the tests fail without what was saved while they ran: {_listed(saved)}"
+            raise NotLanded(Reason.UNCOMMITTED, detail, fix, paths=saved, output=run.result.output)
+
+    def _run_in_worktree(self, branch: Branch, subject: str) -> testing.Result:
+        self._reporter.message(f"testing {subject}: {texts.said(self._command)}")
+        env = own_sources.environment(self._invocation, branch.root, self._steps.env)
+        if env != self._steps.env:
+            self._reporter.message("  with the worktree's virtualenv in place of the active one")
+        self._state.running = state.Running(branch.root, branch.ref)
+        state.write(self._here, self._state)
+        try:
+            return self._run(self._command, branch.root, env, state.log_file(self._here, in_copy=False))
+        finally:
+            with uninterrupted():
+                self._note_leftovers()
+
+    def _run_in_copy(self, branch: Branch, commit: str, subject: str) -> _PrivateRun:
+        """Nobody else knows the copy, so what appears there is the tests' own. Raises: CheckoutError."""
+        from synapse_git.isolation.alone import (
+            commit_copy,
+            launch,  # slow to load, and seldom needed
+        )
+
+        self._reporter.message(f"testing {subject}: {texts.said(self._command)}")
+        env = own_sources.environment(self._invocation, branch.root, self._steps.env)
+        try:
+            with commit_copy.made(branch.root, commit, env) as copy:
+                prepared = launch.prepare(copy, ["/bin/sh", "-c", self._command], branch.root, env)
+                log = state.log_file(self._here, in_copy=True)
+                result = self._run(prepared.words[-1], prepared.directory, prepared.env, log)
+                made = uncommitted_files.untracked_until(copy.root, float("inf"))
+                output = dict.fromkeys([*made, *self._state.test_output])
+                self._state.test_output = [*output][:_MAX_REMEMBERED_OUTPUT]
+                return _PrivateRun(result, [*made, *copy.changed_files()], copy.left_out())
+        except OSError as error:
+            raise CheckoutError(f"no private copy can be made: {error}. To use another disk, set TMPDIR") from error
+
+    def _run(self, command: str, directory: str, env: Mapping[str, str], log: str) -> testing.Result:
+        on_output = partial(activity.note_output, self._here.common_dir)
+        with self._reporter.progress() as progress:
+            watch = testing.Watch(progress, on_output, self._invocation.test_timeout_s())
+            return testing.run(command, directory, env, log, self._lock, watch)
+
+    def _note_leftovers(self, overrun_s: float = 0.0) -> None:
+        """Note the files that appeared during the tests, so that they do not keep the next landing from starting."""
+        running = self._state.running
+        if running is None:
+            return
+        if os.path.lexists(f"{running.root}/.git"):
+            ended = state.last_tested_at(self._here) + overrun_s
+            self._state.leftovers[running.root] = uncommitted_files.untracked_until(running.root, ended)
+        self._state.running = None
+        state.write(self._here, self._state)
+
+    def _return_to_branch(self, running: state.Running) -> None:
+        """Up to release 0.5.0, main was tested alone in the branch's worktree, where a kill left it checked out."""
+        git_dir = checkout.at(running.root)
+        if refs.branch(git_dir):
+            return
+        if refs.head(git_dir) == running.detached_at and combine.attach(self._steps, running.root, running.ref):
+            submodules.follow(self._here, self._steps, running.root, running.detached_at)
+        else:
+            self._reporter.message(f"note: {repo_paths.show(running.root)} has new work, so its HEAD stays detached")
+
+
+def _listed(paths: Sequence[str]) -> str:
+    return texts.few([*map(repo_paths.show, paths)])

@@ -1,0 +1,1 @@
+"""Remove the worktrees and branches whose work is merged."""

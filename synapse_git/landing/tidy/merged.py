@@ -1,0 +1,82 @@
+"""Which worktrees' work is merged, by what was last fetched. `status` shows them, and `tidy` removes them."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from typing import NamedTuple
+
+from synapse_git.landing.model import branches, own_commits
+from synapse_git.landing.model.branches import Branch
+from synapse_git.merging import merged_branches
+from synapse_git.repo import git, remotes
+from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.remotes import RemoteBranch
+
+
+class Commit(NamedTuple):
+    parents: list[str]
+    subject: str
+
+
+class Graph:
+    """The commits of ``heads`` that ``base`` lacks. One Git process lists those of all. Raises: CheckoutError."""
+
+    def __init__(self, common_dir: str, heads: Collection[str], base: str) -> None:
+        self._common_dir = common_dir
+        self.base = base
+        self.commits: dict[str, Commit] = {}
+        wanted = set(heads) - {"", base}
+        options = "--no-commit-header", "--format=%H %P%x00%s", "--ignore-missing"
+        listed = git.output(common_dir, "rev-list", *options, *wanted, f"^{base}", "--") if wanted else ""
+        for line in filter(None, listed.split("\n")):
+            ids, _, subject = line.partition("\0")
+            commit, *parents = ids.split()
+            self.commits[commit] = Commit(parents, subject)
+
+    def ahead(self, head: str) -> set[str]:
+        """The commits of ``head`` that ``base`` lacks."""
+        seen, waiting = set[str](), [head]
+        while waiting:
+            commit = waiting.pop()
+            if commit in self.commits and commit not in seen:
+                seen.add(commit)
+                waiting += self.commits[commit].parents
+        return seen
+
+    def unmerged(self, head: str) -> set[str]:
+        """`ahead`, without the commits that ``base`` got by a squash or a rebase. Raises: CheckoutError."""
+        ahead = self.ahead(head)
+        if not ahead or self.is_on_top(head):
+            return ahead
+        return ahead - self.ahead(merged_branches.merged_part(self._common_dir, head, self.base).last)
+
+    def is_on_top(self, head: str) -> bool:
+        """Does ``head`` contain ``base``, and more?"""
+        return any(self.base in self.commits[commit].parents for commit in self.ahead(head))
+
+
+def remote_main(here: Checkout, known: dict[str, Branch]) -> RemoteBranch | None:
+    """`branches.remote_main`, or else the counterpart of a local main with an unusual name. Raises: CheckoutError."""
+    return branches.remote_main(here, known) or remotes.counterpart(here.common_dir, branches.main_name(here, known))
+
+
+def find(common_dir: str, candidates: Collection[Branch], graph: Graph) -> set[str]:
+    """The names of those whose changes ``graph.base`` has. A new branch is not among them. Raises: CheckoutError."""
+    contained = [branch for branch in candidates if branch.commit not in graph.commits]
+    names = own_commits.having_any(common_dir, contained)
+    for branch in candidates:
+        has_diverged = branch.commit in graph.commits and not graph.is_on_top(branch.commit)
+        if has_diverged and _was_rewritten_into(common_dir, branch, graph.base):
+            names.add(branch.name)
+    return names
+
+
+def _was_rewritten_into(common_dir: str, branch: Branch, main: str) -> bool:
+    """By a squash or a rebase, perhaps after reviewers added commits to it on the remote."""
+    if merged_branches.has_changes_of(common_dir, main, branch.commit):
+        return True
+    if not branch.upstream.startswith("refs/remotes/"):
+        return False
+    options = ("--format=%(objectname)", "--contains", branch.commit)
+    reviewed = git.output(common_dir, "for-each-ref", *options, branch.upstream).split()
+    return any(merged_branches.has_changes_of(common_dir, main, tip) for tip in reviewed if tip != branch.commit)

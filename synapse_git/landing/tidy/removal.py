@@ -1,0 +1,172 @@
+"""Remove the worktree and the branch after a landing, unless something would be lost."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from typing import NamedTuple
+
+import psutil
+
+from synapse_git.base import files, process_table, processes, repo_paths, texts
+from synapse_git.base.interruptions import uninterrupted
+from synapse_git.landing.model import set_aside, uncommitted_files
+from synapse_git.landing.model.branches import Branch
+from synapse_git.landing.model.set_aside import Entry
+from synapse_git.landing.model.steps import Steps
+from synapse_git.landing.tidy import own_files
+from synapse_git.repo import checkout, git, refs
+from synapse_git.repo.checkout import Checkout
+
+# Untracked caches and submodules need --force.
+_REMOVE = """
+[ "$(git rev-parse "$ref")" = "$tip" ] || { echo "it has changed meanwhile" >&2; exit 1; }
+if [ -n "$unlock" ]; then git worktree unlock "$root" || exit; fi
+if [ -n "$root" ]; then git worktree remove --force "$root" || exit; fi
+[ -n "$name" ] || exit 0
+git update-ref -d "$ref" "$tip" || exit
+git config --remove-section "branch.$name" 2>/dev/null || true"""
+# Claude Code locks its worktree with a reason such as "claude session NAME (pid 123 start 456)".
+_PID = re.compile(rb"\bpid[ :=]+([1-9]\d{0,8})\b", re.IGNORECASE)
+_MAX_LOCK_BYTES = 4096
+
+
+class Verdict(NamedTuple):
+    """``kept``: why the branch and its worktree stay, '' if they go.
+
+    ``doubtful``: the files to move out of the worktree first. ``set_aside``: where they are afterwards.
+    """
+
+    branch: Branch
+    kept: str = ""
+    doubtful: Sequence[str] = ()
+    set_aside: Entry | None = None
+
+
+def judge(here: Checkout, branch: Branch, main_root: str, people: Sequence[str]) -> Verdict:
+    """May the worktree of a merged branch go? Raises: CheckoutError, OSError.
+
+    ``main_root``: the checkout of main, '' for the first one. ``people``: who is at work in the worktree.
+    """
+    if not branch.root:
+        return Verdict(branch)
+    if not os.path.isdir(branch.root):
+        return Verdict(branch, "its worktree is gone. Forget it: git worktree prune")
+    if why := _in_use(here, branch.root, people):
+        return Verdict(branch, why)
+    return _judge_content(branch, main_root or checkout.work_tree(here.common_dir, os.environ))
+
+
+def carry_out(here: Checkout, steps: Steps, verdict: Verdict) -> Verdict:
+    """Remove what may go, and return what became of it. Git may still refuse."""
+    if verdict.kept:
+        return verdict
+    branch = verdict.branch
+    with uninterrupted():
+        try:
+            entry = set_aside.move(here.common_dir, branch.root, verdict.doubtful) if verdict.doubtful else None
+        except OSError as error:
+            why = f"{_listed(verdict.doubtful)} cannot be moved to the git dir ({error.strerror})"
+            return Verdict(branch, f"{why}. Move or delete that yourself, then run this again")
+        kept = _remove(here, steps, branch)
+        if kept and entry and os.path.lexists(f"{branch.root}/.git") and set_aside.move_back(entry):
+            entry = None
+    return Verdict(branch, kept, set_aside=entry)
+
+
+def _remove(here: Checkout, steps: Steps, branch: Branch) -> str:
+    """Returns why the branch or its worktree is still there, '' if both are gone."""
+    given = {"root": branch.root, "ref": branch.ref, "tip": branch.commit}
+    unlock = "yes" if branch.root and _has_stale_lock(branch.root) else ""
+    done = steps.run(here.common_dir, _REMOVE, **given, name="" if branch.is_detached else branch.name, unlock=unlock)
+    return "" if done.ok else "".join(done.errors[:1]).removeprefix("fatal: ") or "Git refused"
+
+
+def _in_use(here: Checkout, root: str, people: Sequence[str]) -> str:
+    if refs.common_dir(checkout.at(root)) == checkout.at(root):
+        return "it is checked out in the repository's first worktree"
+    if people:
+        who = f"{' and '.join(map(texts.said, people))} {'are' if people[1:] else 'is'}"
+        return f"{who} in its worktree. Close the session, then run this again"
+    if os.path.lexists(f"{checkout.at(root)}/locked") and not _has_stale_lock(root):
+        return f"its worktree is locked. Unlock it: git worktree unlock {texts.shell(root)}"
+    if any(other != root and repo_paths.covers(root, other) for other in checkout.all_of(here.common_dir, os.environ)):
+        return "another worktree lies inside its worktree"
+    for process in process_table.entries():
+        with suppress(psutil.Error, OSError):
+            # The hub and editors run Git in the background with this option.
+            if repo_paths.covers(root, process.cwd()) and "--no-optional-locks" not in process.cmdline():
+                return f"{texts.said(process.name())} (PID {process.pid}) runs in its worktree"
+    return ""
+
+
+def _has_stale_lock(root: str) -> bool:
+    """Does the worktree's lock name processes, and have they all ended? Any other lock is somebody's wish."""
+    try:
+        pids = _PID.findall(files.read(f"{checkout.at(root)}/locked", _MAX_LOCK_BYTES))
+    except OSError:
+        return False
+    return bool(pids) and not any(processes.is_running(int(pid), "") for pid in pids)
+
+
+def _judge_content(branch: Branch, main_root: str) -> Verdict:
+    submodules = list(_submodules(branch.root))
+    doubtful = []
+    for path in ("", *submodules):
+        place = f"its submodule {repo_paths.show(path)}" if path else "its worktree"
+        root = os.path.normpath(f"{branch.root}/{path}")
+        if operation := uncommitted_files.operation(root):
+            return Verdict(branch, f"a {operation} is unfinished in {place}")
+        found = own_files.find(root, os.path.normpath(f"{main_root}/{path}"))
+        if found.work:
+            return Verdict(branch, f"{place} has files that exist nowhere else: {_listed(found.work)}")
+        doubtful += [os.path.join(path, inner) for inner in found.doubtful]
+    if why := _has_submodule_commits(branch.root, main_root, submodules):
+        return Verdict(branch, why)
+    return Verdict(branch, doubtful=sorted(doubtful))
+
+
+def _has_submodule_commits(root: str, main_root: str, submodules: Sequence[str]) -> str:
+    # The repositories of its submodules go with it, also of those that are no longer checked out.
+    modules = f"{checkout.at(root)}/modules"
+    inner = {checkout.at(f"{root}/{path}") for path in submodules}
+    for git_dir in sorted(inner.union(_repositories_in(modules))):
+        name = os.path.relpath(git_dir, modules)
+        if _has_own_commits(git_dir, f"{checkout.at(main_root)}/modules/{name}"):
+            return f"its submodule {repo_paths.show(name)} has commits that exist nowhere else"
+    return ""
+
+
+def _submodules(root: str) -> Iterator[str]:
+    """The paths of the repositories that are checked out in it, at any depth."""
+    for entry in git.output(root, "ls-files", "-z", "--stage").split("\0"):
+        path = entry.partition("\t")[2]
+        if entry.startswith("160000 ") and os.path.lexists(f"{root}/{path}/.git"):
+            yield path
+            yield from (f"{path}/{inner}" for inner in _submodules(f"{root}/{path}"))
+
+
+def _repositories_in(folder: str) -> Iterator[str]:
+    for directory, folders, names in os.walk(folder):
+        if "HEAD" in names and "objects" in folders:
+            yield directory
+            folders[:] = [name for name in folders if name == "modules"]
+
+
+def _has_own_commits(git_dir: str, other_git_dir: str) -> bool:
+    """Has it commits, stashed ones too, that are neither on its remotes nor on a ref of the other repository?"""
+
+    def listed(repository: str, *revisions: str) -> list[str]:
+        # Without --work-tree, Git fails if the submodule's directory is gone.
+        return git.output(repository, "--work-tree=.", "rev-list", "--ignore-missing", *revisions, "--").split()
+
+    unpushed = listed(git_dir, "HEAD", "--branches", "refs/stash", "--not", "--remotes", "--tags")
+    if not unpushed or not os.path.isdir(other_git_dir):
+        return bool(unpushed)
+    return not set(listed(other_git_dir, "--all")).issuperset(unpushed)
+
+
+def _listed(paths: Sequence[str]) -> str:
+    return texts.few([*map(repo_paths.show, paths)])
