@@ -9,9 +9,9 @@ import pytest
 from synapse_git.history.attribution.file_writers import Call, Changed, Inquiry, Worktree
 from synapse_git.history.attribution.step_writes import StepWrites
 from synapse_git.history.lines import line_matching
-from synapse_hub.guard.calls.call_scopes import Surroundings
-from synapse_hub.guard.calls.call_steps import steps_of
-from synapse_hub.guard.calls.intent import read_intent
+from synapse_hub.guard.calls.intent.call_intent import read_intent
+from synapse_hub.guard.calls.intent.call_scopes import Surroundings
+from synapse_hub.guard.calls.intent.call_steps import steps_of
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment
 
 BEFORE = "import os\n\nvar limit = readLimit(3)\nvar name = 'shop'\n\ndef main():\n    return None\n"

@@ -16,7 +16,7 @@ from synapse_hub.guard.calls import unchecked
 from synapse_hub.guard.calls.displaced_hooks import DisplacedHooks
 from synapse_hub.guard.calls.first_visits import FirstVisits
 from synapse_hub.guard.calls.hook_run import HookRun
-from synapse_hub.guard.calls.news import News
+from synapse_hub.guard.calls.notices.news import News
 from synapse_hub.guard.calls.open_calls import OpenCalls
 from synapse_hub.guard.calls.session_events import SessionEvents
 from synapse_hub.guard.claims.after_commit import AfterCommit

@@ -9,11 +9,11 @@ from contextlib import contextmanager
 
 from synapse_git.agents import running_calls
 from synapse_git.base.bounded import trim
-from synapse_hub.guard.calls import command_processes
-from synapse_hub.guard.calls.command_processes import CommandProcesses
-from synapse_hub.guard.calls.history_record import stored_calls
 from synapse_hub.guard.calls.hook_run import HookRun
-from synapse_hub.guard.calls.intent import call_id, kind_prefix
+from synapse_hub.guard.calls.intent.call_intent import call_id, kind_prefix
+from synapse_hub.guard.calls.records import command_processes
+from synapse_hub.guard.calls.records.command_processes import CommandProcesses
+from synapse_hub.guard.calls.records.history_record import stored_calls
 from synapse_hub.guard.calls.tool_call import CallStages, ToolCall
 from synapse_hub.guard.objection import Objection
 from synapse_hub.guard.sessions.registry import top

@@ -9,7 +9,7 @@ from synapse_git.agents import agent_names, pending_calls
 from synapse_git.agents.agent_names import OVER, AgentSession
 from synapse_git.base.errors import CheckoutError
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.calls.edit_claims import UNIDENTIFIED
+from synapse_hub.guard.calls.checks.edit_claims import UNIDENTIFIED
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.open_calls import OpenCalls
 from synapse_hub.guard.calls.questions import Questions

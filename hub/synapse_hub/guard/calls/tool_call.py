@@ -17,20 +17,20 @@ from synapse_git.agents import pending_calls
 from synapse_git.agents.running_calls import RunningCall
 from synapse_git.base.errors import CheckoutError
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.calls import transcripts
-from synapse_hub.guard.calls.briefing import Briefing
-from synapse_hub.guard.calls.call_checks import CallChecks
-from synapse_hub.guard.calls.command_processes import CommandProcesses, Exit
-from synapse_hub.guard.calls.commit_hooks import CommitHooks
-from synapse_hub.guard.calls.edit_claims import MAX_CLAIMED_FILES, AnnouncedEdit, EditClaims
-from synapse_hub.guard.calls.history_record import HistoryRecord
+from synapse_hub.guard.calls.checks.call_checks import CallChecks
+from synapse_hub.guard.calls.checks.commit_hooks import CommitHooks
+from synapse_hub.guard.calls.checks.edit_claims import MAX_CLAIMED_FILES, AnnouncedEdit, EditClaims
+from synapse_hub.guard.calls.checks.shared_files import SharedFile, SharedFiles
 from synapse_hub.guard.calls.hook_run import HookRun
-from synapse_hub.guard.calls.intent import Intent, read_intent, without_command
-from synapse_hub.guard.calls.line_notices import LineNotices
-from synapse_hub.guard.calls.moved_branches import BranchTips, MovedBranches
-from synapse_hub.guard.calls.running_record import RunningRecords
-from synapse_hub.guard.calls.shared_files import SharedFile, SharedFiles
-from synapse_hub.guard.calls.snapshot import Snapshot
+from synapse_hub.guard.calls.intent.call_intent import Intent, read_intent, without_command
+from synapse_hub.guard.calls.notices.briefing import Briefing
+from synapse_hub.guard.calls.notices.line_notices import LineNotices
+from synapse_hub.guard.calls.notices.moved_branches import BranchTips, MovedBranches
+from synapse_hub.guard.calls.records import transcripts
+from synapse_hub.guard.calls.records.command_processes import CommandProcesses, Exit
+from synapse_hub.guard.calls.records.history_record import HistoryRecord
+from synapse_hub.guard.calls.records.running_record import RunningRecords
+from synapse_hub.guard.calls.records.snapshot import Snapshot
 from synapse_hub.guard.claims.claim_ends import ClaimEnds
 from synapse_hub.guard.claims.guard_log import GuardLog
 from synapse_hub.guard.dialects.agent_event import AgentEvent

@@ -12,9 +12,9 @@ from synapse_git.agents import agent_tasks
 from synapse_git.agents.agent_tasks import AgentTask
 from synapse_git.base.bounded import trim
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.calls import transcripts
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.open_calls import OpenCalls
+from synapse_hub.guard.calls.records import transcripts
 from synapse_hub.guard.claims.claim_ends import ClaimEnds
 from synapse_hub.guard.dialects.agent_event import BackgroundTask, TaskKind
 from synapse_hub.guard.sessions.registry import Sessions, top

@@ -20,7 +20,7 @@ from synapse_git.history.storage.records import Entry
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.events import ForeignEditSeen, Holder
-from synapse_hub.guard.calls.shared_files import other_live_agents
+from synapse_hub.guard.calls.checks.shared_files import other_live_agents
 from synapse_hub.guard.rules.scene import Guard
 
 _MAX_RECENT_ENTRIES = 1000

@@ -9,11 +9,12 @@ from typing import NamedTuple
 
 from synapse_git.base.errors import CheckoutError
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.calls import staging_notes, whole_writes
-from synapse_hub.guard.calls.foreseen_commits import ForeseenCommits
+from synapse_hub.guard.calls.checks import whole_writes
+from synapse_hub.guard.calls.checks.foreseen_commits import ForeseenCommits
 from synapse_hub.guard.calls.hook_run import HookRun
-from synapse_hub.guard.calls.intent import Intent
-from synapse_hub.guard.calls.staging_notes import GitSteps
+from synapse_hub.guard.calls.intent.call_intent import Intent
+from synapse_hub.guard.calls.records import staging_notes
+from synapse_hub.guard.calls.records.staging_notes import GitSteps
 from synapse_hub.guard.claims import holders
 from synapse_hub.guard.claims.after_commit import AfterCommit
 from synapse_hub.guard.claims.checks import is_decided

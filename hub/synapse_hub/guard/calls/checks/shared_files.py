@@ -27,9 +27,9 @@ from synapse_git.history.recording.renamed_names import Versions
 from synapse_git.history.sharing import Shared
 from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.calls import edit_preview, sed_preview
-from synapse_hub.guard.calls.edit_preview import Replace, Touched
-from synapse_hub.guard.calls.intent import Intent
+from synapse_hub.guard.calls.intent import edit_preview, sed_preview
+from synapse_hub.guard.calls.intent.call_intent import Intent
+from synapse_hub.guard.calls.intent.edit_preview import Replace, Touched
 from synapse_hub.guard.claims import holders
 from synapse_hub.guard.claims.claim_passing import ClaimPassing
 from synapse_hub.guard.claims.line_claims import certain_agents

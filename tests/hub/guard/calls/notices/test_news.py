@@ -8,7 +8,7 @@ import pytest
 
 from synapse_git.history.lines import line_owners
 from synapse_git.history.lines.writers import Writer
-from synapse_hub.guard.calls import changed_files
+from synapse_hub.guard.calls.notices import changed_files
 from synapse_hub.guard.sessions import tokens
 from synapse_hub.guard.sessions.notices import Notices
 from tests.simulated_agent.agent import SimulatedAgent

@@ -11,9 +11,9 @@ from msgspec.structs import replace
 from synapse_git.base import repo_paths
 from synapse_git.history.attribution.file_writers import EDIT, Call
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.calls.call_scopes import Surroundings
-from synapse_hub.guard.calls.call_steps import steps_of
-from synapse_hub.guard.calls.intent import Intent
+from synapse_hub.guard.calls.intent.call_intent import Intent
+from synapse_hub.guard.calls.intent.call_scopes import Surroundings
+from synapse_hub.guard.calls.intent.call_steps import steps_of
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment
 from synapse_hub.guard.work import real_directories
 from synapse_hub.guard.work.named_paths import relative, resolved

@@ -15,7 +15,7 @@ from synapse_git.history.recording.recorder import Recorder
 from synapse_git.history.storage.store import FileSet, Stored
 from synapse_git.repo import guard_settings
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.calls.changed_files import ChangedFiles
+from synapse_hub.guard.calls.notices.changed_files import ChangedFiles
 from synapse_hub.guard.claims import loss_notices, rejections
 from synapse_hub.guard.rules.scene import Guard
 from synapse_hub.guard.sessions.registry import top

@@ -7,10 +7,10 @@ from functools import partial
 
 from synapse_git.agents import agent_names
 from synapse_git.base.errors import CheckoutError
-from synapse_hub.guard.calls import failed_edits
-from synapse_hub.guard.calls.briefing import Briefing
 from synapse_hub.guard.calls.hook_run import HookRun
-from synapse_hub.guard.calls.neighbours import Neighbours
+from synapse_hub.guard.calls.notices import failed_edits
+from synapse_hub.guard.calls.notices.briefing import Briefing
+from synapse_hub.guard.calls.notices.neighbours import Neighbours
 from synapse_hub.guard.claims.loss_reports import LossReports
 from synapse_hub.guard.claims.publishing import Publisher
 from synapse_hub.guard.dialects.agent_event import Moment

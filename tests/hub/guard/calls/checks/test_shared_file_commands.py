@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from synapse_hub.guard.calls import sed_preview
+from synapse_hub.guard.calls.intent import sed_preview
 from synapse_hub.guard.shell.parser import read
 from tests.simulated_agent.agent import SimulatedAgent
 

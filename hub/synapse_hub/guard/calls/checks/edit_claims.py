@@ -13,8 +13,8 @@ from synapse_git.base.errors import SynapseError
 from synapse_git.history.sharing import Shared
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.changed_paths import in_tree
+from synapse_hub.guard.calls.checks.shared_files import SharedFile, SharedFiles
 from synapse_hub.guard.calls.hook_run import HookRun
-from synapse_hub.guard.calls.shared_files import SharedFile, SharedFiles
 from synapse_hub.guard.claims.checks import ClaimChecks, Problem
 from synapse_hub.guard.claims.claim_ends import ClaimEnds
 from synapse_hub.guard.claims.finished import Ending, Occasion

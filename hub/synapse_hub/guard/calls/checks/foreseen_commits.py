@@ -13,7 +13,7 @@ from contextlib import suppress
 
 from synapse_git.repo import git, refs
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.calls.staging_notes import GitSteps
+from synapse_hub.guard.calls.records.staging_notes import GitSteps
 from synapse_hub.guard.claims.after_commit import AfterCommit
 from synapse_hub.guard.git.change_checks import ChangeChecks
 from synapse_hub.guard.rules.own_commands import ADOPT

@@ -13,9 +13,9 @@ from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, Writers
 from synapse_git.history.storage.records import FileState
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.calls import edit_preview
-from synapse_hub.guard.calls.edit_preview import Overwrite
-from synapse_hub.guard.calls.intent import Intent
+from synapse_hub.guard.calls.intent import edit_preview
+from synapse_hub.guard.calls.intent.call_intent import Intent
+from synapse_hub.guard.calls.intent.edit_preview import Overwrite
 from synapse_hub.guard.rules import file_lookups
 from synapse_hub.guard.rules.facts import Loss
 from synapse_hub.guard.rules.scene import Scene

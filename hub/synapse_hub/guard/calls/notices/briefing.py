@@ -18,7 +18,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
 from synapse_hub.core.claim import Claim
 from synapse_hub.guard.calls.hook_run import HookRun
-from synapse_hub.guard.calls.worktree_notices import WorktreeNotices
+from synapse_hub.guard.calls.notices.worktree_notices import WorktreeNotices
 from synapse_hub.guard.rules.scene import Guard
 
 # What a session hears of at its start.

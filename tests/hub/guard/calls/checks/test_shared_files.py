@@ -12,7 +12,7 @@ from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.writers import Writer
 from synapse_git.history.sharing import Shared
 from synapse_git.repo import checkout, guard_settings
-from synapse_hub.guard.calls import edit_preview
+from synapse_hub.guard.calls.intent import edit_preview
 from tests.simulated_agent.agent import SimulatedAgent
 
 ANA, BEN = Writer(("ana",)), Writer(("ben",))

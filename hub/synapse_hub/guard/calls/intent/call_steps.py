@@ -13,9 +13,9 @@ from synapse_git.base import layout
 from synapse_git.base.files import open_file
 from synapse_git.history.attribution import words
 from synapse_git.history.attribution.writing_steps import Kind, Reach, Scope, WritingStep
-from synapse_hub.guard.calls import script_text
-from synapse_hub.guard.calls.call_scopes import Surroundings
-from synapse_hub.guard.calls.intent import Intent
+from synapse_hub.guard.calls.intent import script_text
+from synapse_hub.guard.calls.intent.call_intent import Intent
+from synapse_hub.guard.calls.intent.call_scopes import Surroundings
 from synapse_hub.guard.shell import installers, programs
 from synapse_hub.guard.shell.command import Command, joined
 from synapse_hub.guard.shell.options import arguments

@@ -11,7 +11,7 @@ from typing import NamedTuple
 from synapse_git.base import files
 from synapse_git.base.constants import MAX_COMMAND_CHARACTERS
 from synapse_git.repo import checkout
-from synapse_hub.guard.calls.intent import Intent
+from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.rules import table
 from synapse_hub.guard.shell import parser, programs
 from synapse_hub.guard.shell.command import Command, TooComplex, joined

@@ -20,9 +20,10 @@ from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
 from synapse_git.views import lost_commits
 from synapse_git.views.lost_commits import LostCommits
-from synapse_hub.guard.calls import branch_movers, commit_loss_reports
-from synapse_hub.guard.calls.branch_movers import Evidence, Mover
-from synapse_hub.guard.calls.intent import Intent
+from synapse_hub.guard.calls.intent import branch_movers
+from synapse_hub.guard.calls.intent.branch_movers import Evidence, Mover
+from synapse_hub.guard.calls.intent.call_intent import Intent
+from synapse_hub.guard.calls.notices import commit_loss_reports
 from synapse_hub.guard.rules.facts import OWN
 from synapse_hub.guard.rules.scene import Guard, Scene
 from synapse_hub.guard.sessions.authors import Author

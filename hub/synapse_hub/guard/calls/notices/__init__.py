@@ -1,0 +1,1 @@
+"""What an agent is told at its start and after a call."""
