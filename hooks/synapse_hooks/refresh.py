@@ -15,8 +15,8 @@ from typing import Any
 
 from synapse_git.base import hub_process
 from synapse_git.base.errors import SynapseError
+from synapse_git.cli.admin.install import way_to_keep
 from synapse_git.cli.common import worktree_setup
-from synapse_git.cli.install import way_to_keep
 from synapse_git.repo import checkout, git
 from synapse_hooks.agents import configuration
 from synapse_hooks.agents import install as agents_install

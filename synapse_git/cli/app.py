@@ -46,16 +46,33 @@ _NAME_WIDTH = 9
 HIDDEN = ("show", "ack", "note", "resource", "watch", "quarantine")
 """Earlier names, which go on working."""
 
+_PACKAGES = {
+    "admin": ("agents", "demo", "doctor", "hub", "install", "setup", "team", "uninstall"),
+    "claims": ("mcp",),
+    "log": ("watch",),
+    "review": ("adopt", "allow", "comment", "commit", "diff", "quarantine", "recover", "seen", "turns", "undo"),
+    "status": ("statusline",),
+    "worktrees": ("alone", "conflicts", "land", "port", "prepare", "split", "tidy"),
+}
+"""The commands that have a module of their own name, by package."""
+
 _MODULES = {
-    **dict.fromkeys(("claim", "check", "with"), "claims"),
-    **dict.fromkeys(("release", "renew", "handoff", "update", "checkpoint", "heartbeat"), "manage_claims"),
-    **dict.fromkeys(("status", "show", "web"), "status"),
-    **dict.fromkeys(("send", "inbox", "ack", "note", "resource"), "messages"),
-    **dict.fromkeys(("session", "names"), "names"),
-    "agents": "agents",
+    **dict.fromkeys(("claim", "check", "with"), "claims.take"),
+    **dict.fromkeys(("release", "renew", "handoff", "update", "checkpoint", "heartbeat"), "claims.manage"),
+    **dict.fromkeys(("status", "show", "web"), "status.command"),
+    **dict.fromkeys(("send", "inbox", "ack", "note", "resource"), "claims.messages"),
+    **dict.fromkeys(("session", "names"), "claims.names"),
+    "log": "log.command",
     **dict.fromkeys(("help", "completion"), "app"),
 }
-"""Where a command is, if not in the module of its name."""
+"""The modules of all other commands."""
+
+
+def _module_of(name: str) -> str:
+    for package, names in _PACKAGES.items():
+        if name in names:
+            return f"synapse_git.cli.{package}.{name}"
+    return f"synapse_git.cli.{_MODULES[name]}"
 
 
 class Program(click.Group):
@@ -67,7 +84,7 @@ class Program(click.Group):
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         known = (*self.list_commands(ctx), *HIDDEN)
         if cmd_name in known:
-            module = importlib.import_module(f"synapse_git.cli.{_MODULES.get(cmd_name, cmd_name)}")
+            module = importlib.import_module(_module_of(cmd_name))
             found: click.Command = getattr(module, f"{cmd_name}_" if cmd_name in ("help", "with") else cmd_name)
             return found
         if not ctx.resilient_parsing and not cmd_name.startswith("-"):
@@ -108,7 +125,7 @@ def program(ctx: click.Context) -> int:
     """
     if ctx.invoked_subcommand:
         return 0
-    from synapse_git.cli.status import status
+    from synapse_git.cli.status.command import status
 
     return ctx.invoke(status) or 0
 
@@ -190,7 +207,7 @@ def completion(context: Context, shell: str) -> None:
     """
     from click.shell_completion import BashComplete, FishComplete, ZshComplete
 
-    from synapse_git.cli.legacy import COMPLETE_OTHER_NAMES
+    from synapse_git.cli.common.legacy import COMPLETE_OTHER_NAMES
 
     found = {"bash": BashComplete, "zsh": ZshComplete, "fish": FishComplete}[shell]
     text = found(program, {}, "synapse-git", COMPLETE).source().strip() + "\n" + COMPLETE_OTHER_NAMES[shell]

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from synapse_git.cli import install
+from synapse_git.cli.admin import install
 from tests.box import PROGRAMS, Box
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from synapse_git.base.constants import MAX_LISTED_MESSAGES
-from synapse_git.cli.watch import with_former_keys
+from synapse_git.cli.log.watch import with_former_keys
 from synapse_git.client.hub_client import command
 from tests.box import PROGRAMS
 

@@ -9,9 +9,9 @@ import pytest
 from hypothesis import strategies as st
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.cli import log_lines
 from synapse_git.cli.common import command, output
-from synapse_git.cli.log_narrator import Narrator
+from synapse_git.cli.log import lines as log_lines
+from synapse_git.cli.log.narrator import Narrator
 from synapse_git.views.reader import Reader
 from synapse_hub.core import events
 

@@ -8,7 +8,7 @@ from synapse_git.agents.agent_tasks import AgentTask
 from synapse_git.client import hub_client
 from synapse_git.views import marks
 from tests import browser, shop
-from tests.cli.test_views import link
+from tests.cli.status.test_views import link
 from tests.shop import as_person
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.waiting import until

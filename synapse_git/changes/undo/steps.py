@@ -1,4 +1,4 @@
-"""What an undo makes of each file. `undo.by_writer` and `undo.by_turn` propose the steps, and `undo.planning` decides."""
+"""What an undo makes of each file. `by_writer` and `by_turn` propose the steps, and `planning` decides."""
 
 from __future__ import annotations
 

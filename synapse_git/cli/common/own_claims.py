@@ -8,7 +8,7 @@ from synapse_git.agents import agent_names
 from synapse_git.base import texts
 from synapse_git.base.constants import AUTOMATIC
 from synapse_git.base.errors import Refused, UsageError
-from synapse_git.cli.common import output
+from synapse_git.cli.common import other_hosts, output
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.output import Claim, refused
 from synapse_git.client import hub_client
@@ -64,9 +64,7 @@ def _only_one(context: Context) -> Claim:
 
 def not_yours(context: Context, task: str) -> Refused:
     """Why the agent has no claim on ``task``: another one has, or nobody."""
-    from synapse_git.cli import team
-
-    other = claim_on(context, task) or team.claim_elsewhere(context, task)
+    other = claim_on(context, task) or other_hosts.claim_elsewhere(context, task)
     if other is None:
         what = f"nobody works on task {task}"
         return refused("NOT_HELD", what, "It was released, or it expired. See: synapse-git log")

@@ -135,10 +135,7 @@ class Tester:
 
     def _run_in_copy(self, branch: Branch, commit: str, subject: str) -> _PrivateRun:
         """Nobody else knows the copy, so what appears there is the tests' own. Raises: CheckoutError."""
-        from synapse_git.isolation.alone import (
-            commit_copy,
-            launch,  # slow to load, and seldom needed
-        )
+        from synapse_git.isolation.alone import commit_copy, launch  # slow to load, and seldom needed
 
         self._reporter.message(f"testing {subject}: {texts.said(self._command)}")
         env = own_sources.environment(self._invocation, branch.root, self._steps.env)

@@ -6,7 +6,7 @@ from contextlib import closing
 
 import pytest
 
-from synapse_git.cli import history_findings
+from synapse_git.cli.admin import history_findings
 from synapse_git.history.storage import disk_use, location, upkeep
 from synapse_git.history.storage.file_owners import Ownership
 from synapse_git.history.storage.records import Copy, Entry, FileState, Stamp

@@ -1,0 +1,1 @@
+"""Commands to install, check and run the guard, the hub and a team."""

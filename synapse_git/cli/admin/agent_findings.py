@@ -1,0 +1,85 @@
+"""What `doctor` says about coding agents: would the hooks of each one run here?"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import partial
+from typing import Any
+
+from synapse_git.cli.admin.finding import Finding
+from synapse_git.cli.common.agent_setup import title
+from synapse_git.repo import setup_scope
+from synapse_hooks.agents.coding_agents import CODING_AGENTS
+from synapse_hooks.agents.configuration import Configuration
+from synapse_hooks.agents.install import CHECKOUT, USER, act, is_present, plugin_path
+from synapse_hooks.git import hook_config
+
+# What `agents status` reports of one agent in one scope.
+Status = Mapping[str, Any]
+
+
+def find(root: str, env: Mapping[str, str]) -> Iterator[Finding]:
+    """``root``: the checkout, '' outside of any."""
+    scopes = (CHECKOUT, USER) if root else (USER,)
+    directory = root or "/"
+    statuses = [status for scope in scopes for status in act("status", (), scope, directory, env)]
+    for name in CODING_AGENTS:
+        own = [status for status in statuses if status["name"] == name]
+        existing = [status for status in own if status["state"] != "missing"]
+        for status in existing:
+            yield from _of_hooks(status, directory, env)
+        if not existing and (finding := _without_hooks(name, own, directory, env)):
+            yield finding
+
+
+def _of_hooks(status: Status, directory: str, env: Mapping[str, str]) -> Iterator[Finding]:
+    name = status["name"]
+    if status["state"] == "installed":
+        yield Finding(True, f"{title(name)}: hooks installed ({status['file']})")
+        if name == "gemini" and not hook_config.git_reads_hooks(env):
+            what = "Gemini CLI has Git run no hooks: its commits are checked, its merges, picks and rebases not"
+            yield Finding(None, what, "install Git 2.54 or newer, which runs them there as well")
+    elif status["state"] == "off":
+        what = f"{title(name)}: the hooks do not run ({status['file']}): {status['detail']}"
+        is_unused = name == "codex" and not _uses_codex(status, env)
+        yield Finding(None if is_unused else False, what)
+    else:
+        what = f"the hooks of {name} have to be installed again: {status['file']}: {status['detail']}"
+        if status["plugin"]:
+            yield Finding(False, what, "synapse-git agents plugin-path", partial(plugin_path, env))
+        else:
+            yield Finding(False, what, _install_command(status), _installer(status, directory, env))
+
+
+def _without_hooks(name: str, statuses: Sequence[Status], directory: str, env: Mapping[str, str]) -> Finding | None:
+    """It is wrong if the user has reason to expect hooks. None for an agent that is not on this machine."""
+    is_here = is_present(name, env)
+    is_set_up = is_here and setup_scope.covers_agent(env, name)
+    for status in statuses:
+        if Configuration(name, status["file"], env).was_installed and (is_here or status["scope"] != USER):
+            what = f"{title(name)} would not be stopped: its hooks are gone from {status['file']}"
+            fix = "synapse-git setup" if is_set_up else _install_command(status)
+            return Finding(False, what, fix, _installer(status, directory, env))
+    if is_set_up:
+        what = f"{title(name)} would not be stopped: it reads {CODING_AGENTS[name].users(env)}, which has no hooks"
+        leave_out = f"To leave it out: synapse-git agents uninstall {name} --user"
+        return Finding(False, what, f"synapse-git setup    {leave_out}")
+    if statuses[0]["found"]:
+        what = f"{title(name)}: no hooks, so only its commits are checked"
+        return Finding(None, what, f"synapse-git agents install {name}", gap=f"{title(name)} would not be stopped")
+    return None
+
+
+def _install_command(status: Status) -> str:
+    command = f"synapse-git agents install {status['name']}"
+    return f"{command} --user" if status["scope"] == USER else command
+
+
+def _installer(status: Status, directory: str, env: Mapping[str, str]) -> Callable[[], object]:
+    return partial(act, "install", (status["name"],), status["scope"], directory, env)
+
+
+def _uses_codex(status: Status, env: Mapping[str, str]) -> bool:
+    """Without the program or its settings nobody can have trusted the hooks, and nothing edits unchecked."""
+    return bool(status["found"]) or os.path.exists(f"{CODING_AGENTS['codex'].directory(env)}/config.toml")

@@ -1,0 +1,377 @@
+"""``doctor``: try everything that a refusal depends on, say what is wrong, and repair what needs no decision."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import stat
+import sys
+import time
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from functools import partial
+from typing import Any
+
+import click
+
+from synapse_git.agents import agent_names
+from synapse_git.base import hub_process, repo_paths, shared_mounts, texts
+from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS
+from synapse_git.base.errors import EXIT_REFUSED, AnotherHub, CheckoutError, SynapseError
+from synapse_git.cli.admin import agent_findings, history_findings, self_test
+from synapse_git.cli.admin.finding import Finding
+from synapse_git.cli.common import agent_setup, output, worktree_setup
+from synapse_git.cli.common.command import command
+from synapse_git.cli.common.context import Context
+from synapse_git.client import hub_client
+from synapse_git.isolation.alone import places
+from synapse_git.landing.model import set_aside
+from synapse_git.repo import checkout, checkout_ids, git, guard_settings, lfs, setup_scope
+from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.setup_scope import LeftAlone
+from synapse_hooks.git import hook_config, stand_ins
+from synapse_hooks.git import install as git_hooks
+
+_GIT = (2, 34)
+# Slower than this a database holds everybody up; longer a standby is not silent.
+_SLOW_S, _SILENT_S = 0.05, 10.0
+_UNGUARDED = "this repository is not protected"
+_NAMESPACES = {"mnt": "mounts", "pid": "processes", "user": "users"}
+
+
+@command()
+@click.option("--fix", is_flag=True, help="Repair what is safe to repair, and say what that was.")
+def doctor(context: Context, fix: bool) -> int:
+    """Check that everything works, and say what to do if not.
+
+    It makes a real commit that must be refused, in a scratch worktree of this repository that is removed again. The
+    exit status is 1 if anything is wrong.
+
+    \b
+      synapse-git doctor         # after installing, and when in doubt
+      synapse-git doctor --fix   # repair what is safe to repair, then look
+      synapse-git doctor --json  # healthy or not, and every finding
+    """
+    fixed: list[str] = []
+    while fix:
+        before = len(fixed)
+        for finding in _findings(context):
+            if finding.repair and finding.what not in fixed:
+                with suppress(OSError, SynapseError):  # then it is still wrong below
+                    finding.repair()
+                    fixed.append(finding.what)
+                    if not context.json:
+                        output.result(f"fixed: {finding.what}")
+        fix = len(fixed) > before  # one that was in the way of others may be gone
+    found = []
+    for finding in _findings(context, with_trial=True):
+        found.append(finding)
+        if not context.json:
+            mark = {True: "ok   ", False: "WRONG", None: "note "}[finding.ok]
+            output.result(f"{mark} {finding.what}" + (f"\n      do: {finding.fix}" if finding.fix else ""))
+            output.flush()
+    wrong = [finding for finding in found if finding.ok is False]
+    if context.json:
+        documents = [{"ok": one.ok, "what": one.what, "fix": one.fix} for one in found]
+        output.structure({"healthy": not wrong, "fixed": fixed, "findings": documents})
+    elif wrong:
+        some = sum(one.repair is not None and one.what not in fixed for one in wrong)
+        repairs = f"; this repairs {some} of them: synapse-git doctor --fix" if some else ""
+        output.result(f"\n{len(wrong)} wrong{repairs}")
+    elif gaps := dict.fromkeys(finding.gap for finding in found if finding.gap):
+        output.result(f"\nnothing is broken, but {'; '.join(gaps)}")
+    else:
+        output.result("\nall is well")
+    return EXIT_REFUSED if wrong else 0
+
+
+def _findings(context: Context, *, with_trial: bool = False) -> Iterator[Finding]:
+    yield from _programs(context.env)
+    yield from _address(context.env)
+    if (use := places.disk_use(context.env)).copies:
+        yield Finding(None, use.describe())
+    hub = _hub(context)
+    yield hub
+    if hub.ok is False:
+        return
+    yield from _shared_journal(context.query("/v2/team").document)
+    if not hub.ok:
+        return
+    yield from _surroundings(context)
+    here = context.checkout_if_any
+    known = context.query("/v2/worktrees").document["worktrees"]
+    layers = {repo_paths.from_wire(item["root"]): item["layers"] for item in known}
+    seen: dict[str, worktree_setup.Hooks] = {}
+    if here:
+        yield from _ids(context, here)
+        seen = worktree_setup.hooks_of([here.root, *checkout.all_of(here.root, context.env)], context.env)
+        yield from _hooks(context, seen, layers)
+        yield from _policy(here)
+        yield from _set_aside(here)
+        yield from _other_tools(here, context.env)
+        yield from agent_findings.find(here.root, context.env)
+        yield from _watchers(known, seen)
+        yield from _shared_mounts(seen)
+    else:
+        yield from agent_findings.find("", context.env)
+    yield from history_findings.find(context.env, here)
+    guarded = [root for root, names in layers.items() if worktree_setup.GUARD in names]
+    others = [root for root in guarded if root not in seen and os.path.lexists(f"{root}/.git")]
+    for root, hooks in worktree_setup.hooks_of(others, context.env).items():
+        if not hooks.active:
+            install = f"synapse-git -C {texts.shell(root)} install"
+            yield Finding(False, f"the hooks of {root} do not run: {hooks.wrong}", install)
+    if with_trial:
+        yield _try(context)
+
+
+def _programs(env: Mapping[str, str]) -> Iterator[Finding]:
+    try:
+        told = git.run(["version"], git.scrubbed(env)).decode().strip()
+    except CheckoutError as error:
+        yield Finding(False, str(error))
+        return
+    numbers = [int(part) for part in told.removeprefix("git version ").split(".")[:2] if part.isdigit()]
+    fits = tuple(numbers) >= _GIT
+    yield Finding(fits, told, "" if fits else "install Git 2.34 or newer")
+    if shutil.which("synapse-git", path=env.get("PATH")) is None:
+        yield Finding(
+            None, "synapse-git is not on PATH", f"add its directory, for example {os.path.dirname(sys.executable)}"
+        )
+
+
+# ---- the hub ----
+
+
+def _address(env: Mapping[str, str]) -> Iterator[Finding]:
+    if chosen := hub_process.configured(env):
+        yield Finding(None, f"SYNAPSE_HUB={chosen} is used; the usual hub is not looked at")
+        return
+    state = hub_process.state_dir(env)
+    socket = hub_process.recorded(state)
+    if os.path.exists(socket) and not stat.S_ISSOCK(os.stat(socket).st_mode):
+        remove = partial(os.unlink, hub_process.address_file(state))
+        yield Finding(False, f"{socket}, where the hub should be, is no socket", "synapse-git doctor --fix", remove)
+
+
+def _hub(context: Context) -> Finding:
+    """Asked through the write path, so that "yes" means that it grants claims."""
+    try:
+        health = context.query("/v2/health").document
+    except CheckoutError as error:
+        return Finding(False, str(error), "synapse-git install")
+    except AnotherHub as error:
+        return Finding(False, str(error))
+    except SynapseError as error:
+        return Finding(False, f"no hub that grants claims: {error}", _way_back(context.env))
+    if broken := health.get("team_broken"):
+        return Finding(False, str(broken), "mend the file, then: synapse-git hub stop")
+    if standing_by := health.get("stands_by"):
+        return Finding(None, f"{standing_by}. Here nothing else can be checked", gap="this hub only stands by")
+    return Finding(
+        True, f"the hub grants claims (pid {health['pid']}, version {health['version']}, {health['journal']})"
+    )
+
+
+def _shared_journal(team: Mapping[str, Any]) -> Iterator[Finding]:
+    """Would another hub take over, with all that was claimed?"""
+    if not (database := team["database"]):
+        return
+    yield Finding(
+        database["write_s"] < _SLOW_S or None, f"its database takes a write in {database['write_s'] * 1e3:.0f} ms"
+    )
+    if not database["waits_for"]:
+        lost = "the database waits for no standby: if its machine fails, the last claims may be lost"
+        yield Finding(None, lost, "set synchronous_standby_names in postgresql.conf")
+    if not database["private"]:
+        yield Finding(
+            None, "the connection to the database is not encrypted", "add ?sslmode=verify-full to its address"
+        )
+    if abs(database["ahead_s"]) > 1:
+        off = f"this machine's clock is {texts.span(abs(database['ahead_s']))} off that of the database"
+        yield Finding(False, off, "set both right: timedatectl")
+    if not [hub for hub in team["hubs"] if not hub["since"] and hub["age_s"] < _SILENT_S]:
+        yield Finding(
+            None, "no other hub would take over from this one", "on another machine: synapse-git team standby"
+        )
+
+
+def _way_back(env: Mapping[str, str]) -> str:
+    if hub_process.configured(env):
+        return "start the hub that SYNAPSE_HUB names, or unset it"
+    hanging = 0
+    with suppress(SynapseError):
+        hanging = hub_client.serving(env)
+    if hanging:
+        return f"synapse-git hub stop    It ends one that hangs (pid {hanging}); the next command starts another"
+    return f"read {hub_process.log_file(hub_process.state_dir(env))}; then: synapse-git hub start"
+
+
+def _surroundings(context: Context) -> Iterator[Finding]:
+    """Does the hub see the same files and processes? Linux only: elsewhere nothing is found."""
+    line = hub_client.connect_running(context.hub, deadline=time.monotonic() + CLIENT_DEADLINE_SECONDS)
+    if line is None or not os.path.isdir("/proc/self/ns"):
+        return
+    with line:
+        pid = line.server_pid()
+    other = [] if pid else ["processes"]
+    for name, seen in _NAMESPACES.items() if pid else ():
+        with suppress(OSError):
+            if os.readlink(f"/proc/{pid}/ns/{name}") != os.readlink(f"/proc/self/ns/{name}"):
+                other.append(seen)
+    if other:
+        yield Finding(
+            None,
+            f"the hub sees other {' and '.join(other)} than you: it was started in a sandbox or a container, or you "
+            "were. It ends with that, and the same path may be another file there",
+            "outside: synapse-git hub stop    For good: synapse-git hub install-service",
+        )
+
+
+# ---- the repository ----
+
+
+def _ids(context: Context, here: Checkout) -> Iterator[Finding]:
+    """Can claims here be told from claims elsewhere, and who works here?"""
+    bound, usual = checkout_ids.read(here.outer.common_dir), hub_process.state_dir(context.env)
+    if bound and hub_process.state_dir(context.hub) != usual:
+        yield Finding(None, f"claims here are granted by the hub of {bound.state or bound.socket}, not that of {usual}")
+    for kind, git_dir in (("worktree", here.outer.git_dir), ("repository", here.outer.common_dir)):
+        try:
+            checkout_ids.lookup(git_dir, kind)
+        except CheckoutError as error:
+            yield Finding(False, str(error), "synapse-git doctor --fix", partial(_restore_id, context, git_dir, kind))
+    try:
+        here.namespace()
+        agent_names.default_agent(here.outer.git_dir)
+    except CheckoutError as error:
+        yield Finding(False, str(error))
+
+
+def _restore_id(context: Context, git_dir: str, kind: str) -> None:
+    """Give a worktree or repository the id that the hub knows it by, or a fresh one where it knows none."""
+    member, prefix = {"worktree": ("worktree", "wt:"), "repository": ("namespace", "local:")}[kind]
+    known = context.query("/v2/worktrees").document["worktrees"]
+    root = context.checkout.outer.root
+    here = [item[member] for item in known if repo_paths.from_wire(item["root"]) == root]
+    ids = [one for one in here if one.startswith(prefix)]
+    checkout_ids.put(git_dir, kind, ids[-1].removeprefix(prefix) if ids else "")
+
+
+def _hooks(
+    context: Context, found: Mapping[str, worktree_setup.Hooks], layers: Mapping[str, Sequence[str]]
+) -> Iterator[Finding]:
+    """The hooks of all worktrees and submodules. They are expected where they were, and where agents have hooks."""
+    registered = any(worktree_setup.GUARD in layers.get(root, ()) for root in found)
+    wanted = registered or any(hooks.active for hooks in found.values()) or _includes_guard(context)
+    if not wanted and (unprotected := _unprotected(context)):
+        yield unprotected
+        return
+    inner = worktree_setup.hooks_of(worktree_setup.submodules(found, context.env), context.env) if wanted else {}
+    for root, hooks in (*found.items(), *inner.items()):
+        install = f"synapse-git -C {texts.shell(root)} install"
+        repair = partial(git_hooks.install, root, context.env, strict=False)
+        if not hooks.active:
+            what = f"no hooks in {'the submodule ' if root in inner else ''}{root}: {hooks.wrong}"
+            yield Finding(False if wanted else None, what, install, repair if wanted else None, _UNGUARDED)
+        elif skipped := _skipped_hooks(root, context.env):
+            yield Finding(False, f"the project's own hooks do not run: {', '.join(skipped)}", install, repair)
+        elif hooks.wrong:
+            yield Finding(None, f"the hooks in {root} have to be installed again: {hooks.wrong}", install, repair)
+        else:
+            yield Finding(True, f"the hooks are in {root}")
+
+
+def _unprotected(context: Context) -> Finding | None:
+    """For a repository without the guard. None if no coding agent has hooks either, so that nobody expects it."""
+    root = os.path.realpath(context.checkout.outer.root)
+    if not agent_setup.asking(root, context.env):
+        return None
+    why = setup_scope.why_left_alone(root, context.env)
+    if why is None:
+        return Finding(True, f"the guard will be installed in {root} when an agent first works there")
+    install = f"synapse-git -C {texts.shell(root)} install"
+    fix = f"{install}    For all repositories: synapse-git setup" if why is LeftAlone.NOT_SET_UP else install
+    return Finding(False, f"{root} is not protected from your agents, because {why}", fix)
+
+
+def _includes_guard(context: Context) -> bool:
+    """Does the repository's configuration lead to hooks of ours outside it, as beside husky? They may be gone."""
+    repository = git_hooks.Repository(context.checkout.root, context.env)
+    return hook_config.included(repository.config) == repository.stand_ins.config
+
+
+def _skipped_hooks(root: str, env: Mapping[str, str]) -> list[str]:
+    """The project's hooks that Git does not find: ``core.hooksPath`` leads to ours, and none of those calls them."""
+    repository = git_hooks.Repository(root, env)
+    if repository.mode() != "include":
+        return []
+    ours = repository.directory("include")
+    return [hook for hook in repository.others() if not os.access(f"{ours}/{os.path.basename(hook)}", os.X_OK)]
+
+
+def _set_aside(here: Checkout) -> Iterator[Finding]:
+    if size_bytes := set_aside.size_bytes(here.common_dir):
+        place = repo_paths.show(set_aside.folder(here.common_dir))
+        what = f"files that were moved aside from removed worktrees take {texts.size(size_bytes)} in {place}"
+        yield Finding(None, f"{what}. They are kept for {set_aside.KEPT_DAYS} days, and `recover` lists them")
+
+
+def _policy(here: Checkout) -> Iterator[Finding]:
+    settings = guard_settings.read(here)
+    wanted = settings.policy
+    yield from (Finding(False, error) for error in settings.errors)
+    yield from (Finding(None, unknown) for unknown in settings.unknown)
+    for key in guard_settings.KEYS:
+        if key.name in wanted.looser:
+            what = f"{key.in_file} in {guard_settings.FILE} would weaken the checks, and does not count"
+            yield Finding(None, what, f"take it out, or set it for yourself: git config {key.typed} VALUE")
+
+
+def _other_tools(here: Checkout, env: Mapping[str, str]) -> Iterator[Finding]:
+    if here.guarded("pre-push") and lfs.is_used(here.common_dir):
+        yield Finding(
+            True,
+            "Git LFS content is uploaded by the pre-push hook, so you need not run `git lfs install` here. "
+            'Its "Hook already exists" is harmless',
+        )
+    if strays := stand_ins.strays(env):
+        yield Finding(
+            None,
+            f"other tools wrote hooks where an earlier release shared them among repositories: {', '.join(strays)}",
+            "they no longer run. Install each again in its own project, then delete it there",
+        )
+
+
+def _watchers(known: Sequence[Mapping[str, Any]], seen: Mapping[str, object]) -> Iterator[Finding]:
+    for item in known:
+        root, watch = repo_paths.from_wire(item["root"]), item["watch"]
+        if root in seen and watch["copies"]:
+            yield Finding(None, f"unfinished work in {root} could not be recovered if it were lost: {watch['copies']}")
+        if root in seen and item["agents"] and watch["state"] == "live":
+            yield Finding(True, f"the watcher sees every change in {root}")
+        elif root in seen and item["agents"]:
+            how = "may see changes late" if watch["state"] == "degraded" else "does not run"
+            yield Finding(None, f"the watcher in {root} {how}: {watch['reason']}")
+
+
+def _shared_mounts(roots: Iterable[str]) -> Iterator[Finding]:
+    for root in roots:
+        if kind := shared_mounts.kind_at(root):
+            yield Finding(None, f"{root}: {shared_mounts.warning(kind)}")
+
+
+def _try(context: Context) -> Finding:
+    fit = context.checkout_if_any
+    if fit:  # a worktree can only be added where there is a commit
+        born = git.run(["-C", fit.root, "rev-parse", "-q", "--verify", "HEAD"], git.scrubbed(context.env), ok=(0, 1))
+        fit = fit if born and worktree_setup.hooks(fit.root, context.env).active else None
+    where = f"a scratch worktree of {fit.root}" if fit else "a scratch repository"
+    try:
+        wrong, fix = self_test.refused_commit(context, fit), "synapse-git install" if fit else ""
+    except SynapseError as error:
+        elsewhere = error.reason in ("OWNER_UNREACHABLE", "UNGOVERNED", "CONTESTED")
+        wrong, fix = f"a refusal could not be tried: {error}", "synapse-git team status" if elsewhere else ""
+    if wrong:
+        return Finding(False, f"{wrong} (tried in {where})", fix)
+    return Finding(True, f"a commit of what somebody else claimed was refused (tried in {where})")

@@ -1,0 +1,61 @@
+"""What `doctor` says of the edit histories: whether they are intact, and what they take on disk."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator, Mapping
+from contextlib import closing
+
+from synapse_git.base import texts
+from synapse_git.base.constants import HISTORY_MAX_TOTAL_BYTES
+from synapse_git.cli.admin.finding import Finding
+from synapse_git.history.storage import damage, disk_use, location
+from synapse_git.history.storage.store import HistoryDamaged, HistoryError, Store
+from synapse_git.repo.checkout import Checkout
+
+
+def find(env: Mapping[str, str], here: Checkout | None, max_bytes: int = HISTORY_MAX_TOTAL_BYTES) -> Iterator[Finding]:
+    """The history of ``here`` is read in full, and set aside if that shows damage."""
+    if here:
+        yield from _unusable(location.folder(env, here.outer.common_dir))
+    folders = location.folders(env)
+    for folder in folders:
+        if set_aside_at := damage.set_aside_at(folder):
+            yield _set_aside(folder, set_aside_at)
+    if folders:
+        yield _disk_use({folder: disk_use.used_bytes(folder) for folder in folders}, max_bytes)
+
+
+def _unusable(folder: str) -> Iterator[Finding]:
+    if not location.exists(folder):
+        return
+    try:
+        with closing(Store(folder)) as store:
+            store.verify()
+    except HistoryDamaged:
+        pass  # reported with the others that are set aside
+    except HistoryError as error:
+        yield Finding(False, str(error))
+
+
+def _set_aside(folder: str, at: float) -> Finding:
+    return Finding(
+        False,
+        f"the edit history in {folder} was damaged, and was set aside {texts.span(time.time() - at)} ago. Recording "
+        "goes on in a new one. Work that was uncommitted then counts as yours, and `recover` has no earlier copies",
+        f"review that work with git diff. Then delete what was set aside: {damage.erase_command(folder)}",
+    )
+
+
+def _disk_use(used: Mapping[str, int], max_bytes: int) -> Finding:
+    total = sum(used.values())
+    what = f"the edit histories take {texts.size(total)} on disk, and their bound is {texts.size(max_bytes)}"
+    if total <= max_bytes:
+        return Finding(True, what)
+    largest = max(used, key=used.__getitem__)
+    return Finding(
+        None,
+        f"{what}. The hub drops the oldest versions, but no copies of uncommitted or lost work. "
+        f"The largest is {largest}, with {texts.size(used[largest])}",
+        "in that repository, erase the copies that you do not need: synapse-git recover --forget PATH",
+    )

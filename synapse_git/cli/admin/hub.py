@@ -1,0 +1,323 @@
+"""``hub``: start, stop and inspect the one process on this machine that grants claims, and its journal."""
+
+from __future__ import annotations
+
+import errno
+import json
+import os
+import plistlib
+import signal
+import subprocess
+import sys
+import time
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import click
+
+from synapse_git.base import files, hub_process, texts, trusted_programs
+from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS
+from synapse_git.base.errors import EXIT_BUG, EXIT_REFUSED, CheckoutError, HubUnreachable, SynapseError, UsageError
+from synapse_git.cli.admin.install import check_it_stays
+from synapse_git.cli.common import legacy, output
+from synapse_git.cli.common.command import Ended, Group, complete_files, path, run_program
+from synapse_git.cli.common.context import Context
+from synapse_git.client import hub_client
+
+# What programs build on; the hub tells more.
+_TOLD = ("socket", "pid", "version", "hub_id", "seq", "journal")
+
+hub = Group("hub", "The one process on this machine that grants claims.")
+
+
+@hub.command()
+def start(context: Context) -> None:
+    """Start the hub, and wait until it grants claims. Other commands do this by themselves."""
+    deadline = time.monotonic() + CLIENT_DEADLINE_SECONDS
+    while not (health := hub_client.query(context.env, "/v2/health").document).get("granting", True):
+        if health.get("stands_by"):
+            break
+        if time.monotonic() > deadline:
+            raise HubUnreachable(f"the hub runs but grants nothing yet. Its log: {_log(context.env)}")
+        time.sleep(0.02)
+    _tell(context, health)
+
+
+@hub.command()
+def status(context: Context) -> None:
+    """Show whether the hub runs, and where its journal is. Starts nothing."""
+    try:
+        answer = hub_client.ask_running(context.env, "/v2/health")
+    except HubUnreachable as error:
+        raise HubUnreachable(f"{error}. If it hangs: synapse-git hub stop") from error
+    if answer is None:
+        raise HubUnreachable("no hub is running. Start it: synapse-git hub start")
+    _tell(context, answer.document)
+
+
+def _tell(context: Context, health: Mapping[str, Any]) -> None:
+    shares = "in no team, so claims count on this machine only"
+    if team := health.get("team"):
+        shares = f"called {team} in its team: synapse-git team status"
+    does = "runs" if health.get("stands_by") else "runs and grants claims"
+    context.answer(
+        {name: health.get(name) for name in _TOLD},
+        f"hub {health['hub_id']} {does} (pid {health['pid']}, version {health['version']})\n"
+        f"socket {health['socket']}\njournal {health['journal']}, seq {health['seq']}\nlog {_log(context.env)}\n"
+        f"{health.get('team_broken') or health.get('stands_by') or shares}",
+    )
+
+
+def _log(env: Mapping[str, str]) -> str:
+    return hub_process.log_file(hub_process.state_dir(env))
+
+
+@hub.command()
+def stop(context: Context) -> None:
+    """Stop the hub. Claims are kept, and the next command or commit that needs a hub starts it."""
+    pid = hub_client.serving(context.env)
+    hung = bool(pid) and not hub_process.end(pid, signal.SIGTERM)
+    if hung and not hub_process.end(pid, signal.SIGKILL):
+        raise HubUnreachable(f"the hub (pid {pid}) does not end, not even when killed")
+    killed = f". It hung for {texts.span(CLIENT_DEADLINE_SECONDS)} and was killed" if hung else ""
+    told = f"the hub (pid {pid}) is stopped{killed}" if pid else "no hub was running"
+    context.answer({"stopped": bool(pid), "pid": pid or None}, told)
+
+
+@hub.command()
+def run(context: Context) -> None:
+    """Run the hub in the foreground."""
+    output.flush()
+    env = {**context.env, "PATH": trusted_programs.search_path(context.env)}
+    os.execve(sys.executable, [sys.executable, "-I", "-m", "synapse_hub", "run"], env)  # noqa: S606 - argv of our own
+
+
+hub.add_command(legacy.metrics)
+
+
+# ---- the journal ----
+
+
+@hub.command()
+def verify(context: Context) -> int:
+    """Check that the journal is whole and unaltered. The hub may run."""
+    found = journal(context, "verify")
+    context.answer(found, f"{found['events']} events, highest epoch {found['epoch']}: {found['detail']}")
+    return 0 if found["ok"] else EXIT_REFUSED
+
+
+@hub.command()
+@click.argument("file", metavar="FILE", type=path, shell_complete=complete_files)
+def export(context: Context, file: str) -> None:
+    """Write the journal to a file. The hub may run."""
+    done = journal(context, "export", os.path.join(context.directory, file))
+    context.answer(done, f"{done['events']} events are in {done['file']}")
+
+
+@hub.command("import")
+@click.argument("file", metavar="[FILE]", type=path, required=False, shell_complete=complete_files)
+def import_(context: Context, file: str | None) -> None:
+    """Start the journal again from a file.
+
+    FILE is an export, also of an earlier release, or a copy of journal.db. Without it, the journal goes on from what
+    is whole of the present one. What was there is kept. The hub must be stopped.
+
+    \b
+      synapse-git hub import backup.db  # go back to a backup
+      synapse-git hub import            # after damage: go on from what is whole
+    """
+    done = journal(context, "import", *([os.path.join(context.directory, file)] if file else []))
+    context.answer(
+        done,
+        f"the journal goes on from event {done['events']} (incarnation {done['incarnation']})\n"
+        f"what was there before is kept in {done['kept']}",
+    )
+    if done["detail"]:
+        output.message(f"note: not all of it was whole: {done['detail']}. Whoever lost a claim by it claims again")
+    if not done["same_hub"]:
+        output.message("note: the hub's id was lost, and it has a new one. In each repository: synapse-git install")
+
+
+def journal(context: Context, *words: str) -> dict[str, Any]:
+    """Have the hub's program do it. Raises: CheckoutError, with its reason; SynapseError, where that is a bug."""
+    argv = [sys.executable, "-I", "-m", "synapse_hub", *words]
+    ended = subprocess.run(argv, env=dict(context.env), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, check=False)
+    found: dict[str, Any] = json.loads(ended.stdout)
+    if "error" in found:
+        raise (SynapseError if ended.returncode == EXIT_BUG else CheckoutError)(found["error"])
+    return found
+
+
+# ---- the hub as a service of the operating system ----
+
+Commands = tuple[tuple[str, ...], ...]
+
+_PROGRAM = (sys.executable, "-I", "-m", "synapse_hub", "run")
+_SYSTEMD = "synapse-git.service"
+_LAUNCHD = "synapse-git.hub"
+_UNIT = """\
+# Written by synapse-git hub install-service
+[Unit]
+Description=synapse-git hub: claims on paths in Git checkouts
+StartLimitIntervalSec=60
+StartLimitBurst=5
+
+[Service]
+Type=exec
+ExecStart=@PROGRAM@
+Environment=@ENVIRONMENT@
+UMask=0077
+Restart=on-failure
+RestartSec=1
+# Another hub runs already, or the journal needs a person: trying again helps neither.
+RestartPreventExitStatus=3
+TimeoutStopSec=20
+
+[Install]
+WantedBy=default.target
+"""
+
+
+class Service(NamedTuple):
+    """``manager``, and the ``text`` of the ``file`` that tells it about the hub. The rest is what to type; ``stop`` may
+    fail, where there is nothing to stop.
+    """
+
+    manager: str
+    file: str
+    text: str
+    start: Commands
+    stop: Commands
+
+
+def service(platform: str, env: Mapping[str, str]) -> Service:
+    """That of ``platform``, as ``sys.platform`` has it. Raises: UsageError, where none is known."""
+    state = env.get("XDG_STATE_HOME", "")
+    shared = {"XDG_STATE_HOME": state} if state.startswith("/") else {}
+    if platform.startswith("linux"):
+        return _systemd(env, shared)
+    if platform == "darwin":
+        return _launchd(env, shared)
+    raise UsageError(f"no service manager is known for {platform}. Have yours run this: synapse-git hub run")
+
+
+def _systemd(env: Mapping[str, str], shared: Mapping[str, str]) -> Service:
+    config = env.get("XDG_CONFIG_HOME", "")
+    home = config if config.startswith("/") else f"{hub_process.home(env)}/.config"
+    text = _UNIT.replace("@PROGRAM@", _words(_PROGRAM))
+    text = text.replace("@ENVIRONMENT@", _words([f"{name}={value}" for name, value in shared.items()]))
+    talk = ("systemctl", "--user")
+    start = ((*talk, "daemon-reload"), (*talk, "enable", _SYSTEMD), (*talk, "restart", _SYSTEMD))
+    return Service("systemd", f"{home}/systemd/user/{_SYSTEMD}", text, start, ((*talk, "disable", "--now", _SYSTEMD),))
+
+
+def _words(words: Sequence[str]) -> str:
+    """A line of a unit: systemd reads words between quotation marks as JSON does, and ``%`` as its own."""
+    return " ".join(json.dumps(word, ensure_ascii=False).replace("%", "%%") for word in words)
+
+
+def _launchd(env: Mapping[str, str], shared: Mapping[str, str]) -> Service:
+    file = f"{hub_process.home(env)}/Library/LaunchAgents/{_LAUNCHD}.plist"
+    # launchd's own PATH has only Apple's Git, and none of Homebrew's programs.
+    search_path = ":".join(entry for entry in env.get("PATH", "").split(":") if entry.startswith("/"))
+    wanted = {
+        "Label": _LAUNCHD,
+        "ProgramArguments": list(_PROGRAM),
+        "EnvironmentVariables": {**shared, **({"PATH": search_path} if search_path else {})},
+        "ProcessType": "Interactive",  # others are throttled, and every commit waits for the hub
+        "RunAtLoad": True,
+        "KeepAlive": {"SuccessfulExit": False},
+        "ThrottleInterval": 10,
+        "StandardErrorPath": hub_process.log_file(hub_process.state_dir(env)),
+        "Umask": 0o077,
+    }
+    domain = f"gui/{os.getuid()}"
+    start, stop = ("launchctl", "bootstrap", domain, file), ("launchctl", "bootout", f"{domain}/{_LAUNCHD}")
+    return Service("launchd", file, plistlib.dumps(wanted).decode(), (start,), (stop,))
+
+
+@hub.command("install-service")
+@click.option("--uninstall", is_flag=True, help="Stop the service and remove its file.")
+@click.option("--print", "only_print", is_flag=True, hidden=True, help="Print the file and change nothing.")
+def install_service(context: Context, uninstall: bool, only_print: bool) -> None:
+    """Start the hub at every login, by systemd or launchd.
+
+    Otherwise the hub belongs to whoever needed it first, and ends with their sandbox or container. Claims stay.
+
+    \b
+      synapse-git hub install-service              # once for this user
+      synapse-git hub install-service --uninstall  # and back
+    """
+    if hub_process.configured(context.env):
+        raise UsageError("SYNAPSE_HUB names a hub that somebody else starts. Unset it for this command")
+    wanted = service(sys.platform, context.env)
+    document = {"supervisor": wanted.manager, "file": wanted.file}
+    if only_print:
+        context.answer(document | {"text": wanted.text}, wanted.text.rstrip("\n"))
+        return
+    if not uninstall:
+        check_it_stays(context.env)
+    there = os.path.lexists(wanted.file)
+    if there and (os.path.islink(wanted.file) or "synapse_hub" not in Path(wanted.file).read_text(errors="replace")):
+        raise CheckoutError(f"{wanted.file} was made by somebody else, so it stays. Move it away first")
+    for one in wanted.stop:
+        _run(context, one)
+    if uninstall:
+        changed, kept = there, ""
+        if there:
+            os.unlink(wanted.file)
+        told = f"{wanted.file} is removed" if there else f"there is no {wanted.file}: nothing to do"
+    else:
+        changed, kept = _write_unit(wanted)
+        _start(context, wanted)
+        told = f"{wanted.manager} starts the hub at every login, by {wanted.file}"
+        if kept:
+            told += f"\nwhat was there before is kept in {kept}"
+    # Commands that are left to type end in an error, so `to_type` is always empty here.
+    context.answer(document | {"changed": changed, "kept": kept, "to_type": []}, told)
+
+
+def _write_unit(wanted: Service) -> tuple[bool, str]:
+    """Whether the file changed, and where its former content is kept, if it had another. Raises: CheckoutError."""
+    content, kept = os.fsencode(wanted.text), ""
+    try:
+        os.makedirs(os.path.dirname(wanted.file), exist_ok=True)
+        if os.path.exists(wanted.file) and (before := Path(wanted.file).read_bytes()) != content:
+            kept = f"{wanted.file}.before-{time.strftime('%Y%m%d-%H%M%S')}"
+            files.write(kept, before, 0o600)
+        return files.write(wanted.file, content, 0o644), kept
+    except OSError as error:
+        raise CheckoutError(f"cannot write {wanted.file}: {error.strerror}. Make it writable") from error
+
+
+def _start(context: Context, wanted: Service) -> None:
+    """Let the manager run the hub; one that runs already ends first. Raises: HubUnreachable, if none starts."""
+    if pid := hub_client.serving(context.env):
+        hub_process.end(pid, signal.SIGTERM)
+    # Makes the state directory, where launchd opens the log before it starts the hub.
+    os.close(hub_process.open_lock(hub_process.state_dir(context.env)))
+    for number, one in enumerate(wanted.start):
+        ended = _run_start_command(context, one)
+        if ended.status:
+            left = "\n".join(f"  {' '.join(map(texts.shell, argv))}" for argv in wanted.start[number:])
+            raise HubUnreachable(f"{wanted.manager} did not start the hub: {ended.said}. Type where it can:\n{left}")
+    deadline = time.monotonic() + CLIENT_DEADLINE_SECONDS
+    while not hub_client.serving(context.env):
+        if time.monotonic() > deadline:
+            raise HubUnreachable(f"{wanted.manager} was told, but no hub answers. Its log: {_log(context.env)}")
+        time.sleep(0.05)
+
+
+def _run_start_command(context: Context, argv: Sequence[str]) -> Ended:
+    """``launchctl bootout`` may return before the job is gone, and ``bootstrap`` fails until it is. Retry that."""
+    deadline = time.monotonic() + CLIENT_DEADLINE_SECONDS
+    while True:
+        ended = _run(context, argv)
+        if argv[0] != "launchctl" or ended.status != errno.EIO or time.monotonic() > deadline:
+            return ended
+        time.sleep(0.2)
+
+
+def _run(context: Context, argv: Sequence[str]) -> Ended:
+    return run_program(argv, context.env, "/", CLIENT_DEADLINE_SECONDS)

@@ -1,0 +1,71 @@
+"""``setup``: protect every repository in which one of the user's coding agents works."""
+
+from __future__ import annotations
+
+import click
+
+from synapse_git.base import repo_paths
+from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, UsageError
+from synapse_git.cli.admin.install import check_it_stays
+from synapse_git.cli.common import confirmation, output
+from synapse_git.cli.common.command import command
+from synapse_git.cli.common.context import Context
+from synapse_git.repo import setup_scope
+from synapse_git.repo.guard_settings import SETUP_EXCLUDE
+from synapse_hooks.agents.coding_agents import CODING_AGENTS
+from synapse_hooks.agents.install import USER, act, is_present
+
+
+@command()
+@click.option("-y", "--yes", is_flag=True, help="Do not ask.")
+def setup(context: Context, yes: bool) -> int:
+    """Protect every repository in which your coding agents work.
+
+    It adds hooks to the settings of each coding agent that you have. From then on the guard is installed in a
+    repository when an agent first works there. No tracked file is changed. Run it again after you install another
+    agent.
+
+    \b
+      synapse-git setup            # once for your user
+      synapse-git uninstall        # leave this repository alone
+      synapse-git uninstall --all  # take everything out again
+    """
+    check_it_stays(context.env)
+    env = context.env
+    names = [name for name in CODING_AGENTS if is_present(name, env)]
+    if not names:
+        raise UsageError(
+            f"no coding agent was found, neither on PATH nor by its settings ({', '.join(CODING_AGENTS)}). "
+            "Install one, or start it once, and run this again"
+        )
+    plan = [f"  add hooks for {name} to {repo_paths.show(CODING_AGENTS[name].users(env))}" for name in names]
+    plan.append("  install Git hooks in each repository when an agent first works there. No tracked file changes")
+    if not context.json:
+        output.result("\n".join(["This will:", *plan]))
+    if not yes and not _agrees():
+        output.message("Nothing was changed.")
+        return EXIT_REFUSED
+    installed, failed, lines = [], [], [""]
+    for name in names:
+        try:
+            (report,) = act("install", [name], USER, "/", env)
+        except CheckoutError as error:
+            failed.append({"name": name, "error": str(error)})
+            lines.append(f"{name}: no hooks: {error}")
+            continue
+        installed.append(report)
+        lines.append(f"{name}: hooks {'installed' if report['changed'] else 'were installed already'}")
+        lines += [f"  {report['note']}"] if report["note"] else []
+    if installed:
+        setup_scope.switch(env, on=True)
+        lines.append("Start your agents as usual, and restart those that are running.")
+        lines.append(f"To leave a directory out: git config --global --add {SETUP_EXCLUDE} DIRECTORY")
+    context.answer({"agents": installed, "failed": failed}, "\n".join(lines))
+    return EXIT_REFUSED if failed else 0
+
+
+def _agrees() -> bool:
+    """Raises: UsageError, where nobody can answer."""
+    if not confirmation.is_interactive():
+        raise UsageError("there is no terminal to ask in, so nothing was changed. To go on: synapse-git setup --yes")
+    return confirmation.confirm("Go on?")

@@ -1,0 +1,174 @@
+"""``uninstall``: take the guard out of one repository, or all of our hooks out of everything."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Any
+
+import click
+
+from synapse_git.agents import agent_names
+from synapse_git.base import files, repo_paths, texts
+from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, HubUnreachable, Refused, SynapseError
+from synapse_git.cli.admin.install import in_submodules_too, places, stranded_hooks
+from synapse_git.cli.common import output, worktree_setup
+from synapse_git.cli.common.command import command, run_program
+from synapse_git.cli.common.context import Context
+from synapse_git.client import hub_client
+from synapse_git.history.storage import location
+from synapse_git.isolation.alone import places as private_copies
+from synapse_git.isolation.prepare import prepared_state
+from synapse_git.landing.model import state as landing_state
+from synapse_git.merging import merged_cache
+from synapse_git.repo import checkout, checkout_ids, git, lfs, setup_scope
+from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.setup_scope import LeftAlone
+from synapse_hooks.agents import install as agent_hooks
+from synapse_hooks.agents.agent_settings import PLUGIN
+from synapse_hooks.git import install as git_hooks
+
+_IDS = ("worktree", "repository", checkout_ids.HUB)
+_SCRATCH_FILES = ("watching", "index-behind", prepared_state.NAME, merged_cache.NAME)
+
+
+@command()
+@click.option("--all", "everywhere", is_flag=True, help="From all repositories, and from your agents' settings.")
+def uninstall(context: Context, everywhere: bool) -> int:
+    """Remove the guard from this repository, or from everything.
+
+    What was there before is put back, byte for byte. Claims stay until they are released or expire. `setup` leaves this
+    repository alone from then on, until you run `install` here.
+    """
+    if everywhere:
+        return _uninstall_everywhere(context)
+    setup_scope.mark(context.env, context.checkout.outer.common_dir, LeftAlone.UNINSTALLED)
+    context.answer(*_uninstall_here(context))
+    return 0
+
+
+def _uninstall_everywhere(context: Context) -> int:
+    """One failure does not stop the rest. The agents come first, so that none of them installs the guard again."""
+    setup_scope.switch(context.env, on=False)
+    roots = _guarded_roots(context)
+    agents, failed = agent_hooks.uninstall_everywhere(roots, context.env)
+    lines = [f"{report['name']}: hooks removed from {repo_paths.show(report['file'])}" for report in agents]
+    repositories = []
+    for root in roots:
+        there = Context(context.env)
+        there.directory_option = root
+        try:
+            report, told = _uninstall_here(there)
+        except (SynapseError, OSError) as error:
+            failed.append(f"{repo_paths.show(root)}: {error}")
+            continue
+        if report["changed"]:  # worktrees share their hooks
+            repositories.append(report)
+            lines.append(told)
+    lines += [f"NOT removed: {failure}" for failure in failed]
+    plugin = PLUGIN if agent_hooks.leaves_plugin(context.env) else ""
+    if plugin:
+        lines.append(f"Only Claude Code can remove our plugin. If you installed it: claude plugin uninstall {plugin}")
+    document = {"agents": agents, "repositories": repositories, "failed": failed, "plugin": plugin}
+    context.answer(document, "\n".join(lines) or "there were no hooks of ours: nothing to do")
+    return EXIT_REFUSED if failed else 0
+
+
+def _guarded_roots(context: Context) -> list[str]:
+    """Those that the hub knows, and the current one. Raises: SynapseError."""
+    known = hub_client.query(context.env, "/v2/worktrees").document["worktrees"]
+    roots = [repo_paths.from_wire(entry["root"]) for entry in known if worktree_setup.GUARD in entry["layers"]]
+    here = context.checkout_if_any
+    roots += [here.outer.root] if here and here.outer.installed() else []
+    return [root for root in dict.fromkeys(roots) if os.path.lexists(f"{root}/.git")]
+
+
+def _uninstall_here(context: Context) -> tuple[dict[str, Any], str]:
+    """The answer as a document and as text."""
+    here = context.checkout
+    report = in_submodules_too(context, here, _remove_hooks)
+    agent_names.forget_default_agent(here.outer.git_dir)
+    if here.tree():
+        try:
+            worktree_setup.tell_hub_of_all(context, here)
+        except (HubUnreachable, Refused) as error:
+            output.message(f"note: the hub could not be told: {error}")
+    # What is claimed in a submodule goes by the ids of its superproject.
+    kept, why = _forget_ids(context, here) if here.outer is here else ([], "")
+    told = f"there were no hooks of ours in {here.root}: nothing to do"
+    if report["changed"]:
+        told = f"uninstalled in {places(here, report)}. To undo this: synapse-git install"
+    told = "\n".join([told, *stranded_hooks(report)])
+    if kept:
+        why = why or "copies of unfinished work are in it: synapse-git recover. Remove it if you need none"
+        told += f"\nkept: {', '.join(map(repo_paths.show, kept))}\n{why}"
+    if in_use := private_copies.remove_all(context.env, here.common_dir):
+        told += f"\nCommands still run in these copies of `alone`, which stay: {output.listed(in_use)}"
+    history = location.folder(context.env, here.outer.common_dir)
+    history = history if location.exists(history) else ""
+    if history:
+        told += f"\nThe edit history stays for `synapse-git recover`. To erase it: rm -r {texts.shell(history)}"
+    return report | {"root": here.root, "kept": kept, "history": history}, told
+
+
+def _remove_hooks(root: str, env: Mapping[str, str]) -> dict[str, Any]:
+    """Where our pre-push has uploaded for Git LFS, LFS now gets the hook that it could not install."""
+    report = git_hooks.uninstall(root, env)
+    repository = git_hooks.Repository(root, env)
+    if report["changed"] and lfs.has_content(repository.common_dir) and not repository.has_lfs_hook():
+        run_program(["git", "lfs", "update"], git.scrubbed(env), root)
+        if not repository.has_lfs_hook():
+            output.message(
+                f"note: check that pushes from {repo_paths.show(root)} still upload the content of Git LFS files. "
+                'Its pre-push hook needs this line: git lfs pre-push "$@"'
+            )
+    return report
+
+
+def _forget_ids(context: Context, here: Checkout) -> tuple[list[str], str]:
+    """Remove from the git dirs of a repository what claims went by; what has to stay there, and why."""
+    git_dirs, why = checkout.every(here.common_dir), ""
+    try:
+        trees = {f"wt:{found}" for git_dir in git_dirs if (found := checkout_ids.lookup(git_dir, "worktree"))}
+        project = f"local:{checkout_ids.lookup(here.common_dir, 'repository')}"
+        known = hub_client.claims(context.hub)
+        if claims := [one for one in known if one["worktree"] in trees or one["namespace"] == project]:
+            who = output.listed([f"{texts.said(one['owner'])} (task {one['task_id']})" for one in claims], most=3)
+            why = f"these files serve the claims of {who}. To remove them once those end: synapse-git uninstall"
+    except SynapseError as error:
+        why = f"the hub cannot say whether anything is claimed here: {error}"
+    why = why or _remove_landing_state(here)
+    for git_dir in git_dirs:
+        agent_names.forget_default_agent(git_dir)
+        if not why:
+            for name in _IDS:
+                checkout_ids.drop(git_dir, name)
+            for name in _SCRATCH_FILES:
+                files.remove(f"{git_dir}/{checkout_ids.FOLDER}/{name}")
+        with suppress(OSError):  # unless it holds something
+            os.rmdir(f"{git_dir}/{checkout_ids.FOLDER}")
+    left = [f"{git_dir}/{checkout_ids.FOLDER}" for git_dir in git_dirs]
+    left += [checkout_ids.copies(git_dir, name)[1] for git_dir in git_dirs for name in _IDS]
+    return [path for path in left if os.path.lexists(path)], why
+
+
+def _remove_landing_state(here: Checkout) -> str:
+    """Why it has to stay; '' if it is gone."""
+    folder = landing_state.folder(here)
+    if not os.path.isdir(folder):
+        return ""
+    try:
+        with files.alone(folder, patience_s=0.0):
+            running = landing_state.read(here).running
+            if running and os.path.isdir(running.root) and not checkout.branch(checkout.at(running.root)):
+                branch = texts.shell(running.ref.removeprefix("refs/heads/"))
+                way = f"git -C {texts.shell(running.root)} switch {branch} && synapse-git uninstall"
+                return f"an interrupted landing has left a worktree off its branch. To finish: {way}"
+            shutil.rmtree(folder)
+    except CheckoutError as error:
+        return str(error)
+    except OSError as error:
+        return f"{repo_paths.show(folder)} cannot be removed: {error.strerror}"
+    return ""

@@ -1,0 +1,249 @@
+"""``send`` and ``inbox``: what agents and people tell each other, and notes and offers that stay for whoever looks."""
+
+from __future__ import annotations
+
+import os
+import sys
+import time
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from hashlib import sha256
+from typing import Any
+
+import click
+
+from synapse_git.agents import agent_names
+from synapse_git.base import files, hub_process, repo_paths, texts
+from synapse_git.base.constants import HUB_AGENT
+from synapse_git.base.errors import UsageError
+from synapse_git.cli.common import legacy, output, path_display
+from synapse_git.cli.common.command import Group, command, complete_tasks, duration, text
+from synapse_git.cli.common.context import Context
+from synapse_git.cli.log import command as log
+from synapse_git.cli.log import lines as log_lines
+
+Message = Mapping[str, Any]
+
+note = Group("note", "Notes on tasks. `send --task` and `status TASK` do the same.", hidden=True)
+resource = Group("resource", "What agents offer each other. `send --offer` and `status` do the same.", hidden=True)
+
+_words = click.argument("words", nargs=-1, required=True, metavar="TEXT…", type=text)
+_about = click.option("-t", "--task", metavar="TASK", type=text, help="The task that it is about.")
+_ttl = click.option("--ttl", metavar="TIME", type=duration, help="How long an offer is listed. [five minutes]")
+
+
+@command()
+@_words
+@click.option("--to", metavar="AGENT", type=text, help="Who it is for. Everyone, if not given.")
+@click.option("--task", metavar="TASK", type=text, shell_complete=complete_tasks, help="Leave it as a note on a task.")
+@click.option("--offer", metavar="NAME", type=text, help="Offer something that others may use while it is listed.")
+@_ttl
+def send(
+    context: Context, words: tuple[str, ...], to: str | None, task: str | None, offer: str | None, ttl: float | None
+) -> None:
+    """Send a message to another agent, or to everyone.
+
+    A message to one agent is kept until it was read, whether or not the agent is there now; one to everyone is shown
+    for a day.
+
+    \b
+      synapse-git send --to ben 'src/api is yours when login is merged'  # to one agent
+      synapse-git send 'the schema changes at noon'                      # to everyone
+      synapse-git send --task login 'routes done, tests next'            # a note that `status login` shows
+      synapse-git send --offer test-db --ttl 2h 'port 5433'              # something to use, which `status` shows
+    """
+    if sum(map(bool, (to, task, offer))) > 1 or (ttl and not offer):
+        raise UsageError("--to AGENT, --task TASK or --offer NAME: one of them; --ttl goes with --offer")
+    if task or offer:
+        ctx = click.get_current_context()
+        if task:
+            ctx.invoke(add_note, words=words, task=task)
+        else:
+            ctx.invoke(offer_resource, name=offer, ttl=ttl, about=" ".join(words))
+        return
+    if not to and words[1:] and words[0] in _at_work(context):
+        typed = f"synapse-git send --to {texts.shell(words[0])} {texts.shell(' '.join(words[1:]))}"
+        raise UsageError(f"everybody would get this. For {words[0]} alone: {typed}    Else put the text in quotes")
+    body: dict[str, object] = {
+        "agent": context.agent,
+        "body": " ".join(words),
+        # Should the answer get lost and this be sent again, whoever reads both copies can tell.
+        "client_msg_id": os.urandom(8).hex(),
+        "client_timestamp": time.time(),
+    }
+    if to:
+        body["to"] = agent_names.checked(to, "--to", context.env)
+    reply = context.command("/v2/messages", body)
+    context.answer(reply.body, f"sent to {to or 'everyone'}")
+    if to and not context.json:
+        output.warn_unknown(reply.headers, to)
+
+
+def _at_work(context: Context) -> set[str]:
+    return {name for item in context.query("/v2/worktrees").document["worktrees"] for name in item["agents"]}
+
+
+# ---- inbox ----
+
+
+@command()
+@click.option("-f", "--follow", is_flag=True, help="Go on as messages come, until interrupted.")
+@legacy.sent_option
+@legacy.all_option
+def inbox(context: Context, follow: bool, sent: bool, everybody: bool) -> None:
+    """Show the messages that you have not read.
+
+    Shown on a terminal, they count as read. Programs say so themselves: synapse-git ack.
+
+    \b
+      synapse-git inbox                  # what you have not read
+      synapse-git inbox --follow --json  # for programs: one message a line, as they come
+    """
+    agent = context.agent
+    if sent or everybody:
+        _show_letters(context, "" if everybody else agent)
+        return
+    found, page = _unread(context)
+    person = output.on_terminal(sys.stdout, context.env) and not context.json
+    if context.json and not follow:
+        output.structure({"messages": found, "pending": page["pending"]})
+    elif context.json:
+        for one in found:
+            output.structure(one)
+    else:
+        output.result("\n".join(_told(one, agent, page["now"]) for one in _once(found)) or f"no messages for {agent}")
+        if found and not person:
+            output.result(f"mark as read: {context.typed('ack')}")
+    output.flush()
+    if found:
+        _shown(context, found[-1]["seq"], person)
+    for event in log.follow(context, str(page["seq"])) if follow else ():
+        if event["kind"] == "message_sent" and event["sender"] != agent and event["to"] in (None, agent):
+            seq = int(event["id"].rpartition(":")[2])
+            kept = ("sender", "to", "body", "client_msg_id", "client_timestamp")
+            one = {"seq": seq, "timestamp": event["at"], **{name: event[name] for name in kept}}
+            context.answer(one, _told(one, agent, event["at"]))
+            output.flush()
+            _shown(context, seq, person)
+
+
+def _show_letters(context: Context, sender: str) -> None:
+    letters, now = legacy.unread_letters(context, sender)
+    lines = [_told(one, "", now) + ("" if one["delivered"] else "  (was not there)") for one in letters]
+    nothing = f"everything {sender or 'anybody'} sent was acknowledged"
+    context.answer({"letters": letters, "total": len(letters)}, "\n".join(lines) or nothing)
+
+
+def _unread(context: Context) -> tuple[list[dict[str, Any]], dict[str, Any]]:
+    """All messages that wait, and the hub's last answer."""
+    found: list[dict[str, Any]] = []
+    while True:
+        since = str(found[-1]["seq"]) if found else ""
+        page = context.query("/v2/messages", since_seq=since, agent=context.agent).document
+        found += page["messages"]
+        if not page["messages"]:
+            return found, page
+
+
+def _once(found: list[dict[str, Any]]) -> Iterator[dict[str, Any]]:
+    """Without the copies that a sender's retry made. Spec: INV-DG-1"""
+    seen: set[tuple[str, str]] = set()
+    for one in found:
+        mark = (one["sender"], one["client_msg_id"] or f"#{one['seq']}")
+        if mark not in seen:
+            seen.add(mark)
+            yield one
+
+
+def _told(one: Message, agent: str, now: float) -> str:
+    """``14:05:00  ana to you: …``; the lines after the first are set in."""
+    moment = texts.moment(time.time() + one["timestamp"] - now)
+    sender = "the hub" if one["sender"] == HUB_AGENT else one["sender"]
+    to = "you" if one["to"] == agent else one["to"] or "everyone"
+    body = path_display.spelling().notice(one["body"]) if one["sender"] == HUB_AGENT else one["body"]
+    first, *rest = [repo_paths.show(line) if line else "" for line in body.splitlines()] or [""]
+    return "\n    ".join([f"{moment}  {sender} to {to}: {first}", *rest])
+
+
+def _shown(context: Context, seq: int, person: bool) -> None:
+    """What a person saw is read. For programs it is written down what `ack` means when it is given no number."""
+    if person:
+        context.command("/v2/ack", {"agent": context.agent, "seq": seq})
+    elif seq > _last_shown(context):
+        with suppress(OSError):  # then `ack` needs its number
+            os.makedirs(os.path.dirname(_shown_file(context)), mode=0o700, exist_ok=True)
+            files.write(_shown_file(context), b"%d" % seq, 0o600)
+
+
+def _last_shown(context: Context) -> int:
+    try:
+        with open(_shown_file(context), encoding="ascii") as file:
+            return int(file.read(32))
+    except (OSError, ValueError):
+        return 0
+
+
+def _shown_file(context: Context) -> str:
+    return f"{hub_process.state_dir(context.hub)}/shown/{sha256(context.agent.encode()).hexdigest()[:32]}"
+
+
+@command(hidden=True)
+@click.argument("seq", metavar="[SEQ]", type=click.IntRange(0), required=False)
+def ack(context: Context, seq: int | None) -> None:
+    """Say that you have read your messages: those up to number SEQ, or those that `inbox` has shown.
+
+    On a terminal `inbox` does it by itself.
+    """
+    reply = context.command("/v2/ack", {"agent": context.agent, "seq": _last_shown(context) if seq is None else seq})
+    left = reply.document["pending"]
+    more = f"; not read yet: {left}. See them: {context.typed('inbox')}" if left else ""
+    context.answer(reply.body, f"read{more}")
+
+
+# ---- notes and offers ----
+
+
+def _project(context: Context) -> str:
+    here = context.checkout_if_any
+    return here.namespace() if here else ""
+
+
+@note.command("add")
+@_words
+@_about
+def add_note(context: Context, words: tuple[str, ...], task: str | None) -> None:
+    """Leave a note where everyone can read it."""
+    body = {"agent": context.agent, "text": " ".join(words), "task_id": task or "", "namespace": _project(context)}
+    context.answer(context.command("/v2/notes", body).body, "noted")
+
+
+@note.command("list")
+@_about
+def list_notes(context: Context, task: str | None) -> None:
+    """Show the notes of this project; outside of any checkout, of all."""
+    reply = context.query("/v2/notes", namespace=_project(context), task_id=task or "")
+    lines = [log_lines.note(one, reply.document["now"]) for one in reply.document["notes"]]
+    context.answer(reply.body, "\n".join(lines) or "no notes. Leave one: synapse-git send --task TASK TEXT")
+
+
+@resource.command("offer")
+@click.argument("name", metavar="NAME", type=text)
+@_ttl
+@click.option("--note", "about", metavar="TEXT", type=text, help="How to use it, or whom to ask.")
+def offer_resource(context: Context, name: str, ttl: float | None, about: str | None) -> None:
+    """Offer something that others may use for a while."""
+    body = {"agent": context.agent, "name": name, "namespace": _project(context), "note": about or ""}
+    reply = context.command("/v2/resources", {**body, "ttl_s": ttl} if ttl else body)
+    lasts = texts.span(reply.document["expires_at"] - reply.document["now"])
+    context.answer(reply.body, f"{name} is listed for {lasts}. Offer it again to keep it there")
+
+
+@resource.command("list")
+def list_resources(context: Context) -> None:
+    """Show what is offered in this project; outside of any checkout, in all."""
+    reply = context.query("/v2/resources", namespace=_project(context))
+    told = "\n".join(map(output.offer, reply.document["resources"]))
+    context.answer(reply.body, told or "nothing is offered. Offer something: synapse-git send --offer NAME TEXT")
+
+
+resource.add_command(legacy.withdraw)

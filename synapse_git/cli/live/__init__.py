@@ -1,0 +1,1 @@
+"""The live view: ``status --watch`` on a terminal."""

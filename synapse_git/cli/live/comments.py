@@ -1,0 +1,126 @@
+"""Comments in the live view: write them on lines of the diff, and send them together."""
+
+from __future__ import annotations
+
+import os
+from collections import defaultdict
+from contextlib import suppress
+from typing import NamedTuple
+
+from synapse_git.agents import comment_delivery, comments
+from synapse_git.agents.comment_delivery import Recipient
+from synapse_git.agents.comments import Comment
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import UsageError
+from synapse_git.changes.work import line_writers
+from synapse_git.cli.common import output
+from synapse_git.cli.common.context import Context
+from synapse_git.cli.live import diff
+from synapse_git.cli.live.diff import Remarks, Spot
+from synapse_git.cli.live.selection import Selected, root_of
+from synapse_git.cli.review import comment
+from synapse_git.cli.worktrees.table import Row
+from synapse_git.views.review import BRANCH
+from synapse_git.views.worktree_rows import is_uncertain
+
+_DELETE = "-"
+_LINES_BEFORE = 3
+
+# The root of the worktree, the path and the line.
+_Key = tuple[str, str, diff.Line]
+
+
+class _Draft(NamedTuple):
+    root: str
+    spot: Spot
+    recipient: Recipient
+    text: str
+
+    def comment(self) -> Comment:
+        """With the line's number as it is now."""
+        number = 0
+        with suppress(UsageError):  # the file is gone
+            full = os.path.join(self.root, os.fsdecode(repo_paths.to_bytes(self.spot.file.path)))
+            number = diff.number_in(line_writers.lines_of(full), self.spot)
+        return Comment(self.root, self.spot.file.path, number, self.spot.line.text.removesuffix("\r"), self.text)
+
+
+class Drafts:
+    """The comments that are written and not sent yet. Actions run on the normal screen, and return a line to show."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._drafts: dict[_Key, _Draft] = {}
+
+    def __len__(self) -> int:
+        return len(self._drafts)
+
+    def remarks(self, row: Row | None) -> Remarks:
+        """Those to draw in the diffs of this row."""
+        root = root_of(row.worktree) if row and row.worktree["root"] else ""
+        return {
+            (path, line): f"to {draft.recipient.name}: {draft.text}"
+            for (place, path, line), draft in self._drafts.items()
+            if place == root
+        }
+
+    def write(self, selected: Selected) -> str:
+        """Add, replace or delete the comment on the selected line. Raises: SynapseError."""
+        row, spot = selected.row, selected.spot
+        if row is None or spot is None:
+            return "Select a line first: press Tab until the diff has the mark, then the arrows"
+        comment_delivery.require_person(self._context.env)
+        root = root_of(row.worktree)
+        key = root, spot.file.path, spot.line
+        _show(spot)
+        if earlier := self._drafts.get(key):
+            output.result(f"Your comment: {earlier.text}\nEnter keeps it, {_DELETE} deletes it.")
+        draft = earlier or _Draft(root, spot, Recipient(""), "")
+        recipient = draft.recipient if earlier else self._recipient(row, selected, draft)
+        text = input(f"Comment for {texts.said(recipient.name)}: ").strip() if recipient else ""
+        if text == _DELETE:
+            self._drafts.pop(key, None)
+        elif recipient and text:
+            self._drafts[key] = draft._replace(recipient=recipient, text=comments.checked(text))
+        return ""
+
+    def send(self) -> list[str]:
+        """One line or more for each agent. Raises: SynapseError; what was not sent then stays."""
+        by_agent = defaultdict[Recipient, list[_Key]](list)
+        for key, draft in self._drafts.items():
+            by_agent[draft.recipient].append(key)
+        said = []
+        for recipient, keys in by_agent.items():
+            drafts = [self._drafts[key] for key in keys]
+            hub = comment.context_at(self._context, drafts[0].root).hub
+            delivery = comment_delivery.send(hub, recipient, [draft.comment() for draft in drafts])
+            said += delivery.in_words().split("\n")
+            for key in keys:
+                del self._drafts[key]
+        return said
+
+    def _recipient(self, row: Row, selected: Selected, draft: _Draft) -> Recipient | None:
+        """Whoever wrote the line, else the agent under review, else the one that the person names."""
+        has_hooks = bool(row.agent and row.agent["state"]) and not is_uncertain(row.name)
+        reviewed = comment_delivery.resolve(self._context.hub, row.name) if has_hooks else None
+        is_change = draft.spot.line.sign != " "
+        if reviewed and is_change and selected.part and selected.part.name != BRANCH:
+            return reviewed
+        there = comment.context_at(self._context, draft.root)
+        with suppress(UsageError):
+            if (located := draft.comment()).line:
+                writer = comment.writer_of(there, located)
+                # An old line around the change is not what is under review.
+                return reviewed if reviewed and writer.forgotten and not is_change else writer
+        if reviewed:
+            return reviewed
+        name = input("No single agent wrote this line. Who is to read your comment? ").strip()
+        return comment.named(there, name) if name else None
+
+
+def _show(spot: Spot) -> None:
+    output.result(f"\n{repo_paths.show(spot.file.path)}")
+    for at in range(max(spot.at - _LINES_BEFORE, 0), spot.at + 1):
+        line = spot.file.lines[at]
+        if line.sign != "@":
+            output.result(f"{'>' if at == spot.at else ' '}{line.number or '':>4} {line.sign}{diff.visible(line)}")

@@ -1,0 +1,108 @@
+"""The keys of the live view: reading them, the line of those that apply now, and the help."""
+
+from __future__ import annotations
+
+import os
+import select
+import termios
+import tty
+from collections.abc import Sequence
+
+from rich.text import Text
+
+from synapse_git.base import texts
+from synapse_git.cli.live.selection import Selected
+from synapse_git.cli.worktrees.table import Document
+from synapse_git.views.review import BRANCH
+from synapse_git.views.worktree_rows import is_uncertain
+
+ESCAPE = "\x1b"
+SUSPEND = "\x1a"
+ENDS = ("q", "\x03", "\x04", "")
+# Terminals send the arrows in two forms.
+MOVES = {"\x1b[A": -1, "\x1bOA": -1, "k": -1, "\x1b[B": 1, "\x1bOB": 1, "j": 1}
+FOCUS_MOVES = {"\x1b[D": -1, "\x1bOD": -1, "\x1b[C": 1, "\x1bOC": 1, "\n": 1}
+TABS = {"\t": 1, "\x1b[Z": -1}
+SEEN = ("v", "V")
+PAGES = {" ": 1, "\x1b[6~": 1, "b": -1, "\x1b[5~": -1}
+
+_MAX_SEQUENCE = 8
+_HELP = (
+    ("↑ ↓ j k", "select, or move through the diff"),
+    ("→ ← Tab", "go between agents, changes, files and the diff"),
+    ("Space b", "scroll the diff by a page"),
+    ("m", "comment on the marked line of the diff, or change that comment"),
+    ("S", "send your comments, each to the agent that wrote its line"),
+    ("v V", "mark this agent's turns and warnings as seen, or everybody's"),
+    ("d", "open the diff in Git's pager"),
+    ("u", "undo what is selected: the uncommitted changes, a turn, or a file"),
+    ("U", "undo the selected turn and all later ones"),
+    ("c", "commit the selected turn, uncommitted changes or file"),
+    ("L", "land this worktree's branch"),
+    ("a", "see a call that needs your yes, and decide"),
+    ("l", "list lost work, with the commands that bring it back"),
+    ("e", "show today's events"),
+    ("s", "send the agent a message"),
+    ("r h", "release its claims, or hand them over"),
+    ("? Esc", "show this help, and go back"),
+    ("q", "quit"),
+)
+
+
+def take_keys(descriptor: int) -> None:
+    """Have the terminal pass on each key at once. Ctrl-Z is one too: the view restores the terminal first."""
+    tty.setcbreak(descriptor, termios.TCSADRAIN)
+    attributes = termios.tcgetattr(descriptor)
+    attributes[tty.CC][termios.VSUSP] = os.fpathconf(descriptor, "PC_VDISABLE")
+    termios.tcsetattr(descriptor, termios.TCSADRAIN, attributes)
+
+
+def read(descriptor: int) -> str:
+    """One key, and no more: what follows it may be meant for a question. Empty at the end of input."""
+    key = os.read(descriptor, 1).decode("latin-1")
+    while key.startswith(ESCAPE) and len(key) < _MAX_SEQUENCE and select.select([descriptor], [], [], 0)[0]:
+        key += (letter := os.read(descriptor, 1).decode("latin-1"))
+        if key not in ("\x1b[", "\x1bO") and not (letter.isdigit() or letter == ";"):
+            break
+    return key
+
+
+def hints(
+    worktrees: Sequence[Document], needs: Sequence[Document], selected: Selected, unsent: int, width: int
+) -> Text:
+    """Those that do something now, as many as fit. ``unsent``: the number of comments."""
+    row, part = selected.row, selected.part
+    agent = row.agent if row else None
+    has_lines = bool(agent and agent["work"]["files"])
+    keys = {
+        "? help": True,
+        "q quit": True,
+        f"S send {texts.count(unsent, 'comment')}": bool(unsent),
+        "m comment": bool(selected.spot),
+        "a allow": any(one["asks"] for worktree in worktrees for one in worktree["agents"]),
+        "l losses": any(worktree["losses"] for worktree in worktrees),
+        "v seen": any(item["marks"] for item in selected.own(needs)),
+        "V all seen": any(item["marks"] for item in needs),
+        "Tab next list": bool(part),
+        "u undo": bool(part and part.name != BRANCH),
+        "c commit": has_lines,
+        "L land": bool(row and row.worktree["ahead"]),
+        "d pager": bool(part or (agent and agent["tasks"])),
+        "e events": bool(part),
+        "s message": bool(agent and agent["name"] != "you" and not is_uncertain(agent["name"])),
+        "r release": bool(agent and agent["tasks"]),
+        "h hand over": bool(agent and agent["tasks"]),
+    }
+    line = Text()
+    for hint in (hint for hint, applies in keys.items() if applies):
+        key, _, does = hint.partition(" ")
+        if len(line) + len(hint) > width:
+            break
+        line.append(key, "bold").append(f" {does}  ", "dim")
+    line.rstrip()
+    return line
+
+
+def help_lines() -> list[Text]:
+    last = Text("  Undo, commit and land first show what they would do, and ask.")
+    return [*(Text.assemble("  ", (f"{keys:<9}", "bold"), does) for keys, does in _HELP), Text(), last]

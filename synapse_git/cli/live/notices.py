@@ -1,0 +1,95 @@
+"""The lines of the live view that are about no single change: the title, what needs the person, and today's events."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator, Sequence
+
+from rich.text import Text
+
+from synapse_git.base import texts
+from synapse_git.cli.worktrees.table import Document
+from synapse_git.views.items import Kind
+
+_NEEDS = {
+    Kind.QUESTION: ("?", "bold yellow"),
+    Kind.ERROR: ("✕", "red"),
+    Kind.LOSS: ("✕", "red"),
+    Kind.STALLED_LANDING: ("?", "yellow"),
+    Kind.FAILED_LANDING: ("✕", "red"),
+    Kind.CONFLICT: ("◆", "yellow"),
+    Kind.FINISHED: ("●", "cyan"),
+}
+_MARKS = {
+    "refused": ("✕", "red"),
+    "conflict": ("◆", "red"),
+    "failed_landing": ("✕", "red"),
+    "override": ("▲", "yellow"),
+    "landing": ("✓", "green"),
+}
+
+
+def title(worktrees: Sequence[Document], needs: Sequence[Document]) -> Text:
+    agents = [agent for worktree in worktrees for agent in worktree["agents"]]
+    waiting = {agent["name"] for agent in agents if agent["waits"] or agent["asking"]}
+    free = [agent for agent in agents if agent["name"] not in waiting]
+    busy = len(
+        {agent["name"] for agent in free if agent["state"] == "working" or (agent["tasks"] and not agent["state"])}
+    )
+    idle = len({agent["name"] for agent in free if agent["state"] == "idle"})
+    line = Text.assemble((f"{busy} at work" if busy else "Nobody is at work", "bold"), f", {idle} idle" * bool(idle))
+    if waiting:
+        line.append(f", {len(waiting)} wait{'s' * (len(waiting) == 1)}", "yellow")
+    if needs:
+        line.append(f". {texts.count(len(needs), 'thing')} need{'s' * (len(needs) == 1)} you:", "yellow")
+    return line
+
+
+def needs_you(needs: Sequence[Document]) -> list[Text]:
+    """One line for each item. Its names come first, so a narrow terminal cuts the detail."""
+    lines = []
+    for item in needs:
+        mark, style = _NEEDS[item["kind"]]
+        line = Text.assemble((f"{mark} ", style), texts.said(item["text"], most=None))
+        if item["advice"] == "synapse-git allow":
+            line.append(". Press a", "bold")
+        elif item["kind"] == Kind.LOSS:
+            line.append(". Press l", "bold")
+        elif item["detail"]:
+            detail = texts.said(item["detail"], most=None)
+            line.append(f": “{detail}”" if item["kind"] == Kind.FINISHED else f": {detail}", "dim")
+        lines.append(line)
+    return lines
+
+
+def notices(worktrees: Sequence[Document]) -> list[Text]:
+    """What is worth knowing besides `needs_you`, the most urgent first."""
+    agents = [agent for worktree in worktrees for agent in worktree["agents"]]
+    lines = [
+        *((worktree["problem"], "red") for worktree in worktrees if worktree["problem"]),
+        *((wait, "yellow") for agent in agents for wait in _waits(agent)),
+        *(
+            (f"{texts.count(agent['messages'], 'unread message')} for {agent['name']}", "cyan")
+            for agent in agents
+            if agent["messages"]
+        ),
+    ]
+    return [Text(texts.said(text, most=None), style) for text, style in dict.fromkeys(lines)]
+
+
+def events(news: Sequence[Document], activity: Sequence[Document], ahead: float) -> list[Text]:
+    """Newest first. ``ahead``: how far the hub's clock is ahead of this one."""
+    lines = []
+    for event in sorted([*news, *activity], key=lambda event: event["at"])[::-1]:
+        moment = time.strftime("%H:%M", time.localtime(event["at"] - ahead))
+        subject = texts.said(event.get("subject") or event["agent"])
+        mark = _MARKS.get(event["kind"], (" ", ""))
+        prompt = f": “{texts.said(event['prompt'])}”" if event.get("prompt") else ""
+        lines.append(Text.assemble((moment, "dim"), " ", mark, " ", (subject, "bold"), " ", event["text"], prompt))
+    return lines
+
+
+def _waits(agent: Document) -> Iterator[str]:
+    for wait in agent["waits"]:
+        verb = "wait" if agent["name"] == "you" else "waits"
+        yield f"{agent['name']} {verb} for {wait['for']}: {texts.few(wait['paths'], 2) or 'everything'}"

@@ -1,0 +1,136 @@
+"""Tell the journal as a person would: each refusal once, and claims without a name by their files."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from synapse_git.agents import agent_names
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.constants import AUTOMATIC, COMMAND, HUB_AGENT, LANDING, LANDING_QUEUE, NAMES_TREE
+from synapse_git.cli.log import lines
+from synapse_git.cli.log.lines import UNNAMED, Event
+from synapse_git.views import refusals
+from synapse_git.views.reader import Reader
+
+# For this long, further files of an automatic claim and repeats of a refusal go into the first one's line.
+_FOLD_S = 600.0
+
+
+@dataclass
+class Line:
+    """``place``: the repository, where several are shown. ``times``: 0 if a later line has replaced it."""
+
+    at: float
+    text: str
+    place: str = ""
+    times: int = 1
+
+    def __str__(self) -> str:
+        repeats = f" ({self.times} times)" if self.times > 1 else ""
+        return f"{lines.date(self.at)}  {self.text}{repeats}" + (f"  [{self.place}]" if self.place else "")
+
+
+@dataclass
+class _Claim:
+    """``line``: the latest that tells of it, with the files ``told``."""
+
+    claim: Event
+    line: Line | None = None
+    told: list[repo_paths.WirePath] = field(default_factory=list)
+
+
+class Narrator:
+    """Takes events in their order. ``amends``: the lines are not printed yet, so later events may change them.
+
+    ``verbose``: also tell of the claims that edits take, and of what checks each worktree.
+    """
+
+    def __init__(self, reader: Reader, *, amends: bool, verbose: bool = False) -> None:
+        self._verbose = verbose
+        self._reader = reader
+        self.amends = amends
+        # By namespace and task: the claims without a name.
+        self._claims: dict[tuple[str, str], _Claim] = {}
+        # By agent: its last refusal, and the line that tells it.
+        self._last_refusals: dict[str, tuple[Event, Line]] = {}
+        self._refusal_lines: dict[str, Line] = {}
+
+    def tell(self, event: Event) -> Line | None:
+        """None if the event needs no line of its own."""
+        claim = event.get("claim") or event
+        is_unnamed = str(claim.get("task_id")).startswith(UNNAMED)
+        if is_unnamed and event["kind"] == "claim_granted":
+            return self._granted(event["at"], claim)
+        if is_unnamed and event["kind"] in ("claim_released", "claim_revoked", "lease_expired"):
+            return self._ended(event)
+        if is_unnamed and event["kind"] in ("lease_extended", "task_updated", "checkpoint_saved"):
+            return None
+        if event["kind"] == "worktree_registered" and event["layers"] and not self._verbose:
+            return None
+        text = lines.in_words(event, self._reader)
+        if text and event["kind"] in ("claim_denial", "guard_denial"):
+            return self._refused(event, Line(event["at"], text))
+        return Line(event["at"], text) if text else None
+
+    def _granted(self, at: float, claim: Event) -> Line | None:
+        key = claim["namespace"], claim["task_id"]
+        earlier = self._claims.get(key)
+        earlier = earlier if earlier and earlier.claim["owner"] == claim["owner"] else None
+        had = set(map(str, earlier.claim["paths"] if earlier else ()))
+        new_paths = [path for path in claim["paths"] if str(path) not in had]
+        known = self._claims[key] = earlier or _Claim(claim)
+        known.claim = claim
+        if _is_internal(claim) or (earlier and not new_paths):
+            return None
+        if claim["task_id"].startswith(AUTOMATIC) and not self._verbose:
+            return None
+        line = None
+        if not (self.amends and known.line and at < known.line.at + _FOLD_S):
+            line = known.line = Line(at, "")
+            known.told = []
+        known.told += new_paths
+        purpose = f' for a command: "{texts.said(claim["note"])}"' if claim["task_id"].startswith(COMMAND) else ""
+        files = lines.files(known.told, claim["worktree"])
+        known.line.text = f"{self._reader.name(claim['owner'])} claimed {files}{purpose}"
+        return line
+
+    def _ended(self, event: Event) -> Line | None:
+        known = self._claims.pop((event["namespace"], event["task_id"]), None)
+        owner, by = event["owner"], event.get("by") or HUB_AGENT
+        if _is_internal(known.claim if known else event):
+            return None
+        is_forced = event["kind"] == "claim_revoked" or bool(event.get("forced") and by != owner)
+        if event["task_id"].startswith(AUTOMATIC) and not is_forced and not self._reader.is_person(by):
+            return None  # the commit or the undo that ended it has a line
+        files = lines.files(known.claim["paths"], known.claim["worktree"]) if known else "a claim"
+        if event["kind"] == "lease_expired":
+            return Line(event["at"], f"{self._reader.whose(owner)} claim expired" + f": {files}" * bool(known))
+        if not is_forced:
+            return Line(event["at"], f"{self._reader.name(by)} released {files}")
+        actor = "the hub" if by == HUB_AGENT else self._reader.name(by)
+        why = texts.said(event["reason_text"])
+        return Line(event["at"], f'{actor} took {files} away from {self._reader.name(owner)}: "{why}"')
+
+    def _refused(self, event: Event, line: Line) -> Line | None:
+        agent = event["agent"]
+        earlier, earlier_line = self._last_refusals.pop(agent, (event, None))
+        holders = [holder["owner"] for holder in earlier.get("holders", ())]
+        if earlier_line and refusals.is_same_call(event["at"] - earlier["at"], holders, event.get("reason_text", "")):
+            if not self.amends:
+                return None
+            earlier_line.times -= 1
+        first = self._refusal_lines.get(line.text)
+        if self.amends and first and first.times and line.at < first.at + _FOLD_S:
+            first.times += 1
+            self._last_refusals[agent] = event, first
+            return None
+        self._last_refusals[agent] = event, line
+        if self.amends:
+            self._refusal_lines[line.text] = line
+        return line
+
+
+def _is_internal(claim: Event) -> bool:
+    """Is it one that `land` or `doctor` takes for itself?"""
+    is_queue = claim.get("worktree") == NAMES_TREE and claim.get("paths") == [LANDING_QUEUE]
+    return is_queue or claim["task_id"].startswith(LANDING) or claim["owner"].startswith(agent_names.PROOF)

@@ -1,0 +1,1 @@
+"""Commands to see, keep or take back the agents' work."""

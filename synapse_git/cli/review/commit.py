@@ -1,0 +1,277 @@
+"""``commit``: commit one writer's changes, and leave the others' uncommitted."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+
+import click
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import CheckoutError, Refused, UsageError
+from synapse_git.base.interruptions import interruptible
+from synapse_git.changes.commit import committing
+from synapse_git.changes.commit import planning as commit_plan
+from synapse_git.changes.commit.committing import Invocation, Outcome, Overtaken, Part
+from synapse_git.changes.dividing import unchecked
+from synapse_git.changes.plumbing import index
+from synapse_git.changes.turns import gaps as turn_gaps
+from synapse_git.changes.turns.chosen_turns import TurnWork, turn_number
+from synapse_git.changes.work import moves
+from synapse_git.changes.work.checkout_work import Work, by, names_of
+from synapse_git.cli.common import output, turn_access, work_access
+from synapse_git.cli.common.command import command, complete_files
+from synapse_git.cli.common.context import Context
+from synapse_git.cli.common.own_writer import own_writer, writers_option
+from synapse_git.cli.review import commit_left_overs, commit_refusal
+from synapse_git.cli.review.commit_refusal import typed_command
+from synapse_git.history.lines import line_owners
+from synapse_git.history.lines.writers import NOBODY, YOU, Chosen, Writers
+from synapse_git.repo import refs
+
+_LOCK_PATIENCE_S = 15.0
+_ATTEMPTS = 3
+_SHOWN = 10
+
+
+@command()
+@click.argument("paths", nargs=-1, metavar="[-- PATH...]", shell_complete=complete_files)
+@click.option("-m", "--message", "messages", multiple=True, metavar="TEXT", help="Without it, Git opens your editor.")
+@click.option("-F", "--file", metavar="FILE", help="Take the message from FILE, or from standard input for -.")
+@writers_option
+@click.option(
+    "--turn",
+    "turns",
+    multiple=True,
+    metavar="N",
+    type=turn_access.NUMBER,
+    help="Only what the agent changed in turn N; see `turns`. Repeat it for several.",
+)
+@click.option("--force", is_flag=True, help="Also if a name would be missing, or no parser can check the result.")
+@click.option("-a", is_flag=True, expose_value=False, help="No effect: all of the writer's changes go in anyway.")
+@click.option("-q", "--quiet", is_flag=True, help="Leave out Git's summary of the commit.")
+@click.option("-s", "--signoff", is_flag=True, help="Add a Signed-off-by trailer.")
+@click.option("-S", "--gpg-sign", is_flag=True, help="Sign the commit, also without commit.gpgSign.")
+@click.option("-n", "--no-verify", is_flag=True, help="Skip the project's pre-commit and commit-msg hooks.")
+def commit(
+    context: Context,
+    paths: tuple[str, ...],
+    messages: tuple[str, ...],
+    file: str | None,
+    writers: tuple[str, ...],
+    turns: tuple[int, ...],
+    force: bool,
+    **flags: bool,
+) -> None:
+    """Commit one writer's changes, and leave the others' lines uncommitted.
+
+    It runs `git commit`, so hooks, signing and filters work as usual. New files are included, whatever is staged. What
+    others have staged stays staged. An agent may commit its own changes, what an ended session has left, and the
+    changes of an idle agent in a file where one of the two has rewritten lines of the other.
+
+    \b
+      synapse-git commit -m "Add login"                         # your own
+      synapse-git commit -m "Add login" --of claude-1           # an agent's
+      synapse-git commit -m "Add login" --of claude-1 --turn 2  # one of its turns
+    """
+    if messages and file:
+        raise UsageError("give the message with -m or with -F, not with both")
+    options = [f"--message={message}" for message in messages]
+    options += [f"--file={file if file == '-' else os.path.join(context.directory, file)}"] if file else []
+    env = {**context.env, **({"SYNAPSE_AGENT": context.agent_option} if context.agent_option else {})}
+    edits = not options
+    options += [f"--{name.replace('_', '-')}" for name, given in flags.items() if given]
+    committing.check_writable(context.checkout.git_dir, context.checkout.common_dir)
+    with work_access.open_work(context) as here, interruptible():
+        work = work_access.where_lines_are(context, here, writers, typed_command(writers))
+        if work is not here:
+            committing.check_writable(work.tree.git_dir, work.tree.common_dir)
+        pathspecs = work_access.pathspecs(context, work, paths)
+        if not turns:  # adopted lines are in none of the adopter's turns
+            writers = commit_left_overs.adopt_named(context, work, writers, pathspecs)
+        for writer in writers:
+            if turns or not _is_joined(context, work, writer, writers, pathspecs):
+                work_access.check_own(context, writer, "commit")
+        names = [*writers] or [own_writer(context, work)]
+        if turns:
+            work = TurnWork(work, _only_agent(names), turns)
+        else:
+            work.take_uncertain(names, pathspecs)
+            commit_left_overs.adopt_needed(context, work, commit_plan.Request(names, pathspecs, force=force))
+        invocation = Invocation(options, env, edits, context.json)
+        plan, outcome = _commit(context, work, names, pathspecs, invocation, force=force)
+        if not outcome.commit:
+            raise _failure(outcome)
+        _report(context, work, names, plan, outcome)
+        work_access.mention_uncertain(work, names, pathspecs, f"{typed_command(writers)} -m TEXT")
+        work_access.mention_submodules(work, names, typed_command(writers))
+
+
+def _only_agent(names: Sequence[str]) -> str:
+    """Raises: UsageError."""
+    if len(names) > 1 or names[0] == YOU:
+        raise UsageError("--turn needs one agent: --of AGENT. To see the turns: synapse-git turns")
+    return names[0]
+
+
+def _is_joined(context: Context, work: Work, other: str, writers: Sequence[str], pathspecs: Sequence[str]) -> bool:
+    """May the acting agent commit the changes of ``other`` with its own, since one has rewritten the other's lines?
+
+    The guard lets that pass only while ``other`` is idle.
+    """
+    agent = work_access.acting_agent(context)
+    if agent not in writers or other in (agent, YOU):
+        return False
+    files = [file for file in work.files(pathspecs) if any(map(by(other), file.owners))]
+    joined = moves.joined_files(work.lines(), by(agent))
+    return bool(files) and all(any(map(by(other), joined.get(file.path, ()))) for file in files)
+
+
+def _commit(
+    context: Context, work: Work, names: Sequence[str], pathspecs: Sequence[str], invocation: Invocation, *, force: bool
+) -> tuple[commit_plan.Plan, Outcome]:
+    with index.locked(work.tree, _LOCK_PATIENCE_S, lambda: output.message("Waiting for another Git command to end…")):
+        committing.check_possible(work.tree)
+        for _ in range(_ATTEMPTS):
+            head = refs.head(work.tree.git_dir)
+            work_access.refresh(context, work.store, work.tree.root)
+            plan = _plan(context, work, names, pathspecs, force=force)
+            output.flush()
+            try:
+                return plan, committing.commit(work, head, by(*names), plan.parts, invocation)
+            except Overtaken as error:
+                why = str(error)
+    raise CheckoutError(f"{why}. Nothing was committed. Try again, or name the other files: -- PATH")
+
+
+def _plan(
+    context: Context, work: Work, names: Sequence[str], pathspecs: Sequence[str], *, force: bool
+) -> commit_plan.Plan:
+    """Raises: Refused, UsageError."""
+    chosen = by(*names)
+    work_access.check_paths(work, pathspecs)
+    for name in names:
+        work_access.check_known(context, work, name)
+    files = [file for file in work.files(pathspecs) if any(map(chosen, file.owners))]
+    if unreadable := work_access.unreadable(context, work, files):
+        detail = f"{output.listed(sorted(unreadable))} cannot be read here. Nothing was committed"
+        raise CheckoutError(f"{detail}. Run it outside the sandbox, or name the other files: -- PATH")
+    # The person may commit a file that is one piece with all that the others did to it.
+    takes_whole_files = not work_access.acting_agent(context) and not isinstance(work, TurnWork)
+    asked = commit_plan.Request(names, pathspecs, force=force, takes_whole_files=takes_whole_files)
+    plan = commit_plan.plan(work, asked)
+    if isinstance(work, TurnWork) and not plan.ties:
+        _check_whole_turns(work, pathspecs)
+    if not plan.parts:
+        work_access.mention_uncertain(work, names, pathspecs, f"{typed_command(names)} -m TEXT")
+        work_access.mention_submodules(work, names, typed_command(names))
+        work_access.mention_worktrees(work, names, typed_command(names))
+        commit_left_overs.mention(context, work, pathspecs)
+        where = " in those paths" if pathspecs else ""
+        where += " from the chosen turns" if isinstance(work, TurnWork) else ""
+        detail = f"nothing to commit: there are no uncommitted changes{where} by {_listed(names)}"
+        raise _refused(detail, "See whose there are: synapse-git diff --stat")
+    if plan.ties:
+        raise commit_refusal.refusal(context, work, asked, plan)
+    return plan
+
+
+def _check_whole_turns(work: TurnWork, pathspecs: Sequence[str]) -> None:
+    """Name the files in which nothing of the turns is left. Raises: Refused, if a part was moved to another file."""
+    gaps = turn_gaps.find(work, pathspecs)
+    if gaps.moved:
+        places = [f"from {repo_paths.show(one.path)} to {repo_paths.show(one.destination)}" for one in gaps.moved]
+        detail = f"a later change has moved a part of the chosen turns {texts.few(places)}. Nothing was committed"
+        numbers = sorted({turn_number(mover.name) for one in gaps.moved for mover in one.movers})
+        if not all(numbers):
+            raise _refused(detail, "Leave out --turn to commit all of the agent's work, or name only the other files")
+        options = " ".join(f"--turn {number}" for number in numbers)
+        raise _refused(detail, f"Add {options} to commit them together, or name only the other files")
+    if gaps.gone:
+        output.message(f"Left out, since a later change has removed what the turn wrote: {output.listed(gaps.gone)}")
+
+
+def _called(context: Context, writers: Writers) -> str:
+    return " and ".join(work_access.called(context, name) for name in names_of(writers))
+
+
+def _failure(outcome: Outcome) -> BaseException:
+    if outcome.status < 0:
+        return KeyboardInterrupt()
+    if outcome.staged_whole:
+        return _refused(
+            f"a hook has staged all of {output.listed(outcome.staged_whole)}, other writers' lines included. "
+            "Nothing was committed",
+            "Run the hook's checks yourself and add --no-verify, or change the hook so that it does not run git add",
+        )
+    return _refused("git commit has failed. Nothing was committed, and the index is as it was", "")
+
+
+def _refused(detail: str, fix: str) -> Refused:
+    return Refused(output.problem("", detail) | {"fix": fix})
+
+
+def _report(context: Context, work: Work, names: Sequence[str], plan: commit_plan.Plan, outcome: Outcome) -> None:
+    planned, unchecked_paths = plan.parts, unchecked.paths(plan.cuts)
+    chosen = by(*names)
+    if context.json:
+        files = [
+            {
+                "path": repo_paths.to_wire(part.file.path),
+                "partial": part.partial,
+                "others": names_of(part.file.others(chosen)),
+                **({"touched_up_by": names_of(writers)} if (writers := _touched_up_by(part, chosen)) else {}),
+            }
+            for part in planned
+        ]
+        unstaged = [{"path": repo_paths.to_wire(path), "blob": blob} for path, blob in outcome.unstaged]
+        extra: dict[str, object] = {"unstaged": unstaged} if unstaged else {}
+        if unchecked_paths:
+            extra["unchecked"] = repo_paths.paths_to_wire(unchecked_paths)
+        output.structure({"commit": outcome.commit, "writers": names, "files": files} | extra)
+        return
+    notes = []
+    for part in planned:
+        path, others = repo_paths.show(part.file.path), part.file.others(chosen)
+        whose = _called(context, others)
+        if part.partial:
+            notes.append(f"{path} went in only in part: the changes by {whose} stay uncommitted.")
+        elif others and part.file.owned.lines is None:
+            notes.append(f"{path} cannot be divided, so it went in with the changes by {whose}.")
+    more = [f"The same holds for {len(notes) - _SHOWN} more files."] if len(notes) > _SHOWN else []
+    touched_up = {part.file.path: writers for part in planned if (writers := _touched_up_by(part, chosen))}
+    if touched_up:
+        whose = _called(context, NOBODY.union(*touched_up.values()))
+        more.append(f"Lines in {output.listed([*touched_up])} went in as they now read, with a touch-up by {whose}.")
+    if unchecked_paths:
+        more.append(f"note: {unchecked.note(unchecked_paths)}")
+    if any(part.partial for part in planned):
+        more.append(_whether_tested(context, work, names, planned))
+    replaced = [
+        f"The index had lines of {repo_paths.show(path)} that were not in the file. To see them: git show {blob}"
+        for path, blob in outcome.unstaged
+    ]
+    if notes or more or replaced:
+        output.result("\n".join([*notes[:_SHOWN], *more, *replaced]))
+
+
+def _whether_tested(context: Context, work: Work, names: Sequence[str], planned: Sequence[Part]) -> str:
+    from synapse_git.isolation.alone.private_copy import LastRun, last_run  # slow to load
+
+    if isinstance(work, TurnWork):
+        return "That version may be untested. To test it:  synapse-git alone --clean -- COMMAND"
+    run = last_run(work.tree, names, planned, context.env)
+    if run is LastRun.ON_THESE_VERSIONS:
+        return "The committed files are the ones that `alone` ran on."
+    why = "" if run is LastRun.NEVER else ": edits or commits have changed these files since `alone` ran"
+    return f"That version was never tested{why}. To test it:  synapse-git alone --clean -- COMMAND"
+
+
+def _touched_up_by(part: Part, chosen: Chosen) -> Writers:
+    touch_ups = line_owners.touch_ups(part.file.owned.lines or ())
+    writers = (writer for line, touch_up in touch_ups if any(map(chosen, line.added_by)) for writer in touch_up.by)
+    return frozenset(writer for writer in writers if not chosen(writer))
+
+
+def _listed(names: Sequence[str]) -> str:
+    return " and ".join(map(texts.said, names))

@@ -1,0 +1,168 @@
+"""``diff``: each writer's uncommitted changes. See also `diff_turn`, `diff_new` and `diff_branch`."""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Sequence
+from typing import Any
+
+import click
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.changes.work import patches
+from synapse_git.changes.work.checkout_work import Counts, FileWork, Work, by, names_of
+from synapse_git.cli.common import output, pager, turn_access, work_access
+from synapse_git.cli.common.command import complete_files, text
+from synapse_git.cli.common.context import Context
+
+_SHOWN_TIES = 3
+
+
+@click.command(cls=work_access.WriterCommand)
+@click.argument("writer", required=False, type=text, shell_complete=work_access.complete_writers)
+@click.argument("paths", nargs=-1, metavar="[-- PATH...]", shell_complete=complete_files)
+@click.option("--stat", is_flag=True, help="Only list the files, with the numbers of changed lines.")
+@click.option("--new", is_flag=True, help="The finished turns that you have not seen; see `seen`.")
+@click.option("--last", is_flag=True, help="What the agent changed in its last turn, committed or not.")
+@click.option("--turn", metavar="N", type=turn_access.NUMBER, help="The same for turn N; see `turns`.")
+@click.option("--branch", is_flag=True, help="All that the agent's branch has and main lacks, committed or not.")
+def diff(
+    context: Context,
+    writer: str | None,
+    paths: tuple[str, ...],
+    stat: bool,
+    new: bool,
+    last: bool,
+    turn: int | None,
+    branch: bool,
+) -> None:
+    """Show one writer's uncommitted changes, or everybody's, grouped.
+
+    WRITER is an agent's name, or `you` for the person. An agent's changes are found in any worktree. The output is a
+    patch against HEAD that `git apply` takes. It includes new files, and no ignored ones.
+
+    \b
+      synapse-git diff --stat             # who has changed what
+      synapse-git diff --new              # what is new to you, by any agent
+      synapse-git diff claude-1 -- src    # one agent's changes in src
+      synapse-git diff claude-1 --last    # those since your last prompt
+      synapse-git diff claude-1 --branch  # all that would land
+    """
+    turn_access.check_choice(writer, {"--new": new, "--last": last, "--turn": turn, "--branch": branch})
+    with work_access.open_work(context, up_to_date=False) as work:
+        if not (last or turn):
+            work_access.refresh_for_reading(context, work)
+        if writer and not branch and _is_path(context, work, writer):
+            paths = (writer, *paths)
+            writer = None
+        if branch:
+            from synapse_git.cli.review import diff_branch  # slow to load
+
+            diff_branch.show_branch(context, work, writer, paths, stat=stat)
+        elif new:
+            from synapse_git.cli.review import diff_new  # slow to load
+
+            diff_new.show_new(context, work, writer, paths, stat=stat)
+        elif last or turn:
+            from synapse_git.cli.review import diff_turn  # slow to load
+
+            diff_turn.show_turn(context, work, writer, turn, paths, stat=stat)
+        else:
+            _show_uncommitted(context, work, writer, paths, stat=stat)
+
+
+def _show_uncommitted(context: Context, work: Work, writer: str | None, paths: Sequence[str], *, stat: bool) -> None:
+    typed = f"synapse-git diff {texts.shell(writer)}" if writer else "synapse-git diff"
+    work = work_access.where_lines_are(context, work, [writer] if writer else [], typed)
+    pathspecs = work_access.pathspecs(context, work, paths)
+    files = everybodys = work.files(pathspecs)
+    if writer:
+        files = [file for file in files if any(map(by(writer), file.owners))]
+        if not files:
+            work_access.check_known(context, work, writer)
+    unreadable = work_access.unreadable(context, work, files)
+    files = [file for file in files if file.path not in unreadable]
+    names = [writer] if writer and files else names_of({owner for file in files for owner in file.owners})
+    if context.json:
+        left_out = {"unreadable": repo_paths.paths_to_wire(sorted(unreadable))} if unreadable else {}
+        writers = [_document(work, files, name, stat=stat) for name in names]
+        output.structure({"writers": writers, **left_out, **work_access.worktree_document(context, work)})
+        return
+    shown = _text(context, work, files, names, stat=stat, headings=not writer)
+    pager.show(shown, work.tree.root, context.env)
+    work_access.mention_unreadable(unreadable)
+    if not unreadable and not shown and sys.stdout.isatty():
+        output.message(f"No uncommitted changes{f' by {work_access.called(context, writer)}' if writer else ''}.")
+    if writer and any(owner.is_uncertain for file in everybodys for owner in file.owners):
+        work_access.mention_uncertain(work, [writer], pathspecs)
+    if writer and (shown or sys.stdout.isatty()) and any(file.has_touch_ups_by(by(writer)) for file in everybodys):
+        output.message("Left out: renames and reformatting in lines that others have added. They go with those lines.")
+    if writer and any(file.others(by(writer)) for file in work.files()):
+        _mention_ties(context, work, writer, pathspecs)
+    work_access.mention_submodules(work, [writer] if writer else [], typed)
+    if writer or not shown:
+        work_access.mention_worktrees(work, [writer] if writer else [], typed)
+
+
+def _mention_ties(context: Context, work: Work, writer: str, pathspecs: Sequence[str]) -> None:
+    from synapse_git.changes.commit import planning as commit_plan  # slow to load
+
+    ties = commit_plan.missing(work, [writer], pathspecs)
+    for tie in ties[:_SHOWN_TIES]:
+        whose = " and ".join(work_access.called(context, name) for name in names_of(tie.left_out))
+        output.message(
+            f"note: this diff cannot stand alone. In {tie.place} it builds on changes by {whose}: {tie.detail}"
+        )
+    if len(ties) > _SHOWN_TIES:
+        output.message(f"note: the same holds at {texts.count(len(ties) - _SHOWN_TIES, 'more place')}")
+
+
+def _is_path(context: Context, work: Work, word: str) -> bool:
+    """As in Git, ``--`` may be left out before a file that exists."""
+    return os.path.lexists(os.path.join(context.directory, word)) and not work_access.is_known(context, work, word)
+
+
+def _text(
+    context: Context, work: Work, files: Sequence[FileWork], names: Sequence[str], *, stat: bool, headings: bool
+) -> bytes:
+    options = pager.patch_options(work.tree.root, context.env, stat=stat) if names else []
+    color = "--color" in options
+    sections = []
+    for name in names:
+        heading = f"# {texts.said(name)}" + ("" if stat else f": {summary(_counts(work, files, name))}")
+        heading = f"\x1b[1;33m{heading}\x1b[m" if color else heading
+        section = patches.patch(work, files, by(name), options)
+        sections.append(f"{heading}\n".encode() + section if headings else section)
+    return b"\n".join(sections)
+
+
+def summary(counts: Counts) -> str:
+    """``2 files, +5 -1``."""
+    return f"{counts.files} file{'s' * (counts.files != 1)}, +{counts.added} -{counts.removed}"
+
+
+def _counts(work: Work, files: Sequence[FileWork], name: str) -> Counts:
+    counted = [work.count(file, by(name)) for file in files if any(map(by(name), file.owners))]
+    return Counts(len(counted), sum(added for added, _ in counted), sum(removed for _, removed in counted))
+
+
+def _document(work: Work, files: Sequence[FileWork], name: str, *, stat: bool) -> dict[str, Any]:
+    chosen = by(name)
+    rows = []
+    for file in (file for file in files if any(map(chosen, file.owners))):
+        added, removed = work.count(file, chosen)
+        rows.append(
+            {
+                "path": repo_paths.to_wire(file.path),
+                "status": "deleted" if not file.mode else "modified" if file.base else "added",
+                "added": added,
+                "removed": removed,
+                "others": names_of(file.others(chosen)),
+            }
+        )
+    counts = _counts(work, files, name)
+    document = {"writer": name, "added": counts.added, "removed": counts.removed, "files": rows}
+    if stat:
+        return document
+    return document | work_access.patch_document(patches.patch(work, files, chosen))

@@ -1,0 +1,264 @@
+"""``recover``: list lost work, bring it back, or erase its copies."""
+
+from __future__ import annotations
+
+import os
+import sys
+import time
+from collections.abc import Iterator, Sequence
+from datetime import datetime, timedelta
+from functools import partial
+
+import click
+
+from synapse_git.agents import agent_names
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import EXIT_CHECKOUT, CheckoutError, UsageError
+from synapse_git.cli.common import output, patterns
+from synapse_git.cli.common.command import command, text
+from synapse_git.cli.common.context import Context
+from synapse_git.cli.common.history_access import Opened, OpenHistories, current_directory, history_at
+from synapse_git.cli.review.recover_listing import document_of, list_lost, list_versions, moment, versions_at, whence
+from synapse_git.history.recovery import databases
+from synapse_git.history.recovery.recover import Archive, Outcome, Progress, Recovered, UndoneAgain
+from synapse_git.history.storage import activity, legacy_versions, upkeep
+
+_TIMES = ("%H:%M", "%H:%M:%S", "%Y-%m-%dT%H:%M:%S", "%Y-%m-%d %H:%M:%S", "%Y-%m-%d %H:%M", "%Y-%m-%d")
+_SHOWN = 30
+_MAX_TYPED_PATHS = 10
+_PROGRESS_EVERY = 200
+
+
+@command()
+@click.argument("paths", nargs=-1, metavar="[PATH]...")
+@click.option(
+    "--at", type=click.DateTime(_TIMES), metavar="TIME", help="As it was at 14:05:12, or 2026-08-14T14:05:12."
+)
+@click.option("--list", "only_list", is_flag=True, help="Change nothing: list every content that PATH had.")
+@click.option("--undo", metavar="ID", type=text, help="Reverse this undo, not the last loss. `undo` prints the ID.")
+@click.option("--force", is_flag=True, help="Replace the whole file, instead of merging the lost lines into it.")
+@click.option("--forget", is_flag=True, help="Erase all copies of PATH, for example of a secret.")
+def recover(
+    context: Context,
+    paths: tuple[str, ...],
+    at: datetime | None,
+    only_list: bool,
+    undo: str | None,
+    force: bool,
+    forget: bool,
+) -> None:
+    """Bring back work that was lost: overwritten, deleted, reset or stashed before it was committed.
+
+    Without PATH, list what was lost, newest first, in all worktrees of this repository. With a file, bring it back;
+    with a directory, all that was lost in it last. The lost lines are added to the file as it stands, of which a copy
+    is kept first.
+
+    Copies are kept for 14 days, of ignored files such as .env too. They lie outside the repository, so this also works
+    after that was deleted.
+    """
+    if forget and (not paths or at or only_list or force):
+        raise UsageError("--forget takes paths, and no other option: synapse-git recover --forget PATH")
+    if undo is not None and (not undo or not paths or at or only_list or forget):
+        raise UsageError("--undo takes paths, and no other option than --force: synapse-git recover PATH --undo ID")
+    if at and not paths:
+        raise UsageError("--at needs the file or directory to bring back: synapse-git recover PATH --at TIME")
+    for given in paths:
+        _refuse_pattern(context, given)
+    if forget:
+        _forget(context, paths)
+    elif not paths:
+        list_lost(context)
+    elif only_list:
+        list_versions(context, paths)
+    else:
+        _bring_back(context, paths, _instant(at), undo or "", force=force)
+
+
+def _refuse_pattern(context: Context, given: str) -> None:
+    """Raises: UsageError, unless it is the real name of a file that the history knows."""
+    try:
+        patterns.refuse("recover", given, current_directory(context))
+    except UsageError:
+        with history_at(context, given) as opened:
+            if not versions_at(opened):
+                raise
+
+
+def _archive(opened: Opened) -> Archive:
+    if opened.archive is None:
+        raise CheckoutError(f"no copies are kept in {opened.root}, which has no guard. Install it: synapse-git install")
+    return opened.archive
+
+
+def _bring_back(context: Context, paths: Sequence[str], at: float, undo: str, *, force: bool) -> None:
+    progress = partial(_show_progress, context)
+    outcomes, problems, places = list[Outcome](), list[str](), list[Opened]()
+    with OpenHistories(context) as histories:
+        for given in paths:
+            try:
+                opened = histories.at(given)
+                _archive(opened)
+                places.append(opened)
+            except CheckoutError as error:
+                problems.append(str(error))
+        for group in _groups(places, by_worktree=bool(undo)):
+            place = group[0]
+            try:
+                if undo:
+                    outcomes.append(_reverse_undo(group, undo, progress, force=force))
+                elif not _came_with_database(place, outcomes):
+                    outcomes.append(_archive(place).bring_back(place.root, place.path, at, progress, force=force))
+            except CheckoutError as error:
+                problems.append(str(error))
+        recovered = [one for outcome in outcomes for one in outcome.recovered]
+        if any(int(one.kept_at) == int(time.time()) for one in recovered):
+            time.sleep(1 - time.time() % 1)  # people name a copy by its second, so no other may share it
+        if recovered:
+            histories.record_changes()
+            _record_activity(context, places, recovered)
+        deleted = [(one, _still_deleted(one, recovered)) for one in places if not at and not undo]
+    hints = [_restore_hint(place, files) for place, files in deleted if files]
+    failed = [one for outcome in outcomes for one in outcome.failed]
+    problems += [f"{repo_paths.show(one.path)} is not back: {why}" for one, why in failed]
+    if len(problems) > _SHOWN:
+        problems[_SHOWN:] = [f"and {len(problems) - _SHOWN} more are not back"]
+    if not recovered:
+        raise CheckoutError("\n".join([*problems, *hints]))
+    document = {
+        "recovered": [
+            document_of(one.version) | {"kept_at": one.kept_at, "merged": one.is_merged} for one in recovered
+        ],
+        "missing": [document_of(one) | {"why": why} for one, why in failed],
+        "deleted": repo_paths.paths_to_wire([path for _, files in deleted for path in files]),
+    }
+    earlier = sum(outcome.earlier for outcome in outcomes)
+    context.answer(document, "\n".join([*_recovered_lines(recovered, earlier), *hints]))
+    if problems:
+        output.message("\n".join(problems))
+        raise click.exceptions.Exit(EXIT_CHECKOUT)
+
+
+def _show_progress(context: Context, done: int, total: int) -> None:
+    if done and not done % _PROGRESS_EVERY and output.on_terminal(sys.stderr, context.env):
+        output.message(f"{done} of {total} files\x1b[A")
+
+
+def _groups(places: Sequence[Opened], *, by_worktree: bool) -> list[list[Opened]]:
+    """The places that are recovered in one step. A database comes before its sidecars."""
+    groups: dict[tuple[str, str], list[Opened]] = {}
+    for place in sorted(places, key=lambda place: bool(databases.main_path(place.path))):
+        groups.setdefault((place.root, "" if by_worktree else place.path), []).append(place)
+    return list(groups.values())
+
+
+def _came_with_database(place: Opened, outcomes: Sequence[Outcome]) -> bool:
+    if not databases.main_path(place.path):
+        return False
+    sidecars = (sidecar for outcome in outcomes for one in outcome.recovered for sidecar in one.sidecars)
+    return any((sidecar.root, sidecar.path) == (place.root, place.path) for sidecar in sidecars)
+
+
+def _reverse_undo(places: Sequence[Opened], undo: str, progress: Progress, *, force: bool) -> Outcome:
+    """``places``: all in one worktree. Raises: CheckoutError."""
+    root, paths = places[0].root, [place.path for place in places]
+    try:
+        return _archive(places[0]).reverse_undo(root, paths, undo, progress, force=force)
+    except UndoneAgain as error:
+        first = f"synapse-git recover {_typed(root)} --undo {texts.shell(error.undo)}"
+        raise CheckoutError(
+            f"{error}. To replace the files anyway, add --force.\nReverse that one first: {first}"
+        ) from None
+
+
+def _record_activity(context: Context, places: Sequence[Opened], recovered: Sequence[Recovered]) -> None:
+    actor = agent_names.who(None, context.env) if agent_names.by_agent(context.env) else ""
+    for root, place in {place.root: place for place in places}.items():
+        if paths := {one.version.path for one in recovered if one.root == root}:
+            activity.record(_archive(place).store, activity.Action.RECOVERY, actor, paths)
+
+
+def _still_deleted(place: Opened, recovered: Sequence[Recovered]) -> list[str]:
+    """Without the files whose deletion is what was just brought back."""
+    meant = {one.version.path for one in recovered if one.root == place.root}
+    return [path for path in _archive(place).deleted_as_committed(place.root, place.path) if path not in meant]
+
+
+def _recovered_lines(recovered: Sequence[Recovered], earlier: int) -> Iterator[str]:
+    for one in recovered[:_SHOWN]:
+        version = one.version
+        back = f"is back as it was at {moment(version.copy.at)}" if version.copy.mode else "is deleted again"
+        if one.is_merged:
+            back = "has its lost lines back, and keeps the later changes"
+        yield f"{repo_paths.show(version.path)} {back}{whence(one.root, version)}"
+        for sidecar in one.sidecars:
+            if sidecar.copy.size:
+                yield f"  with {repo_paths.show(sidecar.path)}"
+        if version.copy.outdated:
+            yield "  it changed after that, but no later copy was kept"
+        if one.kept_at:
+            yield f"  what was there is kept: synapse-git recover {_typed(version.full)} --at {moment(one.kept_at)}"
+    if len(recovered) > _SHOWN:
+        yield f"and {len(recovered) - _SHOWN} more files are back"
+    if earlier:
+        yield f"{earlier} more were lost there earlier, and were left: synapse-git recover"
+
+
+def _restore_hint(place: Opened, deleted: Sequence[str]) -> str:
+    """The command names only the missing files: restoring their directory would overwrite what was recovered."""
+    git = "git --literal-pathspecs" if any(set(path) & set("*?[\\:") for path in deleted) else "git"
+    if _typed(place.root) != ".":
+        git += f" -C {_typed(place.root)}"
+    restore = f"{git} restore --source=HEAD --staged --worktree"
+    if len(deleted) <= _MAX_TYPED_PATHS:
+        line = f"{restore} -- {' '.join(map(texts.shell, deleted))}"
+    else:
+        listing = f"{git} ls-files -z --deleted --with-tree=HEAD -- {texts.shell(place.path or '.')}"
+        line = f"{listing} | {restore} --pathspec-from-file=- --pathspec-file-nul"
+    if len(deleted) == 1:
+        return f"1 committed file is still deleted. Git has it: {line}"
+    return f"{len(deleted)} committed files are still deleted. Git has them: {line}"
+
+
+def _typed(full: str) -> str:
+    """As an argument in the user's shell, whose directory may be gone."""
+    try:
+        return texts.shell_path(os.path.relpath(full, os.path.realpath(os.getcwd())))
+    except FileNotFoundError:
+        return texts.shell_path(full)
+
+
+def _forget(context: Context, paths: Sequence[str]) -> None:
+    count, twins, notes = 0, set[str](), set[str]()
+    with OpenHistories(context) as histories:
+        for opened in map(histories.at, paths):
+            archive = _archive(opened)
+            forgotten = upkeep.forget(archive.store, opened.path)
+            count += forgotten.files
+            twins = {path for path in (*twins, *forgotten.twins) if not repo_paths.covers(opened.path, path)}
+            if archive.has_earlier(opened.path):
+                notes.add(_earlier_copies_note(archive.common_dir))
+    lines = [f"The copies of {count} file{'s' * (count != 1)} are erased." if count else "No copy is kept of that."]
+    if twins:
+        lines.append(f"The same content is still kept as {texts.few([*map(repo_paths.show, sorted(twins))])}.")
+    lines += sorted(notes)
+    lines.append(
+        "A file is copied again when it changes. To prevent that: git config --add synapse.history.exclude PATTERN"
+    )
+    context.answer({"forgotten": count, "twins": repo_paths.paths_to_wire(sorted(twins))}, "\n".join(lines))
+
+
+def _earlier_copies_note(common_dir: str) -> str:
+    copies = legacy_versions.folder(common_dir)
+    folders = filter(os.path.isdir, (copies, f"{os.path.dirname(copies)}/quarantine"))
+    return f"An earlier release has kept copies too. Erase all of those: rm -rf {' '.join(map(texts.shell, folders))}"
+
+
+def _instant(at: datetime | None) -> float:
+    """The end of the second that was named, 0 for none. A time without a date is the last such time."""
+    if at is None:
+        return 0.0
+    if at.year == 1900:
+        now = datetime.now()
+        at = at.replace(year=now.year, month=now.month, day=now.day)
+        at -= timedelta(days=at > now)
+    return at.timestamp() + 0.999999

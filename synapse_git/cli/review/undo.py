@@ -1,0 +1,208 @@
+"""``undo``: take one writer's uncommitted changes out. The hub does it, since it records the history."""
+
+from __future__ import annotations
+
+import math
+import os
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from itertools import islice
+from typing import Any, NamedTuple
+
+import click
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, HubUnreachable, UsageError
+from synapse_git.changes.plumbing import index
+from synapse_git.changes.turns import review as turn_review
+from synapse_git.changes.turns import whereabouts
+from synapse_git.changes.work.checkout_work import Work, matches
+from synapse_git.cli.common import confirmation, output, pager, turn_access, work_access
+from synapse_git.cli.common.command import complete_files, text
+from synapse_git.cli.common.context import Context
+from synapse_git.cli.review import undo_report
+from synapse_git.history.lines.writers import sessions_of
+from synapse_git.history.storage import replacing, turns
+
+_PATIENCE_S = 600.0
+_CLEAN_UP_PATIENCE_S = 10.0
+_SHOWN_GUESSES = 20
+# These stay by design, and are no failure beside what was undone.
+_EXPECTED = ("shared", "committed", "unconfirmed")
+
+
+@click.command(cls=work_access.WriterCommand)
+@click.argument("writer", required=False, type=text, shell_complete=work_access.complete_writers)
+@click.argument("paths", nargs=-1, metavar="[-- PATH...]", shell_complete=complete_files)
+@click.option("--last", is_flag=True, help="Only what the agent changed in its last turn.")
+@click.option("--turn", metavar="N", type=turn_access.NUMBER, help="Only what it changed in turn N; see `turns`.")
+@click.option("--since", metavar="N", type=turn_access.NUMBER, help="What it changed in turn N and all later ones.")
+@click.option("--dry-run", is_flag=True, help="Show the patch, and change nothing.")
+@click.option("--force", is_flag=True, help="Also where others have built on the lines, or no copy can be kept.")
+def undo(context: Context, writer: str | None, paths: tuple[str, ...], **options: Any) -> int:
+    """Take one writer's uncommitted changes out of the files and the index, and leave the others'.
+
+    WRITER is an agent's name, or `you` for the person. An agent's changes are found in any worktree. If somebody has
+    built on any of them, nothing is undone: the places are listed, and the exit status is 1. The agent is told.
+    `recover` reverses an undo. An agent may undo only its own changes. For a turn, WRITER may be left out where only
+    one agent has turns.
+
+    \b
+      synapse-git undo claude-1                      # all of them
+      synapse-git undo --last                        # those since your last prompt
+      synapse-git undo claude-1 --since 3 --dry-run  # see the way back to before turn 3
+    """
+    choice = {f"--{name}": options[name] for name in ("last", "turn", "since")}
+    turn_access.check_choice(writer, choice)
+    if writer is None:
+        writer = _only_agent(context, has_turn=any(choice.values()))
+    work_access.check_own(context, writer, "undo")
+    given = {name: value for name, value in options.items() if value}
+    typed = " ".join([f"synapse-git undo {texts.shell(writer)}", *map(_typed_option, given.items())])
+    with work_access.open_work(context) as work:
+        if not work.store.writable:  # the hub writes no files for a sandbox
+            raise CheckoutError(f"undo cannot be used from a sandbox. {texts.OUTSIDE_SANDBOX}")
+        if any(choice.values()):
+            target = _of_turns(context, work, writer, paths, options, typed)
+        else:
+            target = _of_all(context, work, writer, paths, typed)
+        work = target.work
+        body: dict[str, object] = {
+            "root": repo_paths.to_wire(repo_paths.from_bytes(os.fsencode(work.tree.root))),
+            "writer": writer,
+            "agent": work_access.acting_agent(context),
+            "paths": repo_paths.paths_to_wire(target.pathspecs),
+        }
+        if _may_ask(context, options) and not _confirm_guesses(context, work, writer, body | given):
+            body["only_sure"] = True
+        answer = _ask_hub(context, work, body | given)
+        if context.json:
+            # A hub of an earlier release sends none of these.
+            optional = ("ignored", "unstaged", "turns", "earlier_turn", "refused", "unchecked")
+            extra = {key: answer[key] for key in optional if answer.get(key)}
+            extra |= {"dry_run": True, "patch": answer["patch"]} if options["dry_run"] else {}
+            document = {"writer": writer, "undone": answer["undone"], "left": answer["left"]}
+            output.structure(document | extra | work_access.worktree_document(context, work))
+        else:
+            _print(context, work, writer, answer, _forced(context, work, typed, target.pathspecs))
+        for root in target.other_roots:
+            output.message(f"It has also changed files in another checkout: {typed} -C {work_access.typed_path(root)}")
+        if not any(choice.values()):
+            work_access.mention_uncertain(work, [writer], target.pathspecs, typed)
+            work_access.mention_submodules(work, [writer], typed)
+            work_access.mention_worktrees(work, [writer], typed)
+    if options["last"] and not answer["undone"]:
+        return EXIT_REFUSED
+    tolerated = _EXPECTED if answer["undone"] else ("shared",)
+    return EXIT_REFUSED if any(place["why"] not in tolerated for place in answer["left"]) else 0
+
+
+def _only_agent(context: Context, *, has_turn: bool) -> str:
+    """Whose turn is meant: the acting agent's, or that of the only agent with turns. Raises: UsageError."""
+    if not has_turn:
+        raise UsageError("name a writer, or give --last. To see who has changes: synapse-git diff --stat")
+    if agent := work_access.acting_agent(context):
+        return agent
+    with work_access.open_work(context) as work:
+        agents = sessions_of(turns.by_agent(work.store))
+    if not agents:
+        raise UsageError("no agent's turn is on record in this repository")
+    if len(agents) > 1:
+        raise UsageError(f"several agents have turns here. Name one: {texts.few([*map(texts.said, agents)])}")
+    return agents[0]
+
+
+class _Target(NamedTuple):
+    """``other_roots``: the other checkouts in which the chosen turns have written."""
+
+    work: Work
+    pathspecs: Sequence[str]
+    other_roots: Sequence[str] = ()
+
+
+def _of_all(context: Context, work: Work, writer: str, paths: Sequence[str], typed: str) -> _Target:
+    work = work_access.where_lines_are(context, work, [writer], typed)
+    pathspecs = work_access.pathspecs(context, work, paths)
+    work_access.check_known(context, work, writer)
+    work_access.check_paths(work, pathspecs)
+    return _Target(work, pathspecs)
+
+
+def _of_turns(
+    context: Context, work: Work, agent: str, paths: Sequence[str], options: Mapping[str, Any], typed: str
+) -> _Target:
+    first = turn_review.find(work.store, agent, options["turn"] or options["since"])
+    entries = turn_review.entries_of(work.store, agent, first.start, math.inf if options["since"] else first.end)
+    written = {stored.worktree for stored in entries}
+    roots = sorted(worktree.root for worktree in work.store.worktrees() if worktree.id in written)
+    present = [root for root in roots if os.path.lexists(f"{root}/.git")]
+    what = f"the changes of {turn_access.called(agent, first.number)}"
+    if roots and not present:
+        fix = f"To see them: {turn_access.typed('diff', agent, first.number)}"
+        raise CheckoutError(f"{what} were made in {work_access.typed_path(roots[0])}, which is gone. {fix}")
+    worktrees = [root for root in present if whereabouts.is_worktree_of(work.tree.common_dir, root)]
+    if not roots:  # the turn to ask for instead is where the agent works
+        places = (place.root for place in whereabouts.last_places(work.store, agent))
+        worktrees = [*islice((root for root in places if whereabouts.is_worktree_of(work.tree.common_dir, root)), 1)]
+    work = work_access.one_of(context, work, worktrees, what, typed)
+    changed = sorted({stored.path for stored in entries if stored.worktree == work.worktree})
+    pathspecs = work_access.pathspecs(context, work, paths, among=changed)
+    # A turn may have left no trace of a file.
+    work_access.check_paths(work, [spec for spec in pathspecs if not any(matches(path, [spec]) for path in changed)])
+    return _Target(work, pathspecs, [root for root in present if root != work.tree.root])
+
+
+def _typed_option(option: tuple[str, object]) -> str:
+    name, value = option
+    return f"--{name.replace('_', '-')}" + ("" if value is True else f" {value}")
+
+
+def _forced(context: Context, work: Work, typed: str, pathspecs: Sequence[str]) -> str:
+    """The same command with ``--force``."""
+    words = [typed, "--force"]
+    if context.directory_option:
+        words += ["-C", work_access.typed_path(work.tree.root)]
+    if pathspecs:
+        words += ["--", *(texts.shell(f":/{path}") for path in pathspecs)]
+    return " ".join(words)
+
+
+def _may_ask(context: Context, options: Mapping[str, Any]) -> bool:
+    if options["dry_run"] or options["force"] or context.json or work_access.acting_agent(context):
+        return False
+    return confirmation.is_interactive()
+
+
+def _confirm_guesses(context: Context, work: Work, writer: str, body: Mapping[str, object]) -> bool:
+    """May the changes be undone that are only probably the writer's? True if there are none."""
+    preview = _ask_hub(context, work, {**body, "dry_run": True})
+    guessed = [repo_paths.from_wire(file["path"]) for file in preview["undone"] if file.get("guessed")]
+    if not guessed:
+        return True
+    output.message(
+        f"{output.listed(guessed, most=_SHOWN_GUESSES)} changed while a command of {texts.said(writer)} ran. "
+        "That may also have been you."
+    )
+    return confirmation.confirm("Undo these changes too?")
+
+
+def _ask_hub(context: Context, work: Work, body: Mapping[str, object]) -> dict[str, Any]:
+    """Raises: Refused, HubUnreachable."""
+    try:
+        return context.command("/v2/undo", body, patience_s=_PATIENCE_S).document
+    except HubUnreachable:
+        # If the hub was killed, its watchdog cleans up too. But the user's next command must not have to wait for it.
+        with suppress(CheckoutError, OSError):
+            replacing.clean_up(work.store.folder, _CLEAN_UP_PATIENCE_S)
+            index.repair(work.tree, _CLEAN_UP_PATIENCE_S)
+        raise
+
+
+def _print(context: Context, work: Work, writer: str, answer: Mapping[str, Any], forced: str) -> None:
+    """For a dry run, standard output has only the patch."""
+    report = "\n".join(undo_report.lines(context, work, writer, answer, forced))
+    if "patch" in answer:
+        pager.show(repo_paths.to_bytes(repo_paths.from_wire(answer["patch"])), work.tree.root, context.env)
+        output.message(report)
+    else:
+        output.result(report)

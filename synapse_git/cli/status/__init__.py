@@ -1,0 +1,1 @@
+"""``status``, ``web`` and ``statusline``."""

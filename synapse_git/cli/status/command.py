@@ -1,0 +1,376 @@
+"""``status`` and ``web``: what needs the person, who works on what in each worktree, and who holds what."""
+
+from __future__ import annotations
+
+import os
+import sys
+import time
+from collections.abc import Mapping, Sequence
+from functools import partial
+from typing import Any, NamedTuple
+
+import click
+
+from synapse_git.base import hub_process, repo_paths, texts
+from synapse_git.base.constants import NAMES_TREE
+from synapse_git.base.errors import CheckoutError
+from synapse_git.cli.common import agent_setup, columns, legacy, other_hosts, output, path_display, worktree_setup
+from synapse_git.cli.common.command import command, complete_tasks, text
+from synapse_git.cli.common.context import Context
+from synapse_git.cli.common.output import refused
+from synapse_git.cli.common.own_claims import claim_on
+from synapse_git.cli.log import command as log
+from synapse_git.cli.log import lines as log_lines
+from synapse_git.cli.status import agents as status_agents
+from synapse_git.cli.status import conflicts as status_conflicts
+from synapse_git.cli.status import needs as status_needs
+from synapse_git.cli.status import warnings as status_warnings
+from synapse_git.cli.status import worktrees as status_worktrees
+from synapse_git.cli.status.agents import Writers
+from synapse_git.cli.status.claims import Claims
+from synapse_git.cli.status.warnings import Warnings
+from synapse_git.cli.status.worktrees import Listed, Worktree
+from synapse_git.cli.worktrees import table as worktree_table
+from synapse_git.client import hub_client
+from synapse_git.repo import checkout, checkout_ids
+from synapse_git.repo.checkout import Checkout
+from synapse_git.views import needs_you, worktree_rows
+from synapse_git.views.items import Item, Kind
+from synapse_git.views.reader import Reader
+
+
+@command()
+@click.argument("task", metavar="[TASK]", type=text, required=False, shell_complete=complete_tasks)
+@click.option("--all", "everywhere", is_flag=True, help="All repositories on this machine.")
+@click.option("--all-hosts", is_flag=True, help="Also what is claimed on the other machines of the team.")
+@click.option("--watch", is_flag=True, help="Go on as things happen. On a terminal, with diffs and keys.")
+@click.option("-v", "--verbose", is_flag=True, help="Also the files that agents hold by editing, and what checks them.")
+def status(context: Context, task: str | None, everywhere: bool, all_hosts: bool, watch: bool, verbose: bool) -> None:
+    """Show what needs you, and each worktree with its agents and their work.
+
+    Claims that were made by hand follow. It shows this repository; outside of any, this machine. With TASK, all about
+    that claim: who works on it, every path, notes.
+
+    \b
+      synapse-git status          # in this repository
+      synapse-git status login    # all about one task
+      synapse-git status --all    # on this machine
+      synapse-git status --watch  # live, to review, undo, commit and land
+      synapse-git status --json   # for programs
+    """
+    if task:
+        _show_task(context, task)
+        return
+    if watch and not context.json and output.on_terminal(sys.stdout, context.env) and sys.stdin.isatty():
+        from synapse_git.cli.live import main_loop as live_status
+
+        live_status.watch(context, None if everywhere else context.checkout_if_any)
+        return
+    seq = _show(context, everywhere, all_hosts, verbose)
+    for event in log.follow(context, str(seq)) if watch else ():
+        if int(event["id"].rpartition(":")[2]) > seq:
+            seq = _show(context, everywhere, all_hosts, verbose)
+
+
+class Overview(NamedTuple):
+    """What is shown. ``listed``: the hub's worktrees. ``tree``, ``namespace``: where it was asked."""
+
+    items: list[Item]
+    claims: list[dict[str, Any]]
+    listed: list[dict[str, Any]]
+    rows: list[dict[str, Any]]
+    machines: list[dict[str, Any]] | None
+    tree: str
+    namespace: str
+    now: float
+
+    @property
+    def names(self) -> dict[str, str]:
+        """The short names of the worktrees, by id."""
+        return {row["worktree"]: row["name"] for row in self.rows}
+
+
+def _show(context: Context, everywhere: bool, all_hosts: bool, verbose: bool) -> int:
+    """Print it; the number of the newest event that is in it."""
+    around = context.checkout_if_any
+    here = None if everywhere else around
+    tree, namespace, ids = "", "", set[str]()
+    try:
+        if around:
+            tree, namespace = around.tree(), around.namespace()
+            ids = _trees(around)
+        _ = context.agent
+    except CheckoutError as error:  # what is claimed is shown all the same
+        output.message(f"note: {error}")
+        here = None
+    if here and "core.hookspath" not in here.settings:  # whoever set that may have meant it
+        worktree_setup.restore_guard(context, here)
+    if around and tree:
+        worktree_setup.ensure_listed(context, around)
+    reply = context.query("/v2/worktrees").document
+    claims, known = hub_client.claims(context.hub), reply["worktrees"]
+    if here:
+        known = [item for item in known if item["worktree"] in ids]
+        shared = [(namespace, ""), (namespace, NAMES_TREE)]
+        claims = [one for one in claims if one["worktree"] in ids or (one["namespace"], one["worktree"]) in shared]
+    listed = status_worktrees.as_they_stand(context, known, here)
+    deleted = {item["worktree"] for item in listed if item["gone"] and _is_deleted(item)}
+    claims = [one for one in claims if one["worktree"] not in deleted]
+    claimed = {tree, *(claim["worktree"] for claim in claims)}
+    shown = [item for item in listed if not item["gone"] or item["worktree"] in claimed]
+    shown.sort(key=lambda item: (item["worktree"] != tree, item["namespace"] != namespace, str(item["root"])))
+    worktrees = status_worktrees.with_branches(shown, here)
+    writers = status_agents.find(context, worktrees)
+    warnings = status_warnings.find(context, here)
+    warnings.other.extend({f"lost work cannot be recovered: {why}" for item in listed if (why := _why_no_copies(item))})
+    used = {item["repository"] for item in shown if item["worktree"] in claimed or status_worktrees.matters(item)}
+    wanted = [worktree for worktree in worktrees if here or worktree.repository in used]
+    conflicts = status_conflicts.find(wanted, writers)
+    items = status_needs.find(context, wanted, conflicts)
+    rows = _rows(wanted, writers, conflicts, items)
+    machines = other_hosts.other_machines(context) if all_hosts else None
+    if context.json:
+        ids_by_root = {status_worktrees.root_of(item): item["worktree"] for item in shown}
+        document = {
+            "agents": status_agents.documents(rows),
+            "branches": worktree_rows.by_urgency(rows),
+            "claims": claims,
+            "needs_you": [item.document() | {"worktree": ids_by_root.get(item.root, "")} for item in items],
+            "warnings": [*warnings.also_items, *warnings.other],
+            "worktrees": [item | legacy.worktree_keys(item, context.env) for item in listed],
+        }
+        output.structure(document | ({} if machines is None else {"hosts": machines}))
+    else:
+        overview = Overview(
+            items, claims, shown, worktree_rows.by_urgency(rows), machines, tree, namespace, reply["now"]
+        )
+        _print(context, overview, here, warnings, verbose=verbose)
+    output.flush()
+    return int(reply["seq"])
+
+
+def _why_no_copies(item: Listed) -> str:
+    return "" if item["gone"] else str(item["watch"]["copies"])
+
+
+def _trees(here: Checkout) -> set[str]:
+    return {f"wt:{checkout_ids.lookup(one, 'worktree')}" for one in checkout.every(here.outer.common_dir)}
+
+
+def _is_deleted(item: Listed) -> bool:
+    """Is it gone from a repository that is still there? Then the hub is about to end its claims."""
+    return os.path.isdir(item["repository"]) and not os.path.lexists(repo_paths.from_wire(item["root"]))
+
+
+def _rows(
+    worktrees: Sequence[Worktree],
+    writers: Mapping[str, Writers],
+    found: status_conflicts.Conflicts,
+    items: Sequence[Item],
+) -> list[dict[str, Any]]:
+    """One for each worktree. One that was deleted gets a row only for its claims or commits."""
+    worktrees = [
+        worktree for worktree in worktrees if worktree.root in writers or worktree.is_gone or worktree.branch.ahead
+    ]
+    names = worktree_rows.short_names({worktree.root for worktree in worktrees})
+    labels = status_conflicts.labels(worktrees)
+    rows = []
+    for worktree in worktrees:
+        is_gone = worktree.is_gone or worktree.root not in writers
+        agents, is_slow = Writers([]) if is_gone else writers[worktree.root]
+        agents = worktree_rows.agents_by_urgency(
+            agent | needs_you.about(items, agent["name"], worktree.root) for agent in agents
+        )
+        conflicts = [
+            conflict | {"name": labels.get(conflict["with"], status_conflicts.MAIN)}
+            for conflict in found.get(worktree.root, ())
+        ]
+        rivals = [labels.get(conflict["with"], "main") for conflict in conflicts]
+        has_losses = any(item.kind is Kind.LOSS and item.root == worktree.root for item in items)
+        rows.append(
+            {
+                "worktree": worktree.listed["worktree"] if worktree.listed else "",
+                "root": repo_paths.to_wire(repo_paths.from_bytes(os.fsencode(worktree.root))),
+                "name": names[worktree.root],
+                "branch": os.fsencode(worktree.branch.branch).decode("utf-8", "replace"),
+                "gone": is_gone,
+                "slow": is_slow,
+                "agents": agents,
+                "conflicts": conflicts,
+                **worktree_rows.summary(worktree.branch, agents, conflicts=rivals, losses=has_losses),
+            }
+        )
+    return rows
+
+
+# ---- for people ----
+
+
+def _print(context: Context, overview: Overview, here: Checkout | None, warnings: Warnings, *, verbose: bool) -> None:
+    reader, width = Reader.of(context), columns.output_width()
+    listed = [item for item in overview.listed if item["worktree"] in overview.names]
+    needs = status_needs.lines(overview.items, reader, width, here, context.directory)
+    notes = [
+        *worktree_table.merged(overview.rows),
+        *(
+            f"{texts.span(overview.now - edit['at'])} ago {log_lines.foreign_edit(edit, reader)}"
+            for item in listed
+            for edit in item["foreign_edits"]
+            if time.time() - (overview.now - edit["at"]) > warnings.seen_at
+        ),
+        *(columns.in_two_lines(f"warning: {warning}", width) for warning in warnings.other),
+    ]
+    claims = _claims(overview, here)
+    is_shared = overview.machines is None and _is_shared(context, here)
+    last = [
+        *claims.lines(reader, width, verbose=verbose),
+        *_if_unclaimed(overview, is_shared=is_shared, verbose=verbose),
+        *status_worktrees.checks(listed, overview.names, overview.tree if here else "", verbose=verbose),
+        *(_next_step(context, overview, here, listed) if here else ()),
+        *map(output.offer, _offers(context, overview.namespace if here else "")),
+    ]
+    sections = [
+        partial(output.result, "\n".join(lines))
+        for lines in (needs, _table(overview, reader, width, here), notes)
+        if lines
+    ]
+    if claims.by_hand:
+        sections.append(partial(claims.print_table, reader, width))
+    if last:
+        sections.append(partial(output.result, "\n".join(last)))
+    for number, print_section in enumerate(sections):
+        if number:
+            output.result("")
+        print_section()
+    if overview.machines is not None:
+        other_hosts.show_other_machines(overview.machines, overview.now)
+    elif is_shared:
+        output.message("note: what is claimed on other machines: synapse-git status --all-hosts")
+    if here:
+        _warn_of_no_owner(here)
+
+
+def _table(overview: Overview, reader: Reader, width: int, here: Checkout | None) -> list[str]:
+    def marked(row: Mapping[str, Any]) -> Mapping[str, Any]:
+        is_here = row["worktree"] == overview.tree if overview.tree else bool(here and row["root"] == here.outer.root)
+        return {**row, "name": row["name"] + (" (gone)" if row["gone"] else " (here)" * is_here)}
+
+    rows = worktree_table.rows_of([marked(row) for row in overview.rows])
+    lines = worktree_table.lay_out(rows, reader, width) if rows else []
+    return [columns.GAP.join(cells.values()).rstrip() for cells in lines]
+
+
+def _claims(overview: Overview, here: Checkout | None) -> Claims:
+    nearest_first = sorted(
+        overview.claims,
+        key=lambda claim: (claim["worktree"] != overview.tree, claim["namespace"] != overview.namespace),
+    )
+    return Claims(nearest_first, overview.rows, here, overview.tree, overview.now)
+
+
+def _if_unclaimed(overview: Overview, *, is_shared: bool, verbose: bool) -> list[str]:
+    if overview.claims or any(machine["claims"] for machine in overview.machines or ()):
+        return []
+    unclaimed = "nothing is claimed by agents of this machine" if is_shared else "nothing is claimed"
+    if verbose:
+        return [f"{unclaimed}. Agents claim files by editing them"]
+    return [] if any(row["agents"] for row in overview.rows) else [f"nobody is at work, and {unclaimed}"]
+
+
+def _next_step(context: Context, overview: Overview, here: Checkout, listed: Sequence[Listed]) -> list[str]:
+    own = next((item for item in listed if item["worktree"] == overview.tree), None)
+    if own and not overview.claims and status_worktrees.lacks_agent_hooks(own):
+        return [agent_setup.next_step(here.root, context.env)]
+    return [] if listed or here.installed() else ["commits are not checked here yet: synapse-git install"]
+
+
+def _offers(context: Context, namespace: str) -> list[dict[str, Any]]:
+    return list(context.query("/v2/resources", namespace=namespace).document["resources"])
+
+
+def _is_shared(context: Context, here: Checkout | None) -> bool:
+    """Do agents of other machines claim things in a project around that this machine's hub is not asked about?"""
+    if here:
+        return here.owned_elsewhere()
+    return any(entry.owner for entry in checkout.read_projects(hub_process.state_dir(context.env)))
+
+
+def _warn_of_no_owner(here: Checkout) -> None:
+    """A configured namespace in which no hub of a team grants excludes nobody on other machines. Spec: INV-MH-4"""
+    shared = here.settings.get("synapse.namespace")
+    if not shared or here.project() is not None:
+        return
+    typed = f"synapse-git team init {texts.shell(shared)}"
+    if known := [entry.namespace for entry in checkout.read_projects(hub_process.state_dir(os.environ))]:
+        output.message(
+            f"note: no team is called {shared}, so nobody can claim in it. If you mean {output.listed(known)}: "
+            f"git config synapse.namespace {texts.shell(known[0])}. Else start it: {typed}"
+        )
+    else:
+        output.message(f"note: there is no team {shared} yet, so claims count on this machine only. Start it: {typed}")
+
+
+# ---- one task ----
+
+
+def _show_task(context: Context, task: str) -> None:
+    claim = claim_on(context, task) or other_hosts.claim_elsewhere(context, task)
+    if claim is None:
+        way = "It was released, or it expired. What became of it: synapse-git log"
+        if os.path.lexists(os.path.join(context.directory, task)):
+            way = f"Who has the path of that name: synapse-git check {texts.shell_path(task)}"
+        raise refused("NOT_HELD", f"nobody works on task {task}", way)
+    board = context.query("/v2/notes", namespace=claim["namespace"], task_id=task).document
+    now = board["now"]
+    place = worktree_setup.root_of(context, claim["worktree"]) or claim["worktree"] or "all worktrees of the project"
+    rows = [
+        ("task", claim["task_id"]),
+        ("agent", Reader.of(context).name(claim["owner"]) + (f", as {claim['host']} said" if "host" in claim else "")),
+        ("until", f"{output.until(claim, now)} ({texts.span(claim['lease_expires_at'] - now)} left)"),
+        ("status", claim["status"]),
+        ("note", claim["note"]),
+        ("project", claim["namespace"]),
+        ("where", place),
+        ("epoch", f"{claim['epoch']}, version {claim['version']}"),
+    ]
+    lines = [f"{name + ':':<9} {texts.said(value, most=None)}" for name, value in rows if value]
+    spelled = path_display.spelling(claim["worktree"]).all(claim["paths"])
+    paths = [*map(repo_paths.show, spelled)] or [output.paths(claim)]
+    lines += ["paths:", *(f"  {path}" for path in paths)]
+    if board["notes"]:
+        lines += ["notes:", *(f"  {log_lines.note(one, now)}" for one in board["notes"])]
+    context.answer(claim, "\n".join(lines))
+
+
+@command("show", hidden=True)
+@click.argument("task", metavar="TASK", type=text, shell_complete=complete_tasks)
+def show(context: Context, task: str) -> None:
+    """Show all about one task. `status TASK` does the same."""
+    _show_task(context, task)
+
+
+# ---- in a browser ----
+
+_SCREENS = ("DISPLAY", "WAYLAND_DISPLAY", "BROWSER")
+
+
+@command()
+@click.option("--no-browser", is_flag=True, help="Only print the link.")
+def web(context: Context, no_browser: bool) -> None:
+    """Show in your browser who works on what, with their turns and diffs.
+
+    The link works once, within ten minutes, and only for you. The server stops when you close the page.
+
+    \b
+      synapse-git web               # open the page
+      synapse-git web --no-browser  # print the link
+    """
+    url = context.command("/v2/web", {}).document["url"]
+    context.answer({"url": url}, url)
+    if host := context.env.get("SSH_CONNECTION", "").split(" ")[2:3]:
+        port = url.split(":")[2].partition("/")[0]
+        output.message(f"From where you sit, first: ssh -L {port}:127.0.0.1:{port} {host[0]}")
+    elif not no_browser and not context.json and (sys.platform == "darwin" or any(map(context.env.get, _SCREENS))):
+        import webbrowser
+
+        webbrowser.open(url)

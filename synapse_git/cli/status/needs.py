@@ -1,0 +1,99 @@
+"""The part of `status` about what needs the person."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Mapping, Sequence
+from functools import partial
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.cli.common import columns
+from synapse_git.cli.common.context import Context
+from synapse_git.cli.status import conflicts as status_conflicts
+from synapse_git.cli.status.worktrees import Worktree
+from synapse_git.repo.checkout import Checkout
+from synapse_git.views import backlog, needs_you, side_by_side, worktree_rows
+from synapse_git.views.branch_states import BranchState
+from synapse_git.views.items import Item, Kind
+from synapse_git.views.needs_you import Conflict
+from synapse_git.views.reader import Reader
+
+_INDENT = "  "
+# Of these kinds only a few are listed. Each with what the rest is called, and the command that lists all.
+_MAX_OF_A_KIND = 5
+_MORE = {Kind.LOSS: ("earlier losses", "recover"), Kind.CONFLICT: ("more conflicts", "conflicts")}
+
+
+def find(context: Context, worktrees: Sequence[Worktree], conflicts: status_conflicts.Conflicts) -> list[Item]:
+    reader = Reader.of(context)
+    repositories = {worktree.root: worktree.repository for worktree in worktrees if worktree.repository}
+    labels = status_conflicts.labels(worktrees)
+    listed = []
+    for worktree in worktrees:
+        for conflict in conflicts.get(worktree.root, ()):
+            sides = labels[status_conflicts.key_of(worktree)], labels.get(conflict["with"], status_conflicts.MAIN)
+            listed.append(
+                Conflict(worktree.root, sides, [*map(repo_paths.from_wire, conflict["paths"])], conflict["since"])
+            )
+
+    def read(repository: str) -> list[Item]:
+        return backlog.read(context.hub, repository, reader, partial(_branches, worktrees, repository))
+
+    backlogs = side_by_side.read_each(set(repositories.values()), read)
+    stored = [item for items in backlogs.values() for item in items]
+    return needs_you.find(context.hub, repositories, stored, listed, reader)
+
+
+def _branches(worktrees: Sequence[Worktree], repository: str) -> Mapping[str, BranchState]:
+    return {worktree.root: worktree.branch for worktree in worktrees if worktree.repository == repository}
+
+
+def lines(items: Sequence[Item], reader: Reader, width: int, here: Checkout | None, directory: str) -> list[str]:
+    """``here``: None if all repositories are shown. ``directory``: where the command runs."""
+    if reader.is_agent:  # reviewing is not for it
+        items = [item for item in items if item.kind is not Kind.FINISHED]
+    if not items:
+        return []
+    if here is None:
+        names = worktree_rows.repository_names({item.repository for item in items})
+        items = [
+            item._replace(text=f"{names[item.repository]}: {item.text}", advice=item.advice_anywhere) for item in items
+        ]
+    elif directory == here.root:
+        items = [item._replace(advice=item.advice.replace(f" {directory}/", " ./")) for item in items]
+    shown = [f"Needs {reader.name('you')}:"]
+    for kind in Kind:
+        of_kind = [item for item in items if item.kind is kind]
+        most = _MAX_OF_A_KIND if kind in _MORE else len(of_kind)
+        for item in of_kind[:most]:
+            shown += _of_item(item, width)
+        if len(of_kind) > most:
+            what, command = _MORE[kind]
+            shown.append(f"{_INDENT}and {len(of_kind) - most} {what}: synapse-git {command}")
+    if not reader.is_agent and (hint := _hint(items, everywhere=here is None)):
+        shown.append(hint)
+    return shown
+
+
+def _of_item(item: Item, width: int) -> list[str]:
+    ago = "" if item.kind in (Kind.QUESTION, Kind.CONFLICT) else f" {texts.span(time.time() - item.at)} ago"
+    line = f"{_INDENT}{item.text}{ago}"
+    if item.kind is Kind.FINISHED:
+        return [line, columns.cut(f'{_INDENT * 2}"{item.detail}"', width)] if item.detail else [line]
+    if item.detail:
+        line += f": {item.detail}"
+    if not item.advice:
+        return [line]
+    stop = ":" if item.advice.startswith("synapse-git ") else "."
+    if columns.width_of(whole := f"{line}{stop} {item.advice}") <= width:
+        return [whole]
+    return [line + stop, f"{_INDENT * 2}{item.advice}"]
+
+
+def _hint(items: Sequence[Item], *, everywhere: bool) -> str:
+    hints = []
+    if any(item.kind is Kind.FINISHED for item in items):
+        hints.append(f"To review{', in each repository' * everywhere}: synapse-git diff --new")
+    if any(item.marks for item in items):
+        hints.append("To dismiss: synapse-git seen" + (" --all" if everywhere else ""))
+    return "    ".join(hints)

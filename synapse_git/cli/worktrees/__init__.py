@@ -1,0 +1,1 @@
+"""Commands to test work alone, move it to a worktree, and land it."""

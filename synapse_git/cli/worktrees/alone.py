@@ -1,0 +1,43 @@
+"""``alone``: run a command on HEAD plus one writer's changes, in a private copy."""
+
+from __future__ import annotations
+
+import os
+
+import click
+
+from synapse_git.base.errors import UsageError
+from synapse_git.cli.common.command import command
+from synapse_git.cli.common.context import Context
+from synapse_git.cli.common.own_writer import writers_option
+from synapse_git.isolation.environment import ignored_files
+
+
+@command(context_settings={"allow_interspersed_args": False})
+@click.argument("words", nargs=-1, required=True, metavar="-- COMMAND…")
+@writers_option
+@click.option("--clean", is_flag=True, help="Run it on HEAD, without anybody's changes.")
+def alone(context: Context, words: tuple[str, ...], writers: tuple[str, ...], clean: bool) -> int:
+    """Run a command on HEAD plus your changes, without the others'.
+
+    It runs in a private copy of the checkout, in the same subdirectory. The copy has the dependencies and files such
+    as .env, and editable installs lead into it. What the command writes stays in the copy, so run formatters in the
+    checkout. The exit status is the command's.
+
+    \b
+      synapse-git alone -- npm test               # your own changes
+      synapse-git alone -- sh -c 'make && ./run'  # several commands
+      synapse-git alone --clean -- pytest         # did this fail before?
+      synapse-git alone --of claude-1 -- pytest   # an agent's changes
+    """
+    if clean and writers:
+        raise UsageError("--clean takes nobody's changes. Leave out --clean or --of")
+    if not words[0]:
+        raise UsageError("the command is empty")
+    ignored = ignored_files.start_listing(os.path.realpath(context.checkout.root))
+    try:
+        from synapse_git.cli.worktrees import alone_run  # slow to load, so Git is started first
+
+        return alone_run.run(context, words, writers, ignored, clean=clean)
+    finally:
+        ignored.cancel()

@@ -1,0 +1,134 @@
+"""``land``: its options. The work is done in `synapse_git.landing`, and `land_report` prints it."""
+
+from __future__ import annotations
+
+import click
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import EXIT_REFUSED, UsageError
+from synapse_git.cli.common import output
+from synapse_git.cli.common.command import command, path, text
+from synapse_git.cli.common.context import Context
+from synapse_git.cli.worktrees import land_options, land_report
+from synapse_git.landing import selection, turn
+from synapse_git.landing.destinations import forges, proposal
+from synapse_git.landing.destinations.local_main import LocalMain
+from synapse_git.landing.model import branches
+from synapse_git.landing.model.branches import Branch
+from synapse_git.landing.model.invocation import Invocation
+from synapse_git.landing.model.outcome import Status
+from synapse_git.landing.stages import checks, permission, remarks
+from synapse_git.landing.stages.combine import Method
+from synapse_git.landing.stages.destination import Destinations
+from synapse_git.repo import guard_settings, remotes
+from synapse_git.repo.checkout import Checkout
+
+
+@command()
+@click.argument("names", nargs=-1, metavar="[BRANCH…]", type=path)
+@click.option("--all", "everything", is_flag=True, help="Land every finished worktree, fewest conflicts first.")
+@click.option("--pr/--no-pr", default=None, help="Push the branch and open a pull request, instead of moving main.")
+@click.option("--merge", is_flag=True, help="Make a merge commit instead of rebasing.")
+@click.option("--squash", is_flag=True, help="Make one commit of the branch instead of rebasing.")
+@click.option("--into", metavar="BRANCH", type=path, help="Land on this branch instead of the main branch.")
+@click.option("--draft", is_flag=True, help="Open the pull request as a draft.")
+@click.option("--title", metavar="TEXT", type=text, help="The title of a new pull request.")
+@click.option("--body-file", metavar="FILE", type=path, help="Read its description from FILE; - is standard input.")
+@click.option("--remove", is_flag=True, help="Remove the worktree and the branch afterwards, unless somebody is in it.")
+@click.option("--dry-run", is_flag=True, help="Show the plan, and change nothing.")
+def land(
+    context: Context,
+    names: tuple[str, ...],
+    everything: bool,
+    pr: bool | None,
+    merge: bool,
+    squash: bool,
+    into: str | None,
+    draft: bool,
+    title: str | None,
+    body_file: str | None,
+    remove: bool,
+    dry_run: bool,
+) -> int:
+    """Test a branch together with main, then move main to it or open a pull request.
+
+    It waits for its turn, rebases the branch in its worktree, runs the command in synapse.land.test there, and moves
+    main and its checkout to the commit that passed. With --pr, or if synapse.land.by is pr, it takes the remote's main
+    and pushes the branch instead. A branch that fails is put back, and its agent is told. A worktree's path may stand
+    for its branch. The exit status is 1 if a branch did not land.
+
+    \b
+      synapse-git land                  # the branch of this worktree
+      synapse-git land --pr             # test it, push it, open a pull request
+      synapse-git land login search     # these, in this order
+      synapse-git land --all --dry-run  # what would land, in which order
+      synapse-git land --all --remove   # land all that are finished, and clean up
+    """
+    if merge and squash:
+        raise UsageError("--merge or --squash: one of them")
+    if everything and names:
+        raise UsageError("name the branches, or land them --all: one of them")
+    here = context.checkout
+    guard_settings.of(here)  # refuses invalid settings
+    by_pr = _defaults_to_pr(here) if pr is None else pr
+    known = branches.read(here)
+    if not by_pr and (draft or title is not None or body_file is not None):
+        raise UsageError("--draft, --title and --body-file are for a pull request. Add --pr")
+    if (everything or len(names) > 1) and (title is not None or body_file is not None):
+        raise UsageError("--title and --body-file are for one pull request. Name one branch")
+    invocation = land_report.invocation(context, by_pr=by_pr)
+    invocation.test_timeout_s()  # refuses an invalid setting before anything changes
+    options = land_options.for_pull_request(context, title, body_file, draft=draft) if by_pr else None
+    destinations = _destinations(context, invocation, known, into, options)
+    main = destinations.local_name
+    chosen = [*dict.fromkeys(selection.named(known, name, context.directory).name for name in names)]
+    if main in chosen:
+        raise UsageError(f"{repo_paths.show(main)} is the branch to land on. Name another: synapse-git land BRANCH")
+    if not chosen and not everything:
+        chosen = [selection.own_branch(here, known, main)]
+    base = destinations.main() if by_pr else known[main]
+    if dry_run:
+        from synapse_git.landing import planning  # loads pygit2
+
+        outcomes = planning.plan(invocation, chosen, destinations, predict=True)
+        for outcome in outcomes:
+            invocation.reporter.outcome(outcome)
+    else:
+        request = permission.Request(everything, into is not None, by_pr)
+        checks.check_approved(invocation, request, [known[name] for name in chosen], base)
+        method = Method.MERGE if merge else Method.SQUASH if squash else Method.REBASE
+        outcomes = turn.land_all(invocation, chosen, destinations, method, remove=remove)
+    notes = remarks.on_all(invocation, base, outcomes)
+    if dry_run and by_pr and not forges.is_any_installed(context.env):
+        notes.append("neither gh nor glab is installed, so it would push, but open no pull request")
+    if context.json:
+        documents = [*map(land_report.document, outcomes)]
+        output.structure({"main": main or base.name, "branches": documents, "notes": notes})
+    else:
+        land_report.closing_lines(outcomes, notes, base.name, by_pr=by_pr, with_summary=everything and not dry_run)
+    return EXIT_REFUSED if any(outcome.status is Status.FAILED for outcome in outcomes) else 0
+
+
+def _defaults_to_pr(here: Checkout) -> bool:
+    """A mistyped setting must not move main. Raises: UsageError."""
+    mode = remotes.landing_mode(here.settings)
+    if mode not in (remotes.BY_PULL_REQUEST, remotes.LOCALLY):
+        key = guard_settings.LAND_BY
+        raise UsageError(f"{key} = {texts.said(mode)} is neither pr nor local. Set it: git config {key} pr")
+    return mode == remotes.BY_PULL_REQUEST
+
+
+def _destinations(
+    context: Context,
+    invocation: Invocation,
+    known: dict[str, Branch],
+    into: str | None,
+    options: proposal.Options | None,
+) -> Destinations:
+    """``options``: None for a local landing."""
+    if options is None:
+        main = land_options.local_base(context, known, into) if into else branches.main_name(context.checkout, known)
+        return LocalMain(invocation, main)
+    from synapse_git.landing.destinations.pull_request import PullRequests  # a local landing starts sooner without it
+
+    return PullRequests(invocation, land_options.remote_base(context, known, into) if into else None, options)

@@ -1,0 +1,109 @@
+"""``tidy``: its options and its report. The work is done in `synapse_git.landing.tidy.tidying`."""
+
+from __future__ import annotations
+
+from contextlib import ExitStack
+from functools import partial
+from typing import Any
+
+import click
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.interruptions import interruptible
+from synapse_git.cli.common import output
+from synapse_git.cli.common.command import command
+from synapse_git.cli.common.context import Context
+from synapse_git.cli.worktrees import land_report
+from synapse_git.landing.destinations.network import Network
+from synapse_git.landing.model import activity, branches, set_aside, state
+from synapse_git.landing.model.invocation import Invocation
+from synapse_git.landing.model.steps import Steps
+from synapse_git.landing.stages.people import people_in
+from synapse_git.landing.tidy import merged, removal, tidying
+from synapse_git.landing.tidy.removal import Verdict
+
+
+@command()
+@click.option("--dry-run", is_flag=True, help="Show what would be removed, and remove nothing.")
+def tidy(context: Context, dry_run: bool) -> None:
+    """Remove the worktrees whose work is merged, and their branches.
+
+    It fetches the remote's main first. A squashed or rebased pull request counts as merged. A worktree stays if it is
+    in use, has files that exist nowhere else, or has had no commit of its own. Ignored build output and logs are
+    moved aside for 14 days. Nothing on the remote changes.
+
+    \b
+      synapse-git tidy --dry-run  # what would be removed
+      synapse-git tidy            # remove it
+    """
+    here, invocation = context.checkout, land_report.invocation(context)
+    verdicts = []
+    with interruptible(), ExitStack() as stack:
+        notes = _fetch(invocation)
+        steps = None
+        if not dry_run:
+            lock = stack.enter_context(state.locked(here, partial(_say_waiting, here.common_dir)))
+            steps = Steps(context.env, lock)
+            set_aside.remove_expired(here.common_dir)
+        found = tidying.find(here)
+        for planned in tidying.judge(here, found, partial(people_in, invocation)):
+            verdict = removal.carry_out(here, steps, planned) if steps else planned
+            verdicts.append(verdict)
+            if not context.json:
+                output.result(_line(verdict, dry_run=dry_run))
+                if verdict.set_aside:
+                    output.result(f"  {verdict.set_aside.describe()}")
+                elif verdict.doubtful:
+                    output.result(f"  would move {output.listed(verdict.doubtful)} aside")
+                output.flush()
+    if context.json:
+        documents = [_document(verdict, dry_run=dry_run) for verdict in verdicts]
+        output.structure({"main": found.into, "branches": documents, "notes": notes})
+        return
+    if not verdicts:
+        output.result(f"nothing to tidy: no worktree's work is merged into {repo_paths.show(found.into)}")
+    for note in notes:
+        output.message(f"note: {note}")
+
+
+def _say_waiting(common_dir: str) -> None:
+    output.message("waiting for a landing to end …")
+    if running := activity.read(common_dir):
+        output.message(running.describe())
+
+
+def _fetch(invocation: Invocation) -> list[str]:
+    """Returns a note if that fails: what was merged at the last fetch still is."""
+    here = invocation.checkout
+    remote = merged.remote_main(here, branches.read(here))
+    if remote is None:
+        return []
+    shown = repo_paths.show(remote.short)
+    output.message(f"fetching {shown}")
+    done = Network(invocation.caller.env, attended=invocation.attended).fetch(here.root, remote)
+    if done.ok:
+        return []
+    why = "".join(done.errors[:1]).removeprefix("fatal: ")
+    return [f"Git could not fetch {shown}, so this goes by the last fetch: {why}"]
+
+
+def _line(verdict: Verdict, *, dry_run: bool) -> str:
+    branch = verdict.branch
+    if verdict.kept:
+        return f"kept {branch.shown}: {verdict.kept}"
+    worktree = "" if branch.is_detached else f" and its worktree {texts.said(branch.root, most=None)}"
+    if dry_run:
+        return f"would remove {branch.shown}{worktree}"
+    return f"removed {branch.shown}{worktree} (was {branch.commit[:10]})"
+
+
+def _document(verdict: Verdict, *, dry_run: bool) -> dict[str, Any]:
+    status = "planned" if dry_run else "removed"
+    return {
+        "branch": verdict.branch.name,
+        "worktree": repo_paths.to_wire(verdict.branch.root),
+        "commit": verdict.branch.commit,
+        "status": "kept" if verdict.kept else status,
+        "detail": verdict.kept or None,
+        "set_aside": verdict.set_aside and verdict.set_aside.document(),
+    }

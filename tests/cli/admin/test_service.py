@@ -1,0 +1,195 @@
+"""hub install-service: the unit that it writes, whose files it touches, and what it has the supervisor do."""
+
+from __future__ import annotations
+
+import plistlib
+import shutil
+import sys
+from pathlib import Path
+
+import pytest
+
+from synapse_git.base.errors import UsageError
+from synapse_git.cli.admin.hub import service
+from tests.box import Box
+from tests.faults.scale import long_only
+from tests.waiting import until
+
+pytestmark = pytest.mark.skipif(not sys.platform.startswith("linux"), reason="plays systemd's part")
+
+# Writes down what it is asked; `restart` starts what the unit names, as systemd would.
+_SYSTEMCTL = """#!/bin/sh
+echo "$*" >> "$HOME/asked"
+unit="$XDG_CONFIG_HOME/systemd/user/synapse-git.service"
+case "$*" in
+*restart*)
+    command=$(sed -n 's/^ExecStart=//p' "$unit")
+    ( eval "exec $command" >/dev/null 2>"$HOME/hub.err" ) &;;
+esac
+"""
+
+
+@pytest.fixture
+def managed(box: Box) -> Box:
+    """A box whose systemd can be reached."""
+    box.write("bin/systemctl", _SYSTEMCTL).chmod(0o755)
+    box.env["PATH"] = f"{box.cwd}/bin:{box.env['PATH']}"
+    return box
+
+
+@pytest.fixture
+def alone(box: Box) -> Box:
+    """A box whose systemd cannot be reached, as in a container."""
+    box.write("bin/systemctl", "#!/bin/sh\necho 'Failed to connect to bus' >&2\nexit 1\n").chmod(0o755)
+    box.env["PATH"] = f"{box.cwd}/bin:{box.env['PATH']}"
+    return box
+
+
+def _unit(box: Box) -> Path:
+    return Path(box.env["XDG_CONFIG_HOME"]) / "systemd/user/synapse-git.service"
+
+
+def _asked(box: Box) -> list[str]:
+    return (box.home / "asked").read_text().splitlines()
+
+
+def test_the_service_takes_over_from_a_hub_that_runs(managed: Box) -> None:
+    """The unit is written and started; the hub that a command had started makes way, its claims stay."""
+    managed.cwd = managed.init()
+    managed.done("synapse-git", "claim", "-t", "login", "src", agent="ana")
+    before = managed.hub_pid()
+    ended = managed.synapse("hub", "install-service")
+    assert ended.code == 0, ended.text
+    assert ended.out == f"systemd starts the hub at every login, by {_unit(managed)}\n"
+    assert managed.hub_pid() not in (0, before)
+    assert [claim["task_id"] for claim in managed.synapse("status", "--json").json()["claims"]] == ["login"]
+    assert [line.split()[1] for line in _asked(managed)] == ["disable", "daemon-reload", "enable", "restart"]
+
+
+@long_only
+def test_installing_again_leaves_the_same(managed: Box) -> None:
+    """The same unit, with a hub that runs and knows what was claimed."""
+    managed.done("synapse-git", "hub", "install-service")
+    written = _unit(managed).stat().st_ino
+    managed.done("synapse-git", "hub", "install-service")
+    assert managed.hub_pid() and _unit(managed).stat().st_ino == written
+
+
+def test_a_unit_that_the_user_edited_is_kept_beside_the_new_one(managed: Box) -> None:
+    """The answer names the copy."""
+    _unit(managed).parent.mkdir(parents=True)
+    _unit(managed).write_text(edited := service("linux", managed.env).text + "# mine\n")
+    told = managed.synapse("hub", "install-service", "--json").json()
+    assert (told["changed"], Path(told["kept"]).read_text(), told["to_type"]) == (True, edited, [])
+
+
+def test_where_systemd_cannot_be_reached_the_commands_are_said(alone: Box) -> None:
+    """The unit is written, and what to type stands there; exit 3."""
+    ended = alone.synapse("hub", "install-service")
+    assert ended.code == 3 and "Failed to connect to bus" in ended.err
+    assert "\n  systemctl --user daemon-reload\n  systemctl --user enable synapse-git.service\n" in ended.err
+    assert _unit(alone).is_file()
+
+
+def test_a_file_that_is_not_ours_stays(alone: Box) -> None:
+    """Somebody's own unit, or a masked one, which is a link to nowhere: exit 4."""
+    unit = _unit(alone)
+    unit.parent.mkdir(parents=True)
+    unit.write_text("[Service]\nExecStart=/mine\n")
+    assert alone.synapse("hub", "install-service").code == 4
+    assert unit.read_text() == "[Service]\nExecStart=/mine\n"
+    unit.unlink()
+    unit.symlink_to("/dev/null")
+    assert alone.synapse("hub", "install-service").code == 4 and unit.is_symlink()
+
+
+@long_only
+def test_uninstall_stops_the_service_and_removes_its_file(managed: Box) -> None:
+    """Disabled and gone; again is no error; a file that is not ours stays, exit 4."""
+    managed.done("synapse-git", "hub", "install-service")
+    ended = managed.synapse("hub", "install-service", "--uninstall")
+    assert ended.code == 0, ended.text
+    assert not _unit(managed).exists()
+    assert _asked(managed)[-1] == "--user disable --now synapse-git.service"
+    assert "nothing to do" in managed.synapse("hub", "install-service", "--uninstall").out
+    _unit(managed).write_text("mine\n")
+    ended = managed.synapse("hub", "install-service", "--uninstall")
+    assert ended.code == 4
+    assert _unit(managed).read_text() == "mine\n"
+
+
+def test_a_service_that_does_not_start_is_exit_3(managed: Box) -> None:
+    """What the supervisor said is passed on."""
+    managed.write("bin/systemctl", '#!/bin/sh\ncase "$*" in *enable*) echo "no such thing"; exit 5;; esac\n')
+    ended = managed.synapse("hub", "install-service")
+    assert ended.code == 3
+    assert "no such thing" in ended.err and "systemctl --user enable" in ended.err
+
+
+def test_a_hub_named_by_the_environment_has_no_service(managed: Box) -> None:
+    """SYNAPSE_HUB is somebody else's business: exit 2."""
+    assert managed.synapse("hub", "install-service", env={"SYNAPSE_HUB": "/tmp/x.sock"}).code == 2
+
+
+def test_the_unit_starts_a_hub_on_the_state_directory_of_its_user(managed: Box) -> None:
+    """Its first word is this interpreter, and the hub it starts grants."""
+    managed.done("synapse-git", "hub", "install-service")
+    until(managed.hub_pid)
+    assert Path(managed.synapse("hub", "status", "--json").json()["journal"]).is_relative_to(managed.state)
+
+
+@pytest.mark.skipif(shutil.which("systemd-analyze") is None, reason="systemd-analyze is not installed")
+def test_systemd_finds_nothing_wrong_with_the_unit(alone: Box) -> None:
+    """systemd's own judgement of the file; a path with blanks and per cent signs is one word."""
+    odd = alone.home / "a b 100%"
+    odd.mkdir()
+    (odd / "python").symlink_to(sys.executable)
+    env = {"HOME": str(alone.home), "XDG_STATE_HOME": f"{odd}/state"}
+    unit = alone.home / "synapse-git.service"
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("synapse_git.cli.admin.hub._PROGRAM", (f"{odd}/python", *["-I", "-m", "synapse_hub", "run"]))
+        unit.write_text(service("linux", env).text)
+    ended = alone.run("systemd-analyze", "verify", "--user", unit)
+    assert "synapse-git.service:" not in ended.text, ended.text
+
+
+def test_the_launchd_agent_is_a_property_list() -> None:
+    """Label, program, environment and log, each with whatever characters a path may hold."""
+    env = {"HOME": "/Users/a & b", "XDG_STATE_HOME": "/state <x>"}
+    found = service("darwin", env)
+    assert found.file == "/Users/a & b/Library/LaunchAgents/synapse-git.hub.plist"
+    agent = plistlib.loads(found.text.encode())
+    assert agent["Label"] == "synapse-git.hub"
+    assert agent["ProgramArguments"] == [sys.executable, "-I", "-m", "synapse_hub", "run"]
+    assert agent["EnvironmentVariables"] == {"XDG_STATE_HOME": "/state <x>"}
+    assert agent["StandardErrorPath"] == "/state <x>/synapse-git/hub.log"
+    assert plistlib.loads(service("darwin", {"HOME": "/h"}).text.encode())["EnvironmentVariables"] == {}
+
+
+def test_launchd_is_asked_again_while_the_old_job_ends(box: Box, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The stand-in fails once with status 5, and then starts a hub that logs into the state directory."""
+    launchctl = f"""#!/bin/sh
+[ "$1" = bootstrap ] || exit 0
+mkdir "$HOME/asked" && exit 5
+'{sys.executable}' -I -m synapse_hub run >'{box.state}/hub.log' 2>&1 &
+"""
+    box.write("bin/launchctl", launchctl).chmod(0o755)
+    box.env["PATH"] += f":relative:{box.cwd}/bin"
+    monkeypatch.setattr("synapse_git.cli.admin.hub.service", lambda _, env: service("darwin", env))
+    file = Path(box.synapse("hub", "install-service", "--json").json()["file"])
+    path = plistlib.loads(file.read_bytes())["EnvironmentVariables"]["PATH"].split(":")
+    assert box.hub_pid() and f"{box.cwd}/bin" in path and "relative" not in path
+
+
+def test_a_platform_without_a_known_supervisor_says_so() -> None:
+    """What to run under one's own is named."""
+    with pytest.raises(UsageError, match="synapse-git hub run"):
+        service("freebsd14", {"HOME": "/h"})
+
+
+def test_a_unit_that_cannot_be_written_is_an_error(alone: Box) -> None:
+    """The path and the reason are named."""
+    _unit(alone).parent.parent.mkdir(parents=True)
+    _unit(alone).parent.write_text("")
+    ended = alone.synapse("hub", "install-service")
+    assert ended.code == 4 and f"cannot write {_unit(alone)}" in ended.err

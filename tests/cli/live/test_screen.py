@@ -1,0 +1,71 @@
+"""What the live view draws of a patch, and that it fits every terminal."""
+
+import pytest
+
+from synapse_git.cli.live import diff as live_diff
+from synapse_git.cli.live.screen import Page, Screen, View
+from synapse_git.cli.live.selection import Pane, Part, Position, Selected
+from synapse_git.views import worktree_rows
+from synapse_git.views.branch_states import BranchState
+from synapse_git.views.items import Item, Kind
+
+ODD = 'sp ace/"ü" b\t.py'
+
+
+def test_a_patch_has_the_files_and_counts_that_git_gives(box):
+    box.cwd = box.init()
+    box.write(ODD, "++ b/x\n@@ -1 +1 @@\ndiff --git a/y b/y\n\x1b[2J\u202e")
+    box.write("src/a.py", "a = 1\n    b = 2\r\n")
+    box.write("logo.png", "\0")
+    patch = box.done("sh", "-c", "git mv src/b.py 'src/b 2.py' && git add -A && git diff --cached")
+    files = live_diff.parse(patch)
+    assert [(file.path, file.old_path, file.added, file.removed) for file in files] == [
+        ("logo.png", "", 0, 0),
+        (ODD, "", 4, 0),
+        ("src/a.py", "", 1, 0),
+        ("src/b 2.py", "src/b.py", 0, 0),
+    ]
+    drawn = [row.text.plain for row in live_diff.draw(files, 60, {})]
+    assert "   2 +    b = 2" in drawn and "   4 +<U+001B>[2J<U+202E>" in drawn
+
+
+def test_a_line_of_a_patch_is_found_among_equal_ones_by_its_neighbours():
+    turn = "diff --git a/f b/f\n@@ -1,2 +1,3 @@\n b() {\r\n+}\r\n-gone\n+replaced since\n"
+    (file,) = live_diff.parse(turn + turn)
+    now = ["a() {", "}", "b() {", "}", "c() {", "}"]
+    assert [live_diff.number_in(now, live_diff.Spot(file, at)) for at in range(4)] == [3, 4, 0, 0]
+    assert file.added == 4
+
+
+def worktree(number):
+    work = {"files": 12, "added": 1200, "removed": 34}
+    agent = {"name": f"claude-{number}", "state": "working", "task": "カートを追加 " * 9, "work": work, "messages": 1}
+    agents = [agent | {"asks": [], "asking": False, "error": "", "waits": [], "tasks": []}]
+    branch = BranchState(f"feature/a-rather-long-name-{number}", "0" * 40, ahead=12)
+    known = {"worktree": f"wt:{number}", "name": f"the-shop-a-rather-long-name-{number}", "branch": branch.branch}
+    empty = {"losses": [], "conflicts": [], "problem": ""}
+    return known | empty | {"agents": agents} | worktree_rows.summary(branch, agents, conflicts=True, losses=False)
+
+
+@pytest.mark.parametrize("size", [(200, 60), (100, 24), (80, 24), (50, 12), (10, 4)])
+def test_the_selected_row_and_every_end_of_a_line_can_be_seen_at_any_size(size):
+    items = [Item(kind, "", 0, "", "", f"codex-{kind} needs you", detail="語" * 99).document() for kind in Kind]
+    view = View([worktree(number) for number in range(30)], needs=items * 3)
+    files = live_diff.parse("diff --git a/f b/f\n@@ -0,0 +1,99 @@\n" + f"+{'語' * 90}\n" * 98 + f"+{'x' * 200}$\n")
+    parts = [Part(str(number), f"Turn {number}") for number in range(30)]
+    selected = Selected(view.rows()[17], parts, parts[20], files)
+    assert size[0] < 80 or all(
+        line.cell_len <= size[0]
+        for line in Screen().draw(view, selected, Pane.AGENTS, Page.HELP, Position(), size).lines
+    )
+    for focus in Pane:
+        lines = Screen().draw(view, selected, focus, Page.REVIEW, Position(10**6, 10**6), size).lines
+        assert len(lines) == max(size[1] - 2, 3)
+        text = "\n".join(line.plain for line in lines)
+        if size[0] >= 50:
+            assert max(line.cell_len for line in lines[3:]) <= size[0]
+            assert "codex-question" in lines[0].plain
+        if size[0] >= 80:
+            assert "claude-17" in text and "Turn 20" in text and "12 ahead, conflicts" in text
+        if size[0] >= 80 or (size[0] == 50 and focus is Pane.DIFF):
+            assert "$" in text
