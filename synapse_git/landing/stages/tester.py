@@ -3,24 +3,55 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping, Sequence
+import subprocess
+import time
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
-from typing import NamedTuple
+from typing import IO, NamedTuple
 
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import files, repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.interruptions import uninterrupted
 from synapse_git.landing.model import activity, state, uncommitted_files
 from synapse_git.landing.model.branches import Branch
-from synapse_git.landing.model.invocation import Invocation
+from synapse_git.landing.model.invocation import Invocation, Progress
 from synapse_git.landing.model.outcome import NotLanded, Outcome, Reason
-from synapse_git.landing.model.steps import Steps
-from synapse_git.landing.stages import combine, own_sources, remarks, submodules, testing
+from synapse_git.landing.model.steps import Steps, last_lines
+from synapse_git.landing.stages import combine, own_sources, remarks, submodules
 from synapse_git.repo import checkout, guard_settings, refs
 
 # Tests go on for this long at most after `land` was killed.
 _ORPHANED_TESTS_S = 3.0
 _MAX_REMEMBERED_OUTPUT = 1000
+_POLL_S = 0.25
+# Reads a pipe from `land`. Unless that says "done" before it closes, the tests' process group is ended.
+_WATCHDOG = """
+read -r group || exit
+read -r _ && exit
+kill -s TERM -- "-$group"
+for _ in 1 2 3 4 5 6 7 8 9 10; do kill -s 0 -- "-$group" || exit; sleep 0.2; done
+kill -s KILL -- "-$group"
+"""
+# The tests name their own process group before they start, so there is no moment at which nobody would end them.
+_ANNOUNCED = 'echo $$ >&0 && exec /bin/sh -c "$1" </dev/null'
+
+
+class _Result(NamedTuple):
+    status: int
+    output: list[str]
+    is_timed_out: bool
+
+    @property
+    def is_green(self) -> bool:
+        return not self.status and not self.is_timed_out
+
+
+class _Watch(NamedTuple):
+    """``on_output`` is called whenever the tests have printed something. After ``timeout_s`` they are ended."""
+
+    progress: Progress
+    on_output: Callable[[], None]
+    timeout_s: float
 
 
 class RedTests(NotLanded):
@@ -30,7 +61,7 @@ class RedTests(NotLanded):
 class _PrivateRun(NamedTuple):
     """``written``: the files that the tests changed or made. ``left_out``: the ignored files that the copy lacked."""
 
-    result: testing.Result
+    result: _Result
     written: Sequence[str]
     left_out: Sequence[str]
 
@@ -120,7 +151,7 @@ class Tester:
             detail = f"the tests fail without what was saved while they ran: {_listed(saved)}"
             raise NotLanded(Reason.UNCOMMITTED, detail, fix, paths=saved, output=run.result.output)
 
-    def _run_in_worktree(self, branch: Branch, subject: str) -> testing.Result:
+    def _run_in_worktree(self, branch: Branch, subject: str) -> _Result:
         self._reporter.message(f"testing {subject}: {texts.said(self._command)}")
         env = own_sources.environment(self._invocation, branch.root, self._steps.env)
         if env != self._steps.env:
@@ -151,11 +182,11 @@ class Tester:
         except OSError as error:
             raise CheckoutError(f"no private copy can be made: {error}. To use another disk, set TMPDIR") from error
 
-    def _run(self, command: str, directory: str, env: Mapping[str, str], log: str) -> testing.Result:
+    def _run(self, command: str, directory: str, env: Mapping[str, str], log: str) -> _Result:
         on_output = partial(activity.note_output, self._here.common_dir)
         with self._reporter.progress() as progress:
-            watch = testing.Watch(progress, on_output, self._invocation.test_timeout_s())
-            return testing.run(command, directory, env, log, self._lock, watch)
+            watch = _Watch(progress, on_output, self._invocation.test_timeout_s())
+            return _run_command(command, directory, env, log, self._lock, watch)
 
     def _note_leftovers(self, overrun_s: float = 0.0) -> None:
         """Note the files that appeared during the tests, so that they do not keep the next landing from starting."""
@@ -181,3 +212,61 @@ class Tester:
 
 def _listed(paths: Sequence[str]) -> str:
     return texts.few([*map(repo_paths.show, paths)])
+
+
+def _run_command(command: str, root: str, env: Mapping[str, str], log: str, lock: int, watch: _Watch) -> _Result:
+    """Run ``command`` in ``root`` with its output in ``log``. The watchdog holds ``lock`` until they end."""
+    reading, writing = os.pipe()
+    null = subprocess.DEVNULL
+    with (
+        open(log, "wb", opener=files.private) as written,
+        open(log, "rb") as shown,
+        subprocess.Popen(
+            ["/bin/sh", "-c", _WATCHDOG], cwd="/", stdin=reading, stderr=null, pass_fds=[lock], start_new_session=True
+        ),
+        open(writing, "wb", buffering=0) as to_watchdog,
+    ):
+        os.close(reading)
+        with subprocess.Popen(
+            ["/bin/sh", "-c", _ANNOUNCED, "sh", command],
+            cwd=root,
+            env=env,
+            stdin=to_watchdog,
+            stdout=written,
+            stderr=written,
+            start_new_session=True,
+        ) as tests:
+            try:
+                has_ended = _wait(tests, shown, watch)
+                if has_ended:
+                    to_watchdog.write(b"done\n")
+            finally:
+                to_watchdog.close()
+                tests.wait()
+                os.utime(log)
+        return _Result(tests.returncode, last_lines(shown), not has_ended)
+
+
+def _wait(tests: subprocess.Popen[bytes], log: IO[bytes], watch: _Watch) -> bool:
+    """Report on the tests until they end. False if their time runs out first."""
+    began, printed_bytes = time.monotonic(), -1
+    while not _ends_soon(tests):
+        os.utime(log.name)
+        size = os.fstat(log.fileno()).st_size
+        if size != printed_bytes:
+            printed_bytes = size
+            watch.on_output()
+        elapsed_s = time.monotonic() - began
+        if elapsed_s >= watch.timeout_s:
+            return False
+        watch.progress(elapsed_s, "".join(last_lines(log)[-1:]))
+    watch.on_output()
+    return True
+
+
+def _ends_soon(tests: subprocess.Popen[bytes]) -> bool:
+    try:
+        tests.wait(_POLL_S)
+    except subprocess.TimeoutExpired:
+        return False
+    return True
