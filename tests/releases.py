@@ -28,7 +28,18 @@ import pytest
 
 from tests.box import Box
 
-RELEASES = ("1143730", "ae5669d", "5cc1299", "6b73624", "562cc27", "be766de", "38cb680", "23e5e1a", "324ec93")
+RELEASES = (
+    "1143730",
+    "ae5669d",
+    "5cc1299",
+    "6b73624",
+    "562cc27",
+    "be766de",
+    "38cb680",
+    "23e5e1a",
+    "324ec93",
+    "c97f384",
+)
 """The commit of every release, oldest first. Add one when it is published."""
 
 _CHECKOUT = Path(__file__).parent.parent
