@@ -73,7 +73,8 @@ class Namespace(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """``owner``: the id of the one hub that grants in it; ``remotes``: URLs of its repositories.
 
     ``members``: peers that may ask for claims in it, where this hub owns it; ``term``: how often it has
-    changed owners.
+    changed owners. ``edits``: whether an agent's edit warns the other machines or locks its file for them. A team that
+    has not chosen locks, and shares no outlines.
     """
 
     owner: str
@@ -81,6 +82,7 @@ class Namespace(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     exclusion: Literal["repository", "worktree"] = "repository"
     members: tuple[str, ...] = ()
     term: int = 0
+    edits: Literal["", "warn", "lock"] = ""
 
 
 class HubFile(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
