@@ -49,6 +49,24 @@ class Notices:
             trim(self._said, _MAX_AGENTS)
             return is_first
 
+    def say(self, agent: str, text: str, keys: Collection[str]) -> None:
+        """Put ``text`` into the answer to this very hook. Its ``keys`` then count as told."""
+        for key in keys:
+            self.first(agent, key)
+        self.add(agent, text)
+
+    def has_told(self, agent: str, key: str) -> bool:
+        with self._lock:
+            return key in self._said.get(agent, {})
+
+    def told_keys(self, agent: str, prefix: str) -> list[str]:
+        with self._lock:
+            return [key for key in self._said.get(agent, {}) if key.startswith(prefix)]
+
+    def forget_key(self, agent: str, key: str) -> None:
+        with self._lock:
+            self._said.get(agent, {}).pop(key, None)
+
     def add(self, agent: str, text: str) -> None:
         """For a text that stays true, or that the agent reads in the answer to this very hook."""
         self.add_checked(agent, lambda: text, about=text)
