@@ -7,6 +7,7 @@ from synapse_hub.guard.shell.effects import Administers, Lands, Prepares, Step, 
 from synapse_hub.guard.shell.options import arguments
 
 ADOPT = "synapse-git adopt"
+COMMIT = "synapse-git commit"
 
 
 def own_step(words: list[Word], directory: str) -> Step:
@@ -14,6 +15,8 @@ def own_step(words: list[Word], directory: str) -> Step:
     given = arguments(words, "C agent hub into title body-file")
     there = given.values.get("C")
     directory = joined(directory, there) if there and directory else directory
+    if given.operands[:1] == ["commit"]:  # its -n is no dry run
+        return Step(COMMIT, directory, (Unknown(),))
     match given.operands if given.options.isdisjoint(("h", "help", "n", "dry-run")) else []:
         case ["land", *names]:
             options = given.options

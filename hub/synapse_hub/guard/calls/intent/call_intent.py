@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from synapse_git.base import texts
 from synapse_git.history.attribution.file_writers import EDIT
 from synapse_hub.guard.dialects.agent_event import AgentEvent
-from synapse_hub.guard.rules import resolve, table
+from synapse_hub.guard.rules import own_commands, resolve, table
 from synapse_hub.guard.shell import file_commands
 from synapse_hub.guard.shell.command import Command
 from synapse_hub.guard.shell.effects import Commits, Stages, Step
@@ -49,6 +49,11 @@ class Intent:
     def commits(self) -> bool:
         """Does it stage or commit?"""
         return any(isinstance(effect, Commits | Stages) for step in self.steps for effect in step.effects)
+
+    @property
+    def commits_or_pushes(self) -> bool:
+        """Does the command line have a ``git commit``, ``git push`` or ``synapse-git commit``? It may have failed."""
+        return any(step.name in ("git commit", "git push", own_commands.COMMIT) for step in self.steps)
 
     @property
     def named(self) -> list[str]:
