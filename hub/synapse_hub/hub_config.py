@@ -28,6 +28,8 @@ DATABASES = ("postgresql://", "postgres://")
 ANYWHERE = ("0.0.0.0", "::")  # noqa: S104 - compared, not bound
 _LOOPBACK = ("127.0.0.1", "::1", "localhost")
 
+Edits = Literal["", "warn", "lock"]
+
 
 class HubFileBroken(Exception):
     """The file cannot be used. The text names file, line and way out."""
@@ -82,7 +84,7 @@ class Namespace(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     exclusion: Literal["repository", "worktree"] = "repository"
     members: tuple[str, ...] = ()
     term: int = 0
-    edits: Literal["", "warn", "lock"] = ""
+    edits: Edits = ""
 
 
 class HubFile(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -102,6 +104,15 @@ class HubFile(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 def names_a_hub(text: str) -> bool:
     """May a hub be called so?"""
     return _ID.fullmatch(text) is not None
+
+
+def edits_from_peer(value: str) -> Edits:
+    """Read another hub's value of ``edits``. One that a later release added counts as not chosen, which locks."""
+    try:
+        edits: Edits = msgspec.convert(value, Edits)
+    except msgspec.ValidationError:
+        return ""
+    return edits
 
 
 def read(directory: str) -> HubFile | None:

@@ -37,10 +37,10 @@ async def transfer(services: Services, request: Request) -> Response:
 
 
 async def inherit(services: Services, request: Request) -> Response:
-    """``POST /v2/team/inherit``: the owner tells this hub to fetch a namespace: `{inherited}`."""
+    """``POST /v2/team/inherit``: the owner tells this hub to fetch a namespace: `{inherited, keeps_edits}`."""
     body = await read(request, TeamInheritBody)
     inherited = await services.transfers.inherit(other_hub(request), body)
-    return responses.document({"inherited": inherited}, services.hub.state.seq, services.hub.now())
+    return responses.document({"inherited": inherited, "keeps_edits": True}, services.hub.state.seq, services.hub.now())
 
 
 async def handover(services: Services, request: Request) -> Response:

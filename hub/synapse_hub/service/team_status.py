@@ -60,6 +60,7 @@ def _namespace(services: Services, name: str) -> dict[str, Any]:
         "ownership": found.kind,
         "owner": found.owner or (known.owner if known else ""),
         "exclusion": entry.exclusion if entry else services.team.exclusion(name),
+        "edits": services.team.edits(name),
         "remotes": list(entry.remotes if entry else known.remotes if known else ()),
         "members": list(entry.members) if entry and entry.owner == services.team.id else [],
         "detail": found.refusal.detail if found.refusal else "",

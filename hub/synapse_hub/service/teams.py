@@ -72,9 +72,13 @@ def _owning(file: HubFile, body: TeamInitBody) -> HubFile:
                 f"Another hub joins with: synapse-git team init {texts.shell_operand(name)}. "
                 "Or name other remotes: --remote URL",
             )
-    remotes = tuple(dict.fromkeys((*(known.remotes if known else ()), *body.remotes)))
-    exclusion = body.exclusion or (known.exclusion if known else "repository")
-    entry = msgspec.structs.replace(known or Namespace(file.id), remotes=remotes, exclusion=exclusion)
+    before = known or Namespace(file.id)
+    entry = msgspec.structs.replace(
+        before,
+        remotes=tuple(dict.fromkeys((*before.remotes, *body.remotes))),
+        exclusion=body.exclusion or before.exclusion,
+        edits=body.edits or before.edits,
+    )
     listen = _listening(file, body.listen) or Place(hub_config.ANYWHERE[0], 0)
     return msgspec.structs.replace(file, listen=listen, namespaces={**file.namespaces, body.namespace: entry})
 
@@ -181,7 +185,9 @@ async def admit(services: Services, body: TeamAdmitBody) -> dict[str, Any]:
             services.tokens.use(secret)
             await services.change_team(file)
     me = services.team
-    admission = Admission(me.id, identity.public, namespace, entry.remotes, entry.exclusion, me.urls, entry.term)
+    admission = Admission(
+        me.id, identity.public, namespace, entry.remotes, entry.exclusion, me.urls, entry.term, entry.edits
+    )
     return msgspec.structs.asdict(admission) | {"wall": time.time()}
 
 

@@ -67,7 +67,8 @@ class UpTo(Line, frozen=True, tag="up_to"):
     """Everything up to event ``seq`` is told, and was so when the lease clock showed ``now``.
 
     ``owns``: the namespaces that this hub says it owns (Spec: INV-CR-4); ``stamp``: see `RollbackCheck`;
-    ``urls``: where it is found, if that may change; ``moved``: namespaces of the listener that it has transferred.
+    ``urls``: where it is found, if that may change; ``moved``: namespaces of the listener that it has transferred;
+    ``edits``: that setting of each namespace in which the listener is a member. Releases before 0.6.0 send none.
     """
 
     seq: int
@@ -76,6 +77,7 @@ class UpTo(Line, frozen=True, tag="up_to"):
     stamp: str = ""
     urls: tuple[str, ...] = ()
     moved: tuple[str, ...] = ()
+    edits: dict[str, str] = {}
 
 
 AnyLine = Snapshot | Claimed | Freed | Letter | UpTo
@@ -191,7 +193,8 @@ class Feed:
         for message in self._letters(peer, state, listener.letters):
             listener.letters = max(listener.letters, message.seq)
             yield self._letter(peer, message)
-        yield UpTo(state.seq, now, owned, self._team.rollback.stamp(), self._team.urls, moved)
+        edits: dict[str, str] = {name: self._team.edits(name) for name in shared}
+        yield UpTo(state.seq, now, owned, self._team.rollback.stamp(), self._team.urls, moved, edits)
 
     def _claimed(self, peer: str, claim: Claim) -> Claimed:
         host = self._team.names.host(claim.owner)

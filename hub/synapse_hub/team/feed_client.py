@@ -212,6 +212,8 @@ class Follower:
         """What follows from a batch, beside what the lease cache knows now."""
         if self.problem:
             log.info("%s is followed again", self._name)
+        for namespace, edits in batch.end.edits.items():
+            await self._team.hear_edits(self._name, namespace, edits)
         self.following, self.problem, self.heard_at = True, "", self._hub.now()
         self.tried.set()
         await self._lost([claim for claim in batch.lost if claim.namespace not in batch.end.moved])

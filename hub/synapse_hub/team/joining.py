@@ -18,7 +18,7 @@ import msgspec
 from synapse_git.base import texts
 from synapse_git.base.constants import JOIN_TOKEN_SECONDS, OWNER_DEADLINE_SECONDS
 from synapse_hub.core.commands import Body
-from synapse_hub.hub_config import HubFile, Namespace, Peer
+from synapse_hub.hub_config import Edits, HubFile, Namespace, Peer, edits_from_peer
 from synapse_hub.team.peer_client import JSON, Unreachable, client_context, connection_errors, read_reply, reason_of
 
 _SECRET_BYTES = 16
@@ -51,6 +51,7 @@ class TeamInitBody(Body, frozen=True, kw_only=True):
     listen: str = ""
     remotes: tuple[str, ...] = ()
     exclusion: Literal["", "repository", "worktree"] = ""
+    edits: Edits = ""
     name: str = ""
     repositories: tuple[Repository, ...] = ()
     convert: bool = False
@@ -149,6 +150,7 @@ class Admission(msgspec.Struct, frozen=True):
     exclusion: Literal["repository", "worktree"]
     urls: tuple[str, ...] = ()
     term: int = 0
+    edits: str = ""
 
 
 async def certificate_at(url: str, fingerprint: bytes) -> str:
@@ -228,7 +230,13 @@ def with_member(file: HubFile, namespace: str, name: str, peer: Peer) -> HubFile
 
 def with_owner(file: HubFile, url: str, certificate: str, admission: Admission) -> HubFile:
     """``file`` with the owner that let this hub in, and its namespace."""
-    entry = Namespace(owner=admission.id, remotes=admission.remotes, exclusion=admission.exclusion, term=admission.term)
+    entry = Namespace(
+        owner=admission.id,
+        remotes=admission.remotes,
+        exclusion=admission.exclusion,
+        term=admission.term,
+        edits=edits_from_peer(admission.edits),
+    )
     also = tuple(one for one in admission.urls if one != url)
     peers = {**file.peers, admission.id: Peer(admission.key, url, certificate, also)}
     return with_entry(msgspec.structs.replace(file, peers=peers), admission.namespace, entry)

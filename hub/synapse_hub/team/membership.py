@@ -20,8 +20,9 @@ from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.events import NamespaceGoverned, OwnershipContested, OwnershipSettled
 from synapse_hub.core.namespace_owners import Governed, Team, contested, in_transit, with_ownership
 from synapse_hub.core.refusals import Refusal
-from synapse_hub.hub_config import HubFile, Namespace, Peer
+from synapse_hub.hub_config import Edits, HubFile, Namespace, Peer
 from synapse_hub.journal.sqlite_store import StoreError
+from synapse_hub.team.joining import with_entry
 from synapse_hub.team.peer_client import PeerClient, Unreachable
 from synapse_hub.team.rollback_check import RollbackCheck
 from synapse_hub.team.signatures import Signer
@@ -198,6 +199,24 @@ class Membership:
             except (OSError, StoreError, ValueError) as error:
                 log.warning("hub.toml, which is to say where %s is, cannot be written: %s", name, error)
 
+    async def hear_edits(self, peer: str, namespace: str, value: str) -> None:
+        """Store the setting ``edits`` that ``peer`` reports, if it owns the namespace.
+
+        Every batch of the feed repeats the value, so a failed write is retried.
+        """
+        edits = hub_config.edits_from_peer(value)
+        if edits == self.edits(namespace):
+            return
+        async with self.lock:
+            entry = self.settings.namespaces.get(namespace)
+            if entry is None or entry.owner != peer:
+                return
+            file = with_entry(self.settings, namespace, msgspec.structs.replace(entry, edits=edits))
+            try:
+                await asyncio.to_thread(self.change, file)
+            except (OSError, StoreError, ValueError) as error:
+                log.warning("cannot write edits = %r for %s to hub.toml: %s", edits, namespace, error)
+
     def hear_version(self, name: str, version: str) -> None:
         """The peer ``name`` runs this release."""
         self.versions[name] = version if _VERSION_FORM.fullmatch(version) else ""
@@ -285,6 +304,11 @@ class Membership:
         """``repository`` or ``worktree``; '' where no hub owns it."""
         known = self._hub.state.team.governed.get(namespace)
         return known.exclusion if known else ""
+
+    def edits(self, namespace: str) -> Edits:
+        """``warn`` or ``lock``; '' outside of a team, and in one that has not chosen and therefore locks."""
+        entry = self.settings.namespaces.get(namespace)
+        return entry.edits if entry else ""
 
     def is_member(self, peer: str, namespace: str) -> bool:
         """May agents of ``peer`` ask for claims in ``namespace``, which this hub owns? Spec: INV-MH-3."""

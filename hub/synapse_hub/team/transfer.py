@@ -30,7 +30,7 @@ from synapse_hub.core.commands import Body, Command, RecordEvent
 from synapse_hub.core.events import NamespaceCeded
 from synapse_hub.core.handover import Holdings, InheritNamespace, decide_inherit, holdings_of
 from synapse_hub.core.refusals import Refusal, Rejected
-from synapse_hub.hub_config import HubFile, Namespace, Peer
+from synapse_hub.hub_config import HubFile, Namespace, Peer, edits_from_peer
 from synapse_hub.team import joining
 from synapse_hub.team.feed import Feed
 from synapse_hub.team.lease_cache import LeaseCache
@@ -75,6 +75,8 @@ class Handover(msgspec.Struct, frozen=True):
 
     holdings: Holdings
     members: dict[str, dict[str, Any]]
+    # None from a release before 0.6.0.
+    edits: str | None = None
 
 
 class Successor(msgspec.Struct, frozen=True):
@@ -118,7 +120,7 @@ class Transfers:
             entry = self.entry(namespace)
             if entry.owner == self._team.id:
                 self._check_giving(namespace, entry, heir)
-                await self._ask_to_inherit(heir, TeamInheritBody(namespace=namespace, term=entry.term + 1, part=0))
+                await self._check_heir(namespace, entry, heir)
                 await self._freeze(namespace, heir)
             elif entry.owner != heir:
                 raise Rejected(
@@ -155,6 +157,17 @@ class Transfers:
                 "Upgrade synapse-git there first",
             )
 
+    async def _check_heir(self, namespace: str, entry: Namespace, heir: str) -> None:
+        """Ask ``heir`` whether it could take over the team as it is."""
+        reply = await self._ask_to_inherit(heir, TeamInheritBody(namespace=namespace, term=entry.term + 1, part=0))
+        if entry.edits == "warn" and not reply.get("keeps_edits"):
+            raise Rejected(
+                "INVALID_REQUEST",
+                f"edits in {namespace} warn, and {heir} runs a version that can only lock",
+                f"Upgrade synapse-git there, or switch first: synapse-git team init --edits lock "
+                f"{texts.shell_operand(namespace)}",
+            )
+
     async def _freeze(self, namespace: str, heir: str) -> None:
         async with self._team.lock:
             entry = self.entry(namespace)
@@ -186,8 +199,10 @@ class Transfers:
         self._feed.wake()
         return moved
 
-    async def _ask_to_inherit(self, heir: str, body: TeamInheritBody) -> None:
-        await self._ask(heir, "POST", "/v2/team/inherit", msgspec.json.encode(body), _FETCH_S + OWNER_DEADLINE_SECONDS)
+    async def _ask_to_inherit(self, heir: str, body: TeamInheritBody) -> dict[str, Any]:
+        return await self._ask(
+            heir, "POST", "/v2/team/inherit", msgspec.json.encode(body), _FETCH_S + OWNER_DEADLINE_SECONDS
+        )
 
     def handover(self, namespace: str, heir: str, *, preview: bool) -> Handover:
         """What ``heir`` fetches. Only a ``preview`` is to be had before the namespace is frozen."""
@@ -198,7 +213,7 @@ class Transfers:
             raise Rejected("NOT_AUTHORISED", f"{self._team.id} is not handing {namespace} over to {heir}")
         holdings = _renamed(holdings_of(state, namespace, self._hub.now()), self._team.names, heir)
         members = {name: msgspec.structs.asdict(self._team.peers[name]) for name in entry.members if name != heir}
-        return Handover(holdings, members)
+        return Handover(holdings, members, entry.edits)
 
     def successor(self, namespace: str, member: str) -> Successor:
         """Where the namespace went, for a ``member`` that still asks here."""
@@ -262,7 +277,7 @@ class Transfers:
             if preview:
                 self._check_inheriting(command, members)
                 return False
-            await self.accept(command, members)
+            await self.accept(command, members, handover.edits)
         else:
             async with self._team.lock:  # a crash may have left hub.toml behind the journal
                 await self._write_owner()
@@ -281,12 +296,19 @@ class Transfers:
         if isinstance(outcome := decide_inherit(self._hub.state, command, self._hub.now()), Refusal):
             raise Rejected.of(outcome)
 
-    async def accept(self, command: InheritNamespace, members: dict[str, Peer]) -> None:
-        """Become the owner. The commit decides; hub.toml has the members before it, and the owner after it."""
+    async def accept(self, command: InheritNamespace, members: dict[str, Peer], edits: str | None = None) -> None:
+        """Become the owner. The commit decides; hub.toml has the members before it, and the owner after it.
+
+        ``edits`` is the old owner's setting, which its feed may not have brought yet.
+        """
         async with self._team.lock:
             if self._term(command.namespace) < command.term:
                 self._check_inheriting(command, members)
-                await self._peers.change_team(self._with_members(command, members))
+                file = self._with_members(command, members)
+                if edits is not None:
+                    entry = replace(file.namespaces[command.namespace], edits=edits_from_peer(edits))
+                    file = joining.with_entry(file, command.namespace, entry)
+                await self._peers.change_team(file)
                 await self._commit(command)
             self._leases.of(command.giver).forget(command.namespace)
             await self._write_owner()

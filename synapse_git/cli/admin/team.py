@@ -88,6 +88,7 @@ def _given(options: Mapping[str, str | None]) -> dict[str, object]:
     type=click.Choice(["repository", "worktree"]),
     help="repository: a path has one owner on all machines (the default); worktree: in one checkout.",
 )
+@click.option("--edits", type=click.Choice(["warn", "lock"]), help="What an agent's edit does on the other machines.")
 @_name
 @click.option("--journal", metavar="URL", type=text, help="A database for the hub's journal: postgresql://HOST/NAME")
 @_convert
@@ -105,7 +106,10 @@ def init(context: Context, remote: tuple[str, ...], journal: str | None, convert
     if journal:
         _without_hub(context, "share", journal)
     here = context.checkout_if_any
-    body = _given(given) | {"remotes": [*remote] or (here.remotes() if here else [])}
+    body = _given(given) | {"remotes": [*remote]}
+    teams = [item["namespace"] for item in context.query("/v2/team").document["namespaces"]]
+    if here and not remote and given["namespace"] not in teams:
+        body["remotes"] = here.remotes()
     body |= _conversion(context, convert)
     told = context.command("/v2/team/init", body, patience_s=_PATIENCE_S).document
     context.answer(

@@ -87,13 +87,13 @@ def join(host: Host, url: str, token: str, *options: str) -> Result:
 
 
 @contextmanager
-def pair(box: Box, root: Path) -> Iterator[tuple[Host, Host]]:
+def pair(box: Box, root: Path, *init_options: str) -> Iterator[tuple[Host, Host]]:
     """Host a, whose hub owns the namespace, and host b, which has joined; each with a clone of one repository."""
     upstream = origin(box)
     with Host(root, "a") as a, Host(root, "b") as b:
         a.clone(upstream)
         b.clone(upstream)
-        joined = join(b, *found(a))
+        joined = join(b, *found(a, *init_options))
         assert joined.code == 0, joined.text
         yield a, b
 
@@ -101,3 +101,14 @@ def pair(box: Box, root: Path) -> Iterator[tuple[Host, Host]]:
 def heard(host: Host) -> None:
     """Have the host's hub read its file again, and ask its peers now."""
     os.kill(host.hub_pid(), signal.SIGHUP)
+
+
+def switch(owner: Host, edits: str) -> None:
+    """Have the team warn or lock. Members follow a moment later."""
+    owner.done("synapse-git", "team", "init", NAMESPACE, "--edits", edits)
+
+
+def edits_of(host: Host) -> str:
+    """The team's setting ``edits``, as the host knows it."""
+    (namespace,) = host.synapse("team", "status", "--json").json()["namespaces"]
+    return namespace["edits"]

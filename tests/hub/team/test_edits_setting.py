@@ -1,0 +1,43 @@
+"""The owner chooses whether edits warn or lock, and every member follows."""
+
+from synapse_hub import hub_config
+from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, edits_of, found, join, switch
+from tests.waiting import until
+
+
+def test_members_follow_a_change_also_after_having_been_away(team):
+    a, b = team
+    assert edits_of(a) == edits_of(b) == ""
+    switch(a, "warn")
+    until(lambda: edits_of(b) == "warn", PROMPTLY_S)
+    b.stop_hub()
+    switch(a, "lock")
+    until(lambda: edits_of(b) == "lock", PROMPTLY_S)
+    a.stop_hub()
+    b.stop_hub()
+    assert edits_of(b) == "lock"
+    assert "owned by a" in b.synapse("team", "init", NAMESPACE, "--edits", "warn").err
+
+
+def test_a_member_has_it_at_joining_and_keeps_it_as_the_next_owner(tmp_path):
+    with Host(tmp_path, "a") as a, Host(tmp_path, "b") as b:
+        assert join(b, *found(a, "--edits", "warn"), "--listen", "127.0.0.1:0").code == 0
+        assert edits_of(b) == "warn"
+        a.done("synapse-git", "team", "transfer", NAMESPACE, "b")
+        assert edits_of(a) == edits_of(b) == "warn"
+        switch(b, "lock")
+        until(lambda: edits_of(a) == "lock", PROMPTLY_S)
+
+
+def test_repeating_init_changes_nothing_that_it_does_not_name(tmp_path):
+    with Host(tmp_path, "a") as a:
+        found(a, "--edits", "warn", "--exclusion", "worktree", "--remote", "https://example.invalid/api")
+        before = hub_config.read(a.state)
+        a.cwd = a.init()
+        a.done("git", "remote", "add", "origin", "https://example.invalid/private")
+        a.done("synapse-git", "team", "init", NAMESPACE)
+        assert hub_config.read(a.state) == before
+
+
+def test_a_value_of_a_later_release_counts_as_not_chosen():
+    assert hub_config.edits_from_peer("ask") == ""
