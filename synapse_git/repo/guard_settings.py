@@ -62,6 +62,7 @@ SETUP_EXCLUDE = "synapse.setup.exclude"
 _OTHER_KEYS = (
     "synapse.namespace",
     "synapse.notify",
+    "synapse.team.showTask",
     SETUP_EXCLUDE,
     SHARE,
     PREPARE_RUN,

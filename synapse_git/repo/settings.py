@@ -1,0 +1,161 @@
+"""The table of our settings in Git's configuration: their keys, types and defaults. Pure.
+
+`git_config` reads the values, and `guard_settings` adds the tracked file. A test compares the reference with `ALL`.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Mapping
+from enum import Enum
+from typing import NamedTuple
+
+from synapse_git.base import durations
+
+BOOLEAN_WORDS = {
+    "true": True,
+    "yes": True,
+    "on": True,
+    "1": True,
+    "false": False,
+    "no": False,
+    "off": False,
+    "0": False,
+}
+_INTEGER = r"\s*[-+]?(?:0x([0-9a-f]+)|(0[0-7]*|[1-9][0-9]*))[kmg]?"
+_NO_LIMIT = ("", "0", "none", "off")
+
+
+class Kind(Enum):
+    """The type of a setting, as the reference calls it."""
+
+    BOOLEAN = "a boolean"
+    CHOICE = "one of several words"
+    DURATION = "a length of time"
+    COMMAND = "a shell command"
+    PATTERNS = "patterns"
+    TEXT = "text"
+
+
+class Setting(NamedTuple):
+    """One row of the table. Methods take the values of a checkout, `Checkout.settings`.
+
+    ``key``: as people type it. ``words``: the values of a choice or a boolean, for a policy with the strictest last.
+    """
+
+    key: str
+    kind: Kind
+    default: str = ""
+    words: tuple[str, ...] = ()
+
+    def given(self, values: Mapping[str, str]) -> str:
+        """The value as it is set, valid or not; the default if it is not set."""
+        return values.get(self.key.lower(), self.default).strip()
+
+    def get(self, values: Mapping[str, str]) -> str:
+        """The value in its standard spelling; the default if it is not set or invalid."""
+        value = self.parse(self.given(values))
+        return self.default if value is None else value
+
+    def is_on(self, values: Mapping[str, str]) -> bool:
+        return self.get(values) == "true"
+
+    def parse(self, given: str) -> str | None:
+        """The standard spelling of a value, None if it is invalid."""
+        value = given.strip()
+        match self.kind:
+            case Kind.BOOLEAN:
+                truth = boolean(value)
+                return None if truth is None else str(truth).lower()
+            case Kind.CHOICE:
+                if not value and self not in POLICIES:
+                    return self.default
+                return value.lower() if value.lower() in self.words else None
+            case Kind.DURATION:
+                try:
+                    limit_s(value)
+                except ValueError:
+                    return None
+        return value
+
+
+NAMESPACE = Setting("synapse.namespace", Kind.TEXT)
+UNCLAIMED = Setting("synapse.guard.unclaimed", Kind.CHOICE, "allow", ("allow", "warn", "refuse"))
+HUB_DOWN = Setting("synapse.guard.hubDown", Kind.CHOICE, "refuse", ("warn", "refuse"))
+OWNER_DOWN = Setting("synapse.guard.ownerDown", Kind.CHOICE, "warn", ("warn", "refuse"))
+OWN_AGENTS = Setting("synapse.guard.ownAgents", Kind.CHOICE, "allow", ("allow", "refuse"))
+AUTO_CLAIM = Setting("synapse.guard.autoClaim", Kind.BOOLEAN, "true", ("false", "true"))
+# Its default depends on who took the claim: see `Policy.release_on`.
+RELEASE_ON = Setting("synapse.guard.releaseOn", Kind.CHOICE, "", ("commit", "merge", "manual"))
+PRE_PUSH = Setting("synapse.guard.prePush", Kind.CHOICE, "warn", ("off", "warn", "refuse"))
+SHOW_TASK = Setting("synapse.guard.showTask", Kind.BOOLEAN, "true", ("true", "false"))
+SHARE = Setting("synapse.guard.share", Kind.PATTERNS)
+ON_CONFLICT = Setting("synapse.watch.onConflict", Kind.CHOICE, "report", ("report", "restore"))
+HISTORY_EXCLUDE = Setting("synapse.history.exclude", Kind.PATTERNS)
+HISTORY_REBUILDABLE = Setting("synapse.history.rebuildable", Kind.PATTERNS)
+LAND_TEST = Setting("synapse.land.test", Kind.COMMAND)
+LAND_TIMEOUT = Setting("synapse.land.timeout", Kind.DURATION)
+LAND_BY = Setting("synapse.land.by", Kind.CHOICE, "local", ("local", "pr"))
+LAND_AGENTS = Setting("synapse.land.agents", Kind.CHOICE, "tested", ("allow", "tested", "ask"))
+PREPARE_RUN = Setting("synapse.prepare.run", Kind.COMMAND)
+SETUP_EXCLUDE = Setting("synapse.setup.exclude", Kind.PATTERNS)
+TEAM_SHOW_TASK = Setting("synapse.team.showTask", Kind.BOOLEAN, "false", ("false", "true"))
+NOTIFY = Setting("synapse.notify", Kind.BOOLEAN, "false", ("false", "true"))
+
+ALL = {row.key.lower(): row for row in list(globals().values()) if isinstance(row, Setting)}
+"""Every setting above, by its key in lower case."""
+
+POLICIES = {
+    UNCLAIMED: "guard.unclaimed",
+    HUB_DOWN: "guard.hub_down",
+    OWNER_DOWN: "guard.owner_down",
+    OWN_AGENTS: "guard.own_agents",
+    AUTO_CLAIM: "guard.auto_claim",
+    RELEASE_ON: "guard.release_on",
+    PRE_PUSH: "guard.pre_push",
+    SHOW_TASK: "guard.show_task",
+    ON_CONFLICT: "watch.on_conflict",
+    LAND_AGENTS: "land.agents",
+}
+"""The settings that the tracked file can tighten, with their names there."""
+
+
+def boolean(given: str) -> bool | None:
+    """Read a boolean as Git does, which also takes an empty value and any integer. None if it is none."""
+    word = given.lower() or "false"
+    if word in BOOLEAN_WORDS:
+        return BOOLEAN_WORDS[word]
+    if number := re.fullmatch(_INTEGER, word):
+        digits = number[1] or number[2]
+        return bool(digits.strip("0"))
+    return None
+
+
+def limit_s(given: str) -> float:
+    """The seconds of a time limit, infinite for none. Raises: ValueError, with a message for the user."""
+    return math.inf if given.lower() in _NO_LIMIT else durations.parse(given)
+
+
+def is_wrong(key: str, value: str) -> bool:
+    """Is this an invalid value of one of our settings, or an unknown key in our section?"""
+    if setting := ALL.get(key.lower()):
+        return setting.parse(value) is None
+    return key.startswith("synapse.")
+
+
+def refuses_commits(key: str, value: str) -> bool:
+    """Is this a mistake that could leave the guard weaker than the user meant it to be?"""
+    is_policy = key.lower().startswith("synapse.guard.") or ALL.get(key.lower()) in POLICIES
+    return is_policy and is_wrong(key, value)
+
+
+def nearest(key: str) -> list[Setting]:
+    """The settings that an unknown key may stand for: one that is spelled alike, or those of that name elsewhere."""
+    import difflib
+
+    typed = key.lower()
+    close = difflib.get_close_matches(typed, ALL, n=1, cutoff=0.85)
+    name = typed.rpartition(".")[2]
+    same_name = [known for known in ALL if known.endswith(f".{name}")]
+    return [ALL[known] for known in same_name or close]
