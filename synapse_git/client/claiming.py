@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
-from synapse_git.base.constants import COMMAND, MAX_WAIT_SECONDS, NAMES_TREE
+from synapse_git.base.constants import AUTOMATIC, COMMAND, MAX_WAIT_SECONDS, NAMES_TREE
 from synapse_git.base.errors import HubUnreachable, Refused, SynapseError
 from synapse_git.client.hub_client import Answer
 from synapse_git.repo import checkout_ids
@@ -20,6 +20,9 @@ if TYPE_CHECKING:
 
 Say = Callable[[str], None]
 """Shows the user whom the command waits for."""
+
+RESERVATION = f"{AUTOMATIC}reserved:"
+"""How the task of ``claim --for-edit`` begins. It ends like the claim of an edit."""
 
 # Refusals that end when somebody else is done.
 _PASSING = ("SCOPE_CONFLICT", "LEASE_LIVE")

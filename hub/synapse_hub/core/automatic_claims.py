@@ -53,13 +53,24 @@ def _merged(paths: set[str], most: int, free: Free) -> set[str]:
 _READABLE = 40
 
 
+def local_namespace(team: str) -> str:
+    """The namespace of the holds that edits in a team's project take on this machine only. Spec: INV-ME-3"""
+    return f"local:{team}"
+
+
+def task_name(agent: str, worktree: str) -> str:
+    """The usual task id of an agent's automatic claim in a tree."""
+    mark = hashlib.sha256(f"{agent}\0{worktree}".encode()).hexdigest()[:8]
+    return f"{constants.AUTOMATIC}{agent[:_READABLE]}-{mark}"
+
+
 def decide_edit(state: State, command: ClaimEdit, now: float) -> Decided:
     """The verdict on an edit, with ``claim`` if one was taken or widened for it.
 
     What another holds refuses all of it and claims nothing. Where the quota, or the limit on paths, leaves no room the
     edit is judged as one that no claim covers.
     """
-    question = Question(command.agent, command.namespace, command.worktree, "edit", command.unclaimed)
+    question = Question(command.agent, command.team or command.namespace, command.worktree, "edit", command.unclaimed)
     verdict = Verdict(state, question, now, listed=len(command.paths))
     verdict.judge(command.paths)
     if verdict.refused:
@@ -136,8 +147,7 @@ def _task(state: State, command: ClaimEdit, now: float) -> tuple[str, Claim | No
 
     An id that somebody else holds, to whom it was handed over perhaps, is passed over.
     """
-    mark = hashlib.sha256(f"{command.agent}\0{command.worktree}".encode()).hexdigest()[:8]
-    name = f"{constants.AUTOMATIC}{command.agent[:_READABLE]}-{mark}"
+    name = task_name(command.agent, command.worktree)
     task_id, number = name, 1
     while True:
         held = state.live((command.namespace, task_id), now)

@@ -73,6 +73,10 @@ class TakeClaim(TaskCommand, frozen=True, kw_only=True):
     note: str | None = None
 
 
+class ProbeClaim(TakeClaim, frozen=True, kw_only=True):
+    """Refuse, or wait, where other agents hold these paths in ``worktree``. It grants nothing."""
+
+
 class ReleaseClaim(TaskCommand, frozen=True, kw_only=True):
     """Give back; ``force`` takes it from whoever holds it, for the reason given."""
 
@@ -103,7 +107,8 @@ class Heartbeat(Acting, frozen=True):
 class ClaimEdit(Acting, frozen=True, kw_only=True):
     """An edit is about to be made: refuse it, or claim for its author what of ``paths`` nobody covers yet.
 
-    ``unclaimed``: what to say where nothing can be claimed.
+    ``unclaimed``: what to say where nothing can be claimed. ``team``: for a hold that stays on this machine, the
+    namespace whose claims count against it.
     """
 
     principal: str
@@ -111,6 +116,7 @@ class ClaimEdit(Acting, frozen=True, kw_only=True):
     worktree: str
     paths: tuple[str, ...]
     unclaimed: str = "allow"
+    team: str = ""
 
 
 # Below, ``tasks`` are pairs of namespace and task id.

@@ -44,7 +44,7 @@ def decide(state: State, command: Command, now: float) -> Outcome:
     """
     asked = command.command if isinstance(command, Keyed) else command
     refused = impostor(state, asked.agent, asked.session, now) if isinstance(asked, Acting) else None
-    if not refused and isinstance(asked, TaskCommand | ClaimEdit):
+    if not refused and isinstance(asked, TaskCommand | ClaimEdit) and not isinstance(asked, commands.ProbeClaim):
         refused = forbidden(state.team, asked.namespace)
     outcome = refused or _DECISIONS[type(command)](state, command, now)
     told = notices(state, outcome.events, now)
@@ -94,6 +94,7 @@ def _decide_record(state: State, command: RecordEvent, now: float) -> Decided:
 _DECISIONS: dict[type[Command], Callable[[State, Any, float], Outcome]] = {
     Keyed: _decide_keyed,
     commands.TakeClaim: grant_claim.decide_claim,
+    commands.ProbeClaim: grant_claim.decide_probe,
     commands.ReleaseClaim: claim_changes.decide_release,
     commands.UpdateTask: claim_changes.decide_update,
     commands.HandOff: claim_changes.decide_handoff,

@@ -107,6 +107,14 @@ def decide_claim(state: State, command: TakeClaim, now: float) -> Outcome:
     return _granted(state, command, now, held, worktree, paths, over)
 
 
+def decide_probe(state: State, command: TakeClaim, now: float) -> Outcome:
+    """Check a claim that is granted elsewhere against the claims in its checkout. Spec: INV-ME-2."""
+    found, _ = in_the_way(state, command.agent, command.namespace, command.worktree or "", command.paths or (), now)
+    if found:
+        return _denied(state, command, now, _scope_conflict(command.agent, found))
+    return Decided([], {})
+
+
 def _choices(paths: tuple[str, ...], slots: int) -> list[tuple[str, ...]]:
     """What may be claimed: ``paths``, or any free one of their numbered ``slots``."""
     if slots == 1:

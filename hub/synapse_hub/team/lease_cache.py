@@ -1,11 +1,12 @@
-"""What the owners of shared namespaces said that is claimed there. In memory only, on the event loop only.
+"""A cache of the claims that owners have reported. It is in memory: the event loop writes it, any thread may read it.
 
-It is shown, and for a minute it lets the holder's own changes in without another question. Nothing is granted from it.
-After a start nothing counts for as long as a request of the process before may still reach an owner. Spec: INV-MH-2
+For a minute, a cached lease lets its holder's changes in without a request. Nothing is granted from it. After a
+restart no lease counts while a request of the previous process may still reach the owner. Spec: INV-MH-2
 """
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Iterator
 from typing import Any
 
@@ -18,7 +19,7 @@ from synapse_git.base.constants import (
     MAX_CACHED_CLAIMS,
     MINIMUM_TTL_SECONDS,
 )
-from synapse_git.base.repo_paths import ROOT
+from synapse_git.base.repo_paths import ROOT, upwards
 from synapse_hub.core.claim import Claim, TaskKey, TreeKey, comparable, tree_key
 from synapse_hub.team.membership import Membership
 
@@ -87,6 +88,8 @@ class ClaimIndex:
         self.by_task: dict[TaskKey, CachedClaim] = {}
         self.own: dict[TaskKey, Claim] = {}
         self._by_path: dict[tuple[TreeKey, str], dict[TaskKey, None]] = {}
+        # For each directory, how many paths beneath it are claimed.
+        self._beneath = Counter[tuple[TreeKey, str]]()
 
     def put(self, cached: CachedClaim) -> None:
         key, claim = cached.key, cached.claim
@@ -97,14 +100,30 @@ class ClaimIndex:
         for place in set(before).difference(after):
             tasks = self._by_path[place]
             del tasks[key]
+            self._count(place, -1)
             if not tasks:
                 del self._by_path[place]
         for place in set(after).difference(before):
             self._by_path.setdefault(place, {})[key] = None
+            self._count(place, 1)
         self.by_task[key] = cached
-        self.own.pop(key, None)
         if claim is not None and cached.host == self._me:
             self.own[key] = claim
+        else:
+            self.own.pop(key, None)
+
+    def _count(self, place: tuple[TreeKey, str], step: int) -> None:
+        tree, path = place
+        for directory in upwards(path):
+            if directory != path:
+                self._beneath[tree, directory] += step
+                if not self._beneath[tree, directory]:
+                    del self._beneath[tree, directory]
+
+    def has_beneath(self, namespace: str, worktree: str, path: str) -> bool:
+        """Is anything claimed inside the directory ``path``?"""
+        places = ((tree_key(namespace, label), comparable(label, [path])[0]) for label in (worktree, ""))
+        return any(place in self._beneath for place in places)
 
     def drop(self, key: TaskKey) -> None:
         if key in self.by_task:
@@ -116,7 +135,7 @@ class ClaimIndex:
         for label in dict.fromkeys((worktree, "")):
             tree, here = tree_key(namespace, label), path if label else comparable("", [path])[0]
             while True:
-                yield from (self.by_task[key] for key in self._by_path.get((tree, here), ()))
+                yield from filter(None, map(self.by_task.get, list(self._by_path.get((tree, here), ()))))
                 if here == ROOT:
                     break
                 here = here.rpartition("/")[0] or ROOT
@@ -222,7 +241,16 @@ class OwnerClaims:
 
     def own(self, now: float) -> Iterator[Claim]:
         """What agents of this hub hold at the lease clock's ``now``."""
-        return (claim for claim in self._index.own.values() if claim.live(now) and not claim.revoked)
+        return (claim for claim in list(self._index.own.values()) if claim.live(now) and not claim.revoked)
+
+    def own_claim(self, task: TaskKey, now: float) -> Claim | None:
+        """The claim on a task, if an agent of this hub holds it."""
+        claim = self._index.own.get(task)
+        return claim if claim and claim.live(now) and not claim.revoked else None
+
+    def knows(self, task: TaskKey) -> bool:
+        """Has the owner said, since this process started, whether the task is held?"""
+        return self._told_at is not None or task in self._index.by_task
 
     def all(self, now: float) -> Iterator[CachedClaim]:
         """What anybody holds."""
@@ -237,6 +265,15 @@ class OwnerClaims:
         """The claims on ``path``, whoever holds them."""
         found = (cached.claim for cached in self._index.covering(namespace, worktree, path))
         return [claim for claim in found if claim and claim.live(now)]
+
+    def of_others(self, namespace: str, worktree: str, path: str, now: float) -> list[Claim]:
+        """The claims of other machines on ``path``."""
+        return [claim for claim in self.covering(namespace, worktree, path, now) if claim.key not in self._index.own]
+
+    def others_may_hold(self, namespace: str, worktree: str, path: str, now: float) -> bool:
+        """Does another machine hold ``path``, or anybody something inside it?"""
+        is_held = bool(self.of_others(namespace, worktree, path, now))
+        return is_held or self._index.has_beneath(namespace, worktree, path)
 
     def covers(self, agent: str, namespace: str, worktree: str, path: str, now: Moment) -> bool:
         """May ``agent`` change ``path`` without another question to the owner?"""
@@ -266,7 +303,8 @@ class LeaseCache:
     def of(self, owner: str) -> OwnerClaims:
         if owner not in self._owners:
             asked_before = owner in (self._team.peers_at_start or ())
-            self._owners[owner] = OwnerClaims(self._team.id, self._started if asked_before else Moment(0.0, 0.0))
+            started = self._started if asked_before else Moment(0.0, 0.0)
+            return self._owners.setdefault(owner, OwnerClaims(self._team.id, started))
         return self._owners[owner]
 
     def drop(self, owner: str) -> None:
@@ -275,7 +313,7 @@ class LeaseCache:
 
     def own(self, now: float) -> Iterator[tuple[str, Claim]]:
         """What agents of this hub hold elsewhere, each with the owner that granted it."""
-        return ((owner, claim) for owner, claims in self._owners.items() for claim in claims.own(now))
+        return ((owner, claim) for owner, claims in list(self._owners.items()) for claim in claims.own(now))
 
     def all(self, now: float) -> Iterator[CachedClaim]:
         """What anybody holds."""

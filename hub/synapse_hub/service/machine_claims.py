@@ -1,0 +1,307 @@
+"""The claims of this machine's agents, wherever they were granted: find them, and end them.
+
+A team's claim counts in all worktrees, and may be in another hub's journal. This module remembers in which worktree it
+was taken, so that the guard can treat it like a claim on a lone machine. Nothing is granted here. Spec: INV-MH-2
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import time
+from collections.abc import Awaitable, Callable, Collection, Iterator
+from typing import Any
+
+import msgspec
+from msgspec.structs import replace
+
+from synapse_git.base.bounded import trim
+from synapse_git.base.constants import AUTOMATIC, NAMES_TREE
+from synapse_hub.async_writer import transact
+from synapse_hub.core.claim import Claim, TaskKey, comparable, tree_key
+from synapse_hub.core.commands import EndFinished, HandOff, ReleaseClaim, TakeClaim, TaskCommand
+from synapse_hub.core.state import State, with_claim
+from synapse_hub.service import claim_records
+from synapse_hub.service.claim_records import ClaimRecord, covering, narrowed, paths_of
+from synapse_hub.team.forwarding import ForwardedRequest, Forwarder
+from synapse_hub.team.lease_cache import LeaseCache
+from synapse_hub.team.membership import Membership
+from synapse_hub.writer import Hub
+
+# How long a hook waits for the owner to confirm an end. The request goes on in the background.
+_CONFIRM_S = 1.0
+_MAX_UNANSWERED = 1000
+# Refusals of a handoff that a retry would not change.
+_FINAL = ("SCOPE_CONFLICT", "QUOTA_EXCEEDED", "INVALID_REQUEST")
+
+
+class MachineClaims:
+    """Queries are safe in any thread. Changes belong to the event loop."""
+
+    def __init__(self, hub: Hub, team: Membership, leases: LeaseCache, forwarder: Forwarder) -> None:
+        self._hub = hub
+        self._team = team
+        self._leases = leases
+        self._forwarder = forwarder
+        stored = claim_records.read(team.directory) if team.directory else ()
+        # Replaced and never changed in place, since other threads read it.
+        self._records = {record.claim.key: record for record in stored}
+        self._saved = self._records
+        self._saving = asyncio.Lock()
+        # Requests that are under way, each with the monotonic time until which hooks wait for it.
+        self._sending: dict[TaskKey, tuple[asyncio.Task[None], float]] = {}
+        self._subscribers: list[Callable[[Claim], None]] = []
+        self._combined: tuple[State, list[Claim], State] | None = None
+        # Edits whose claim the owner has not answered, and may still grant: by namespace, agent and path.
+        self.unanswered: dict[tuple[str, str, str], None] = {}
+
+    # ---- queries ----
+
+    def warns(self, namespace: str) -> bool:
+        """Is it a team in which the claims of edits stay on their machine?"""
+        entry = self._team.settings.namespaces.get(namespace)
+        return entry is not None and entry.edits == "warn"
+
+    def is_in_team(self, namespace: str) -> bool:
+        return namespace in self._team.settings.namespaces
+
+    def forwarded(self) -> list[Claim]:
+        """Those that other hubs have granted, without what has ended here."""
+        found: dict[TaskKey, Claim | None] = {claim.key: claim for _, claim in self._leases.own(self._hub.now())}
+        for record in self._current_records():
+            if record.claim.key not in self._hub.state.claims:
+                found[record.claim.key] = record.remaining()
+        return [claim for claim in found.values() if claim]
+
+    def state(self) -> State:
+        """The hub's state with the `forwarded` claims added. It may refuse a change, but proves no permission."""
+        state, forwarded, known = self._hub.state, self.forwarded(), self._combined
+        if not forwarded:
+            return state
+        if known and known[0] is state and known[1] == forwarded:
+            return known[2]
+        combined = state
+        for claim in forwarded:
+            combined = with_claim(combined, claim.key, claim)
+        self._combined = state, forwarded, combined
+        return combined
+
+    def owned(self, agent: str) -> list[Claim]:
+        return [*self.state().owned(agent, self._hub.now())]
+
+    def in_worktree(self, worktree: str) -> list[Claim]:
+        """Those that were taken in a checkout, as a lone machine has them: in that tree, with the paths taken there."""
+        found = {claim.key: claim for claim in self.state().live_in(("", worktree), self._hub.now())}
+        for record in self._current_records():
+            if part := _part_in(record, worktree):
+                found[part.key] = part
+        return [*found.values()]
+
+    def without_worktree(self, namespace: str) -> list[Claim]:
+        """The parts of claims on the whole project that belong to no checkout, such as those of ``claim --shared``."""
+        found = []
+        for claim in self.state().live_in(tree_key(namespace, ""), self._hub.now()):
+            if not self._is_own(claim):
+                continue
+            if part := narrowed(claim, paths_of(claim) - self._record_of(claim).with_origin()):
+                found.append(part)
+        return found
+
+    def around(self, namespace: str, worktree: str) -> list[Claim]:
+        """All that may be about the work in a checkout."""
+        return [*(self.in_worktree(worktree) if worktree else ()), *self.without_worktree(namespace)]
+
+    def names(self) -> list[Claim]:
+        """The claims on names, such as those of ``with``."""
+        state, now = self.state(), self._hub.now()
+        trees = [tree for tree in state.trees if tree[1] == NAMES_TREE]
+        return [claim for tree in trees for claim in state.live_in(tree, now) if self._is_own(claim)]
+
+    def worktrees(self) -> set[str]:
+        """The checkouts in which anything is claimed."""
+        found = {worktree for namespace, worktree in self.state().trees if not namespace}
+        return found.union(*(record.origins for record in self._current_records()))
+
+    def origins(self, claim: Claim, path: str) -> list[str]:
+        """The worktrees in which a claim on the whole project has taken ``path``."""
+        record, held = self._record_of(claim), covering(claim, [path])
+        return [worktree for worktree in record.origins if held & record.paths_in(worktree)]
+
+    def _is_own(self, claim: Claim) -> bool:
+        return self._team.names.host(claim.owner) == self._team.id and not claim.revoked
+
+    def _granted(self, key: TaskKey) -> Claim | None:
+        """The claim as its hub has it. After a restart, the record stands in until the owner has answered."""
+        now, granting = self._hub.now(), self._team.resolve(key[0])
+        if granting.kind != "remote":
+            claim = self._hub.state.live(key, now)
+            return claim if claim and self._is_own(claim) else None
+        cache, record = self._leases.of(granting.owner), self._records.get(key)
+        if cache.knows(key):
+            return cache.own_claim(key, now)
+        return record.claim if record and record.claim.live(now) else None
+
+    def _record_of(self, claim: Claim) -> ClaimRecord:
+        if record := self._records.get(claim.key):
+            return record.updated(claim)
+        return ClaimRecord(claim, self._team.resolve(claim.namespace).owner)
+
+    def _current_records(self) -> Iterator[ClaimRecord]:
+        for key, record in self._records.items():
+            if claim := self._granted(key):
+                yield record.updated(claim)
+
+    # ---- changes ----
+
+    def subscribe(self, on_end: Callable[[Claim], None]) -> None:
+        """Call ``on_end`` with each part of a team's claim that ends in a worktree."""
+        self._subscribers.append(on_end)
+
+    async def note_taken(self, key: TaskKey, worktree: str, paths: Collection[str]) -> None:
+        """Remember that a team's claim has taken ``paths`` in ``worktree``, which is '' if it is not known."""
+        if self.is_in_team(key[0]) and (claim := self._granted(key)):
+            self._put(self._record_of(claim).taken(worktree, paths))
+            await self._save()
+
+    async def note_edit(self, agent: str, namespace: str, worktree: str, paths: Collection[str]) -> None:
+        """As `note_taken`, for whichever automatic claims of ``agent`` cover an edit."""
+        now = self._hub.now()
+        held = [*self._hub.state.owned(agent, now), *(claim for _, claim in self._leases.own(now))]
+        for claim in held:
+            is_automatic = claim.owner == agent and claim.task_id.startswith(AUTOMATIC)
+            if is_automatic and claim.namespace == namespace and claim.worktree in ("", worktree):
+                await self.note_taken(claim.key, worktree, paths)
+
+    def note_unanswered(self, agent: str, namespace: str, paths: Collection[str]) -> None:
+        for path in paths:
+            self.unanswered[namespace, agent, path] = None
+        trim(self.unanswered, _MAX_UNANSWERED)
+
+    def end(self, claim: Claim, paths: Collection[str] | None = None) -> Awaitable[object]:
+        """End a claim that a query has returned, or only ``paths`` of its scope.
+
+        The end is queued before this returns. If the owner is away, `send_pending` tells it later.
+        """
+        scope = set(claim.scope() if paths is None else paths)
+        if not self.is_in_team(claim.namespace):
+            return transact(self._hub, EndFinished(task=claim.key, paths=tuple(scope)))
+        ended = {path for path in paths_of(claim) if comparable(claim.worktree, [path])[0] in scope}
+        granted = self._granted(claim.key)
+        if granted is None:
+            return self.confirmed()
+        before = self._record_of(granted)
+        after = before.ended(claim.worktree, ended)
+        self._put(after)
+        return self._publish(before, after)
+
+    async def end_all(self, claims: Collection[Claim]) -> None:
+        await asyncio.gather(*map(self.end, claims))
+
+    async def hand_over(self, claim: Claim, heir: str) -> None:
+        """Give a claim to another agent of this machine."""
+        if self._team.resolve(claim.namespace).kind == "local":
+            command = HandOff(agent=claim.owner, namespace=claim.namespace, task_id=claim.task_id, to=heir)
+            await transact(self._hub, command)
+        elif granted := self._granted(claim.key):
+            before = self._record_of(granted)
+            self._put(replace(before, heir=heir))
+            await self._publish(before, before)
+
+    async def _publish(self, before: ClaimRecord, after: ClaimRecord) -> None:
+        self.send_pending()
+        await asyncio.gather(self._save(), self.confirmed())
+        self._announce_ends(before, after)
+
+    async def confirmed(self) -> None:
+        """Wait briefly for the ends that are on their way, so that the next request does not overtake them."""
+        if self._sending:
+            tasks, deadlines = zip(*self._sending.values(), strict=True)
+            await asyncio.wait(tasks, timeout=max(0.0, max(deadlines) - time.monotonic()))
+
+    async def refresh(self) -> None:
+        """Drop from the records what was released, has expired or was taken away."""
+        before, records = self._records, {}
+        for key, record in before.items():
+            owner = self._team.resolve(key[0]).owner
+            if claim := self._granted(key):
+                records[key] = replace(record.updated(claim), granted_by=owner)
+            elif owner != record.granted_by and record.claim.live(self._hub.now()):
+                records[key] = record  # after a transfer, the next owner's feed may not have brought it yet
+        self._records = records
+        for key, record in before.items():
+            if record != records.get(key):
+                self._announce_ends(record, records.get(key))
+        await self._save()
+
+    def send_pending(self) -> None:
+        """Start a request for each end or handoff that is not confirmed yet."""
+        for key, record in self._records.items():
+            if (record.finished or record.heir) and key not in self._sending:
+                self._sending[key] = asyncio.create_task(self._send(key)), time.monotonic() + _CONFIRM_S
+
+    async def _send(self, key: TaskKey) -> None:
+        try:
+            sent = None
+            # More may end during a request. If one changes nothing, the next `send_pending` retries it.
+            while (claim := self._granted(key)) and (record := self._record_of(claim)) != sent:
+                self._put(record)
+                if not record.finished and not record.heir:
+                    break
+                sent = record
+                if await self._request(record) in _FINAL and not record.finished:
+                    self._put(replace(self._record_of(claim), heir=""))
+        finally:
+            del self._sending[key]
+
+    async def _request(self, record: ClaimRecord) -> str:
+        """Ask the granting hub for the next pending step. Returns the reason of a refusal, or ''."""
+        claim = record.claim
+        granting = self._team.resolve(claim.namespace)
+        if granting.refusal:
+            return granting.refusal.reason
+        verb, command = _next_step(record)
+        if granting.kind == "remote":
+            request = ForwardedRequest(verb, msgspec.json.encode(command), command, f"uid:{os.geteuid()}")
+            return (await self._forwarder.forward(granting.owner, request)).reason
+        finished = comparable(claim.worktree, [*claim_records.decoded(record.finished)])
+        local = EndFinished(task=claim.key, paths=tuple(finished)) if finished else command
+        return getattr((await transact(self._hub, local)).outcome, "reason", "")
+
+    def _announce_ends(self, before: ClaimRecord, after: ClaimRecord | None) -> None:
+        for worktree in before.origins:
+            ended = before.paths_in(worktree) - (after.paths_in(worktree) if after else set())
+            if part := narrowed(before.claim, ended):
+                for subscriber in self._subscribers:
+                    subscriber(replace(part, worktree=worktree))
+
+    def _put(self, record: ClaimRecord) -> None:
+        self._records = self._records | {record.claim.key: record}
+
+    async def _save(self) -> None:
+        async with self._saving:
+            if self._team.directory and self._saved != self._records:
+                self._saved = self._records
+                await asyncio.to_thread(claim_records.write, self._team.directory, self._saved.values())
+
+
+def _part_in(record: ClaimRecord, worktree: str) -> Claim | None:
+    claim = record.remaining()
+    if claim is None or claim.worktree:
+        return None
+    return narrowed(replace(claim, worktree=worktree), record.paths_in(worktree))
+
+
+def _next_step(record: ClaimRecord) -> tuple[str, TaskCommand]:
+    """The route and body for an owner of any release. The epoch keeps a late copy from ending a newer claim."""
+    claim, left = record.claim, record.remaining()
+    task: dict[str, Any] = {
+        "agent": claim.owner,
+        "namespace": claim.namespace,
+        "task_id": claim.task_id,
+        "epoch": claim.epoch,
+    }
+    if left is None:
+        return "release", ReleaseClaim(**task)
+    if record.finished:
+        return "claim", TakeClaim(**task | {"paths": left.paths})
+    return "handoff", HandOff(**task, to=record.heir)
