@@ -2,8 +2,8 @@
 
 ``python -I start_hub.py GIT [late] <REQUEST`` prints the answer. For a Git hook that is ``ok`` or ``no`` and a message;
 without a hub, the policy and SYNAPSE_OVERRIDE decide. For an agent's hook it is JSON; without a hub, a call that may
-discard work is denied. ``GIT`` is the program to use, since PATH in a hook need not lead to Git. ``late``: the script
-has already waited a second for the hub.
+discard work is denied, and with a busy one so is any that needs a check. ``GIT`` is the program to use, since PATH in a
+hook need not lead to Git. ``late``: the script has already waited a second for the hub.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 
 from synapse_git.agents import agent_names
-from synapse_git.base import files, hub_process, processes, repo_paths
+from synapse_git.base import cpu_time, files, hub_process, processes, repo_paths
 from synapse_git.base.constants import (
     AGENT_HOOK_DEADLINE_SECONDS,
     CLIENT_DEADLINE_SECONDS,
@@ -25,11 +25,13 @@ from synapse_git.base.constants import (
     MAX_NOTE_BYTES,
 )
 from synapse_git.base.errors import AnotherHub, HubUnreachable, Refused, SynapseError
+from synapse_git.base.hub_start import HubBusy
 from synapse_git.client import hook_protocol, hub_client
 from synapse_git.repo import checkout, checkout_ids, git, guard_settings
 from synapse_git.repo.checkout import Checkout
 
 _SCRIPT_WAIT_S = 1.0
+_SHORTEST_WAIT_S = 1.0
 _CHUNK_BYTES = 1 << 20
 _MAX_PID_BYTES = 32
 # If no hub answers, the call still has to be parsed here before the deadline.
@@ -50,41 +52,47 @@ def main(arguments: list[str]) -> int:
     request = sys.stdin.buffer.read(hook_protocol.MAX_REQUEST_BYTES)
     while sys.stdin.buffer.read(_CHUNK_BYTES):  # or the agent fails to write it
         pass
-    sys.stdout.buffer.write(answer(request, {**os.environ, "PATH": path}, late="late" in arguments))
+    env = {**os.environ, "PATH": path}
+    sys.stdout.buffer.write(answer(request, env, late="late" in arguments, startup_s=cpu_time.startup_s()))
     return 0
 
 
-def answer(request: bytes, env: Mapping[str, str], *, late: bool = False) -> bytes:
-    """What the hook that sent ``request`` is told, whatever fails."""
+def answer(request: bytes, env: Mapping[str, str], *, late: bool = False, startup_s: float = 0.0) -> bytes:
+    """What the hook that sent ``request`` is told, whatever fails. ``startup_s``: what this process has taken."""
     name, pid, _ = hook_protocol.sender(request)
     by_agent = name == hook_protocol.AGENT_HOOK
     try:
-        told = _for_agent(request, env, late=late) if by_agent else _for_git(request, name, pid, env, late=late)
+        if by_agent:
+            told = _for_agent(request, env, startup_s, late=late)
+        else:
+            told = _for_git(request, name, pid, env, late=late)
     except Exception as error:  # noqa: BLE001 - the edge of the process
         why = str(error)
         if not isinstance(error, SynapseError):
             where = hub_process.log_bug(error, "hub.log", os.environ)
             why = f"this is a bug ({type(error).__name__}: {error}). Details: {where}"
-        told = _unchecked(request, why) if by_agent else f"no\nsynapse-git: {why}"
+        told = _unchecked(request, why, is_busy=isinstance(error, HubBusy)) if by_agent else f"no\nsynapse-git: {why}"
     return repo_paths.to_bytes(told) + b"\n"
 
 
-def _for_agent(request: bytes, env: Mapping[str, str], *, late: bool) -> str:
+def _for_agent(request: bytes, env: Mapping[str, str], startup_s: float, *, late: bool) -> str:
     """Raises: SynapseError."""
     left_s = AGENT_HOOK_DEADLINE_SECONDS - (_SCRIPT_WAIT_S if late else 0.0)
     left_s -= min(len(request) * _PARSE_S_PER_BYTE, _LONGEST_PARSE_S)
+    # The agent's timeout includes our imports, and those of `_unchecked` take about as long again.
+    left_s = max(left_s - 2 * startup_s, _SHORTEST_WAIT_S)
     deadline = time.monotonic() + left_s
     with git.deadline(left_s):
         here = checkout.around_hook(os.getcwd(), env)
     return _ask(request, checkout_ids.under(env, here.outer.common_dir), HOOK_DEADLINE_SECONDS, deadline)
 
 
-def _unchecked(request: bytes, why: str) -> str:
+def _unchecked(request: bytes, why: str, *, is_busy: bool) -> str:
     from synapse_hub.guard.calls import unchecked
     from synapse_hub.guard.transport import hook_call
 
     call = hook_call.parse_loosely(request)
-    return unchecked.answer(call.arguments, call.given, call.directory, why)
+    return unchecked.answer(call.arguments, call.given, call.directory, why, is_busy=is_busy)
 
 
 def _for_git(request: bytes, name: str, pid: str, env: Mapping[str, str], *, late: bool) -> str:
@@ -100,7 +108,12 @@ def _for_git(request: bytes, name: str, pid: str, env: Mapping[str, str], *, lat
 def _ask(request: bytes, env: Mapping[str, str], ping_s: float, deadline: float) -> str:
     """The hub's answer. ``deadline``: an instant of `time.monotonic` that no step outlasts. Raises: HubUnreachable."""
     _check_alive(env, ping_s, deadline)
-    told = _post("/v2/hooks", request, env, CLIENT_DEADLINE_SECONDS, deadline)
+    try:
+        told = _post("/v2/hooks", request, env, CLIENT_DEADLINE_SECONDS, deadline)
+    except HubUnreachable as error:
+        if isinstance(error.__cause__, TimeoutError) and (cpu_time.is_overloaded() or _is_busy(_hub_pid(env))):
+            raise HubBusy("the hub is busy, and the request timed out") from error
+        raise
     if not told:
         raise AnotherHub("another hub grants claims in this repository. See which one: synapse-git doctor")
     return repo_paths.from_bytes(told)
@@ -113,14 +126,16 @@ def _check_alive(env: Mapping[str, str], ping_s: float, deadline: float) -> None
     # A slow hub may be idle again by the time that it is looked at. Then it answers a second ping at once.
     timeouts_s = [_HANGING_S] if hung_before else [ping_s, _HANGING_S]
     while True:
+        pid = _hub_pid(env)
+        used_s = cpu_time.used_s(pid) if pid else 0.0
         try:
             _post("/v2/ping", b"", env, timeouts_s.pop(0), deadline)
             return
-        except AnotherHub:
+        except (AnotherHub, HubBusy):
             raise
         except HubUnreachable as error:
             timed_out = isinstance(error.__cause__, TimeoutError)
-            if timed_out and _is_busy(pipes):
+            if timed_out and (_is_busy(_hub_pid(env)) or 0 < used_s < cpu_time.used_s(pid)):
                 return
             if not (timed_out and timeouts_s):
                 with suppress(OSError):
@@ -128,12 +143,19 @@ def _check_alive(env: Mapping[str, str], ping_s: float, deadline: float) -> None
                 raise
 
 
-def _is_busy(pipes: str) -> bool:
-    """Is the hub at work? Its PID file has another name while it counts as hanging."""
+def _is_busy(pid: int) -> bool:
+    return pid > 0 and processes.is_busy(pid)
+
+
+def _hub_pid(env: Mapping[str, str]) -> int:
+    """The hub's process, 0 if it is unknown. Its PID file has another name while it counts as hanging."""
+    pipes = hub_process.pipes_dir(hub_process.state_dir(env))
     for name in ("hung", "pid"):  # a hub that recovers writes the second before it removes the first
         with suppress(OSError, ValueError):
-            return processes.is_busy(int(files.read(f"{pipes}/{name}", _MAX_PID_BYTES)))
-    return False
+            return int(files.read(f"{pipes}/{name}", _MAX_PID_BYTES))
+    with suppress(HubUnreachable):  # a starting hub has its socket before it has that file
+        return hub_client.serving(env)
+    return 0
 
 
 def _post(target: str, body: bytes, env: Mapping[str, str], timeout_s: float, deadline: float) -> bytes:
@@ -143,7 +165,7 @@ def _post(target: str, body: bytes, env: Mapping[str, str], timeout_s: float, de
         start_by = min(time.monotonic() + HOOK_START_DEADLINE_SECONDS, deadline)
         connected = False
         try:
-            with hub_client.connect(env, deadline=answer_by, start_deadline=start_by) as line:
+            with hub_client.connect(env, deadline=answer_by, start_deadline=start_by, limit=deadline) as line:
                 connected = True
                 pid = line.server_pid()
                 said = line.ask("POST", target, [("Content-Type", repo_paths.PATHS_TYPE)], body)

@@ -6,9 +6,13 @@
 from __future__ import annotations
 
 import gc
+import os
 import sys
 
 if __name__ == "__main__":
+    # Before the imports: on a busy machine the hook that started us ends first, and its process group may be killed.
+    if "--detach" in sys.argv and os.getpgrp() != os.getpid():
+        os.setsid()
     gc.disable()  # until `_replay`: collecting during the imports would take a fifth of the start
     # uvicorn's reloader is optional and of no use here. It would load watchfiles, which takes 1 MB.
     sys.modules["uvicorn.supervisors.watchfilesreload"] = None  # type: ignore[assignment]
@@ -16,7 +20,6 @@ if __name__ == "__main__":
 import asyncio
 import json
 import logging
-import os
 import resource
 import signal
 import socket

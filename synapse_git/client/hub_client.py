@@ -15,13 +15,13 @@ import socket
 import sys
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from synapse_git import __version__
 from synapse_git.agents import agent_names
 from synapse_git.base import files, hub_process, repo_paths
-from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS
+from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS, HOOK_START_DEADLINE_SECONDS
 from synapse_git.base.errors import REASONS, AnotherHub, HubUnreachable, Refused
 
 if TYPE_CHECKING:
@@ -32,6 +32,9 @@ _SANDBOXED = (
     "[sandbox_workspace_write] in its config.toml; commands outside of a repository need network_access = true there. "
     "For Claude Code, set sandbox.network.allowAllUnixSockets = true"
 )
+
+# How much longer a start may take while the hub keeps using a processor.
+_SLOW_START_S = 40.0
 
 MISDIRECTED = 421
 """The status by which a hub tells that somebody else was meant."""
@@ -235,10 +238,11 @@ def _token(path: str) -> str:
 # ---- the user's hub ----
 
 
-def connect(env: Mapping[str, str], *, deadline: float, start_deadline: float) -> Line:
-    """A line to the user's hub; both deadlines are instants of `time.monotonic`.
+def connect(env: Mapping[str, str], *, deadline: float, start_deadline: float, limit: float = math.inf) -> Line:
+    """A line to the user's hub; all times are instants of `time.monotonic`.
 
-    ``deadline`` holds for a hub that runs, ``start_deadline`` where one had to be started first.
+    ``deadline`` holds for a hub that runs, ``start_deadline`` where one had to be started first. A hub that is
+    still making progress with its start gets longer, but not beyond ``limit``.
 
     Raises:
         HubUnreachable: with the reason and what to type.
@@ -252,7 +256,7 @@ def connect(env: Mapping[str, str], *, deadline: float, start_deadline: float) -
             f"the journal of the hub that grants in this repository, with all that is held, is gone from {state}. "
             "Put the directory back as it was. If it is gone for good, begin anew: synapse-git install"
         )
-    return _start(state, env, start_deadline)
+    return _start(state, env, start_deadline, min(limit, start_deadline + _SLOW_START_S))
 
 
 def connect_running(env: Mapping[str, str], *, deadline: float) -> Line | None:
@@ -290,24 +294,27 @@ def ask_running(env: Mapping[str, str], target: str, patience_s: float = CLIENT_
         return settled(line.ask("GET", target), env)
 
 
-def _start(state: str, env: Mapping[str, str], deadline: float) -> Line:
-    """Start a hub unless somebody does, and wait until it answers."""
-    lock, child = hub_process.open_lock(state), 0
-    try:
+def _start(state: str, env: Mapping[str, str], deadline: float, limit: float) -> Line:
+    """Start a hub unless somebody does, and wait until it answers. Progress moves ``deadline``, up to ``limit``."""
+    from synapse_git.base.hub_start import HubBusy, HubStart
+
+    with closing(HubStart(state, env)) as start:
         while True:
-            starts = not child and files.lock(lock)
+            is_our_turn = start.is_our_turn()
+            if start.has_progressed():
+                deadline = max(deadline, min(time.monotonic() + HOOK_START_DEADLINE_SECONDS, limit))
             if line := connect_running(env, deadline=deadline):
                 return line
-            if starts:
-                child = hub_process.spawn(state, env)
-            if child and os.waitpid(child, os.WNOHANG)[0]:
-                raise HubUnreachable(hub_process.last_words(state))
+            if is_our_turn:
+                start.spawn()
+                continue
+            start.check_alive()
             if time.monotonic() > deadline:
                 log = hub_process.log_file(state)
+                if start.is_busy():
+                    raise HubBusy(f"the hub is still starting. Its log: {log}")
                 raise HubUnreachable(f"the hub did not start in time. See {log}, then: synapse-git hub run")
             time.sleep(0.02)
-    finally:
-        os.close(lock)
 
 
 def serving(env: Mapping[str, str]) -> int:

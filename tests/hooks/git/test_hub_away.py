@@ -118,9 +118,9 @@ def test_a_hub_that_hangs_gets_half_a_second_more_and_from_later_hooks_a_tenth(h
     """With the second that the script has waited, that is all the time that a commit loses."""
     connect, timeouts_s = hub_client.connect, []
 
-    def recording_connect(env, *, deadline, start_deadline):
+    def recording_connect(env, *, deadline, **others):
         timeouts_s.append(deadline - time.monotonic())
-        return connect(env, deadline=deadline, start_deadline=start_deadline)
+        return connect(env, deadline=deadline, **others)
 
     monkeypatch.chdir(held.cwd)
     monkeypatch.setattr(hub_client, "connect", recording_connect)

@@ -1,7 +1,8 @@
 """The answer to an agent's call that could not be checked: the guard fails closed.
 
 A call that may discard work is denied. Any other call passes, because an agent without tools cannot even help with the
-repair. This needs neither a hub nor Git, since either may be what failed.
+repair. If the hub is only busy there is nothing to repair, so a call that needs a check is denied too, and the agent is
+asked to repeat it. This needs neither a hub nor Git, since either may be what failed.
 """
 
 from __future__ import annotations
@@ -12,22 +13,28 @@ from collections.abc import Sequence
 from typing import Any
 
 from synapse_git.agents import unchecked_calls
-from synapse_git.base import texts
+from synapse_git.base import cpu_time, texts
 from synapse_git.base.constants import AGENT_CHECK_DEADLINE_SECONDS, MAX_HOOK_PAYLOAD_BYTES
 from synapse_git.base.layout import guarded_root
 from synapse_hub.guard.dialects import DIALECTS, dialect_of
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect, Moment, decode, encode
 from synapse_hub.guard.rules import table
+from synapse_hub.guard.shell.effects import Removes, Unknown, Writes
 from synapse_hub.guard.shell.parser import TooComplex, read
 
 TOO_SLOW = f"the check took more than {AGENT_CHECK_DEADLINE_SECONDS:g} s"
+REPEAT = "Nothing was changed. Repeat the call. If it keeps failing, tell the user to run: synapse-git doctor"
 
 # For a payload that cannot be decoded, only its words are left to go by.
 _DISCARDING_WORDS = re.compile(rb"(?:\b|\\[nt])(?:git|rm|mv|cp) ")
 
 
-def answer(arguments: Sequence[str], payload: bytes, directory: str, why: str) -> str:
-    """The JSON for the hook that was started with ``arguments`` (the agent and its event) in ``directory``."""
+def answer(arguments: Sequence[str], payload: bytes, directory: str, why: str, *, is_busy: bool = False) -> str:
+    """The JSON for the hook that was started with ``arguments`` (the agent and its event) in ``directory``.
+
+    ``is_busy``: the hub is at work, and only lacked the time.
+    """
+    is_busy = is_busy or (why == TOO_SLOW and cpu_time.is_overloaded())
     harness, event, *_ = (*arguments, "", "")
     if harness not in DIALECTS:
         return "{}"
@@ -40,6 +47,9 @@ def answer(arguments: Sequence[str], payload: bytes, directory: str, why: str) -
         found = dialect.read(document, event)
         found = found._replace(directory=os.path.realpath(found.directory or directory))
         discards = found.moment is Moment.BEFORE and _may_discard(found)
+        if is_busy and found.moment is Moment.BEFORE and (discards or _needs_check(found)):
+            reason = texts.said(why, most=None)
+            return encode(dialect.deny(f"synapse-git: this call could not be checked yet: {reason}\n{REPEAT}"))
     except Exception:  # noqa: BLE001 - this is the last resort, and must answer whatever happened
         found = AgentEvent(harness, dialect.moments.get(event, Moment.OTHER), "", directory)
         suspect = _DISCARDING_WORDS.search(payload) or _is_cut_off(payload)
@@ -64,6 +74,17 @@ def _answer(dialect: Dialect, found: AgentEvent, event: str, why: str, *, discar
 def _is_cut_off(payload: bytes) -> bool:
     """Is this only the start of a payload? The rest may hold anything."""
     return payload.lstrip(b"\xef\xbb\xbf \n").startswith(b"{") and not payload.rstrip().endswith(b"}")
+
+
+def _needs_check(found: AgentEvent) -> bool:
+    """Does the call name a change in a guarded checkout? Other commands pass, so the agent can end what is so busy."""
+    places = found.edited_paths
+    for command in read(found.command, found.directory) if found.command else ():
+        step = table.step_of(command)
+        places += [change.path or found.directory for change in command.changes]
+        if any(not isinstance(effect, (Unknown, Writes, Removes)) for effect in step.effects):
+            places.append(step.directory or found.directory)
+    return any(map(guarded_root, places))
 
 
 def _may_discard(found: AgentEvent) -> bool:

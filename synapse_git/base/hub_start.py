@@ -1,0 +1,68 @@
+"""Start one hub, however many clients need it, and see whether it makes progress.
+
+Whoever starts a hub holds ``start.lock`` and writes the hub's PID into it. On a busy machine a hook may have to answer
+before the hub is up. The next client then waits for that hub, and does not start a second one beside it.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping
+from contextlib import suppress
+
+from synapse_git.base import cpu_time, files, hub_process, processes
+from synapse_git.base.errors import HubUnreachable
+
+_RECORD_BYTES = 64
+
+
+class HubBusy(HubUnreachable):
+    """The hub is at work, but has not answered in the time that the caller has. A retry can succeed."""
+
+
+class HubStart:
+    """One client's wait for the hub of the directory ``state``. Close it. Raises: HubUnreachable."""
+
+    def __init__(self, state: str, env: Mapping[str, str]) -> None:
+        self._state = state
+        self._env = env
+        self._lock = hub_process.open_lock(state)
+        self._child = 0
+        self._used_s = 0.0
+
+    def close(self) -> None:
+        os.close(self._lock)
+
+    def is_our_turn(self) -> bool:
+        """Take the lock if it is free. Is it up to this client to start a hub?"""
+        return not self._child and files.lock(self._lock) and not self.is_busy()
+
+    def spawn(self) -> None:
+        self._child = hub_process.spawn(self._state, self._env)
+        if process := processes.look_up(self._child):
+            with suppress(OSError):  # the hub reports a full disk itself
+                os.pwrite(self._lock, f"{self._child} {process.start}".encode().ljust(_RECORD_BYTES), 0)
+
+    def check_alive(self) -> None:
+        """Raises HubUnreachable if the hub that this client started has ended."""
+        if self._child and os.waitpid(self._child, os.WNOHANG)[0]:
+            raise HubUnreachable(hub_process.last_words(self._state))
+
+    def has_progressed(self) -> bool:
+        """Has the starting hub used a processor since the last call?"""
+        pid, before_s = self._pid(), self._used_s
+        self._used_s = cpu_time.used_s(pid) if pid else 0.0
+        return self._used_s > before_s
+
+    def is_busy(self) -> bool:
+        """Is the starting hub using a processor now, or waiting for one?"""
+        pid = self._pid()
+        return pid > 0 and processes.is_busy(pid)
+
+    def _pid(self) -> int:
+        """The hub that was started last, by any client; 0 if it has ended."""
+        with suppress(OSError, ValueError):
+            pid, start = os.pread(self._lock, _RECORD_BYTES, 0).decode().split()
+            if processes.is_running(int(pid), start):
+                return int(pid)
+        return 0
