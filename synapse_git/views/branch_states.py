@@ -9,9 +9,9 @@ import os
 from collections.abc import Collection
 from contextlib import suppress
 from enum import StrEnum
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
-from synapse_git.base import files, repo_paths, texts
+from synapse_git.base import files
 from synapse_git.base.errors import CheckoutError
 from synapse_git.landing.model import branches, results, state
 from synapse_git.landing.model.branches import Branch
@@ -63,23 +63,6 @@ class BranchState(NamedTuple):
     def has_failed(self) -> bool:
         """Did its last landing fail, with no commit since?"""
         return bool(self.landing and self.landing.failure and self.landing.tip == self.head)
-
-    def document(self) -> dict[str, Any]:
-        """`{head, main, ahead, operation, subject, remote, pull_request, landing}`.
-
-        ``landing``: null, or `{landed, current, into, at, detail, by_pr}`.
-        """
-        landing = self.landing and {
-            "landed": not self.landing.failure,
-            "current": self.landing.tip == self.head,
-            "into": repo_paths.show(self.landing.into),
-            "at": int(self.landing.at),
-            "detail": texts.said(self.landing.failure, most=None),
-            "by_pr": self.landing.by_pr,
-        }
-        known = {"head": self.head, "main": self.is_main, "ahead": self.ahead, "operation": self.operation}
-        on_remote = {"remote": self.remote, "pull_request": texts.said(self.pull_request, most=None)}
-        return known | on_remote | {"subject": texts.said(self.subject), "landing": landing}
 
 
 def read(common_dir: str) -> dict[str, BranchState]:

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from enum import StrEnum
 from types import MappingProxyType
-from typing import Any, NamedTuple
+from typing import NamedTuple
+
+from msgspec import Struct, structs
 
 from synapse_git.base import repo_paths, texts
 
@@ -20,6 +22,30 @@ class Kind(StrEnum):
     FAILED_LANDING = "failed_landing"
     CONFLICT = "conflict"
     FINISHED = "finished"
+
+
+class ItemDocument(Struct, frozen=True, kw_only=True):
+    """An `Item` in JSON."""
+
+    kind: Kind
+    id: str
+    at: int
+    repository: str
+    root: repo_paths.WirePath
+    agent: str
+    agents: Sequence[str]
+    text: str
+    detail: str
+    advice: str
+    advice_anywhere: str
+    turns: Sequence[int]
+    marks: Mapping[str, float]
+
+
+class ListedItem(ItemDocument, frozen=True, kw_only=True):
+    """An item in a view. ``worktree``: the id of its checkout, '' if the view has none."""
+
+    worktree: str
 
 
 class Item(NamedTuple):
@@ -55,19 +81,22 @@ class Item(NamedTuple):
         directory = self.repository.removesuffix("/.git")
         return self.advice.replace("synapse-git ", f"synapse-git -C {texts.shell(directory)} ", 1)
 
-    def document(self) -> dict[str, Any]:
-        return {
-            "kind": self.kind,
-            "id": self.key,
-            "at": int(self.at),
-            "repository": self.repository,
-            "root": repo_paths.to_wire(self.root),
-            "agent": self.agent,
-            "agents": list(self.agents),
-            "text": self.text,
-            "detail": self.detail,
-            "advice": self.advice,
-            "advice_anywhere": self.advice_anywhere,
-            "turns": list(self.turns),
-            "marks": dict(self.marks),
-        }
+    def document(self) -> ItemDocument:
+        return ItemDocument(
+            kind=self.kind,
+            id=self.key,
+            at=int(self.at),
+            repository=self.repository,
+            root=repo_paths.to_wire(self.root),
+            agent=self.agent,
+            agents=list(self.agents),
+            text=self.text,
+            detail=self.detail,
+            advice=self.advice,
+            advice_anywhere=self.advice_anywhere,
+            turns=list(self.turns),
+            marks=dict(self.marks),
+        )
+
+    def listed(self, worktree: str) -> ListedItem:
+        return ListedItem(**structs.asdict(self.document()), worktree=worktree)

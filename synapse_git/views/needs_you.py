@@ -3,13 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import NamedTuple, TypeVar
+
+from msgspec import structs
 
 from synapse_git.agents import agent_names, agent_states, pending_calls
 from synapse_git.base import repo_paths, texts
 from synapse_git.views import marks
-from synapse_git.views.items import Item, Kind
+from synapse_git.views.items import Item, ItemDocument, Kind
 from synapse_git.views.reader import Reader
+from synapse_git.views.replies.rows import Writer
+
+W = TypeVar("W", bound=Writer)
 
 _NAMED_FILES = 3
 
@@ -40,13 +45,13 @@ def find(
     return sorted(unique.values(), key=lambda item: (list(Kind).index(item.kind), -int(item.at), item.text))
 
 
-def mark_seen(env: Mapping[str, str], documents: Iterable[Mapping[str, Any]]) -> None:
+def mark_seen(env: Mapping[str, str], documents: Iterable[ItemDocument]) -> None:
     """Take these items off the list, as far as `seen` can. What has happened since they were read stays on it.
 
     Raises: Refused, if a coding agent runs this process. CheckoutError.
     """
     require_person(env)
-    new = {key: at for document in documents for key, at in document["marks"].items()}
+    new = {key: at for document in documents for key, at in document.marks.items()}
     if new:
         marks.SEEN.add(env, new)
 
@@ -56,16 +61,17 @@ def require_person(env: Mapping[str, str]) -> None:
     pending_calls.require_person(env, "mark something as seen", "synapse-git seen")
 
 
-def about(items: Iterable[Item], agent: str, root: str) -> dict[str, Any]:
-    """For the row of ``agent`` in the worktree at ``root``: `{asking, error, unseen, answer}`."""
-    own = [item for item in items if item.agent == agent]
+def with_needs(writer: W, items: Iterable[Item], root: str) -> W:
+    """Add what the list says of a writer to its row in the worktree at ``root``."""
+    own = [item for item in items if item.agent == writer.name]
     finished = [item for item in own if item.kind is Kind.FINISHED and item.root == root]
-    return {
-        "asking": any(item.kind is Kind.QUESTION for item in own),
-        "error": next((item.detail for item in own if item.kind is Kind.ERROR), ""),
-        "unseen": sum(len(item.turns) for item in finished),
-        "answer": finished[0].detail if finished else "",
-    }
+    return structs.replace(
+        writer,
+        asking=any(item.kind is Kind.QUESTION for item in own),
+        error=next((item.detail for item in own if item.kind is Kind.ERROR), ""),
+        unseen=sum(len(item.turns) for item in finished),
+        answer=finished[0].detail if finished else "",
+    )
 
 
 def _questions(env: Mapping[str, str], worktrees: Mapping[str, str], reader: Reader) -> Iterator[Item]:

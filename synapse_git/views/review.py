@@ -8,7 +8,6 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
-from typing import Any, NamedTuple
 
 from synapse_git.base import layout, repo_paths, texts
 from synapse_git.base.errors import CheckoutError, UsageError
@@ -20,6 +19,7 @@ from synapse_git.history.storage.turns import Turn
 from synapse_git.landing import branch_review
 from synapse_git.repo import checkout, guard_settings
 from synapse_git.views import unseen_turns
+from synapse_git.views.replies.review import Diff, ListedTurn
 
 UNCOMMITTED = "uncommitted"
 BRANCH = "branch"
@@ -31,16 +31,8 @@ _MAX_TURNS = 30
 _MAX_PATCH_BYTES = 300_000
 
 
-class Patch(NamedTuple):
-    """``cut``: it is only the beginning. ``note``: what else changed, and is not in it."""
-
-    text: str = ""
-    cut: bool = False
-    note: str = ""
-
-
-def turns_of(env: Mapping[str, str], root: str, writer: str) -> list[dict[str, Any]]:
-    """The latest, newest first, as `{number, at, prompt, files, added, removed, unseen}`."""
+def turns_of(env: Mapping[str, str], root: str, writer: str) -> list[ListedTurn]:
+    """A writer's latest turns, newest first."""
     with _history(env, root) as store:
         if store is None or not (recorded := turns.of(store, writer)[-_MAX_TURNS:]):
             return []
@@ -49,25 +41,25 @@ def turns_of(env: Mapping[str, str], root: str, writer: str) -> list[dict[str, A
         with turn_review.opened(store, os.path.realpath(root)) as review:
             summaries = review.summaries(recorded, turn_review.not_hidden(), writer)
     return [
-        {
-            "number": summary.turn.number,
-            "at": int(summary.turn.start),
-            "prompt": summary.turn.prompt if shows_prompts else "",
-            "files": len(summary.files),
-            "added": summary.added,
-            "removed": summary.removed,
-            "unseen": summary.turn.number in unseen,
-        }
+        ListedTurn(
+            number=summary.turn.number,
+            at=int(summary.turn.start),
+            prompt=summary.turn.prompt if shows_prompts else "",
+            files=len(summary.files),
+            added=summary.added,
+            removed=summary.removed,
+            unseen=summary.turn.number in unseen,
+        )
         for summary in reversed(summaries)
     ]
 
 
-def patch(env: Mapping[str, str], root: str, writer: str, part: str) -> Patch:
+def patch(env: Mapping[str, str], root: str, writer: str, part: str) -> Diff:
     """Of `UNCOMMITTED`, `BRANCH`, `NEW` or a turn's number. It has no content of ignored, hidden or binary files."""
     root, note = os.path.realpath(root), ""
     with _history(env, root) as store:
         if store is None:
-            return Patch()
+            return Diff()
         if part == UNCOMMITTED:
             raw = work_summary.patch(store, root, writer)
         elif part == BRANCH:
@@ -79,7 +71,7 @@ def patch(env: Mapping[str, str], root: str, writer: str, part: str) -> Patch:
             raw, note = _of_turns(store, root, writer, [turn_review.find(store, writer, int(part))])
         else:
             raise UsageError(f"{texts.said(part)} is neither {UNCOMMITTED}, {BRANCH}, {NEW} nor the number of a turn")
-    return Patch(raw[:_MAX_PATCH_BYTES].decode("utf-8", "replace"), len(raw) > _MAX_PATCH_BYTES, note)
+    return Diff(raw[:_MAX_PATCH_BYTES].decode("utf-8", "replace"), len(raw) > _MAX_PATCH_BYTES, note)
 
 
 def _unseen(env: Mapping[str, str], store: Store, root: str, writer: str) -> list[Turn]:

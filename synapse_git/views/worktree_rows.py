@@ -2,42 +2,55 @@
 
 from __future__ import annotations
 
+import os
 import re
 from collections import Counter
-from collections.abc import Collection, Iterable, Mapping, Sequence
-from enum import StrEnum
-from typing import Any
+from collections.abc import Collection, Iterable, Sequence
+from typing import TypeVar
+
+from msgspec import structs
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.views.branch_states import BranchState, OnRemote
+from synapse_git.views.replies.rows import Landing, Need, WorktreeRow, Writer
 
-Document = Mapping[str, Any]
-
-
-class Need(StrEnum):
-    """The most urgent comes first, and so do its rows."""
-
-    ANSWER = "answer"
-    LOSS = "loss"
-    FAILURE = "failure"
-    CONFLICT = "conflict"
-    REVIEW = "review"
-    WORKING = "working"
-    NOTHING = ""
+R = TypeVar("R", bound=WorktreeRow)
+W = TypeVar("W", bound=Writer)
 
 
-def summary(
-    branch: BranchState, agents: Sequence[Document], *, conflicts: Sequence[str], losses: bool
-) -> dict[str, Any]:
-    """`BranchState.document` with ``need`` and ``progress``.
-
-    ``agents``: each with ``state``, ``asking``, ``error`` and ``work``. ``conflicts``: the names of its rivals.
-    """
-    has_uncommitted = any(agent["work"]["files"] for agent in agents)
+def with_branch(row: R, branch: BranchState, *, conflicts: Sequence[str], losses: bool) -> R:
+    """Add the branch's state, ``need`` and ``progress`` to a row. ``conflicts``: the names of the other sides."""
+    has_uncommitted = any(agent.work.files for agent in row.agents)
     if branch.remote is OnRemote.MERGED and not has_uncommitted:
         conflicts = ()  # the hub has not compared it since the last fetch
-    need = _need(branch, agents, conflicts=bool(conflicts), losses=losses)
-    return branch.document() | {"need": need, "progress": _progress(branch, conflicts, has_uncommitted=has_uncommitted)}
+    return structs.replace(
+        row,
+        branch=os.fsencode(branch.branch).decode("utf-8", "replace"),
+        head=branch.head,
+        main=branch.is_main,
+        ahead=branch.ahead,
+        operation=branch.operation,
+        remote=branch.remote,
+        pull_request=texts.said(branch.pull_request, most=None),
+        subject=texts.said(branch.subject),
+        landing=_landing(branch),
+        need=_need(branch, row.agents, conflicts=bool(conflicts), losses=losses),
+        progress=_progress(branch, conflicts, has_uncommitted=has_uncommitted),
+    )
+
+
+def _landing(branch: BranchState) -> Landing | None:
+    result = branch.landing
+    if result is None:
+        return None
+    return Landing(
+        landed=not result.failure,
+        current=result.tip == branch.head,
+        into=repo_paths.show(result.into),
+        at=int(result.at),
+        detail=texts.said(result.failure, most=None),
+        by_pr=result.by_pr,
+    )
 
 
 def _progress(branch: BranchState, conflicts: Sequence[str], *, has_uncommitted: bool) -> str:
@@ -59,14 +72,14 @@ def _progress(branch: BranchState, conflicts: Sequence[str], *, has_uncommitted:
     return ", ".join(words)
 
 
-def _need(branch: BranchState, agents: Sequence[Document], *, conflicts: bool, losses: bool) -> Need:
-    working = [agent for agent in agents if agent["state"] == "working"]
-    has_finished_work = any(agent["state"] in ("idle", "ended") and agent["work"]["files"] for agent in agents)
+def _need(branch: BranchState, agents: Sequence[Writer], *, conflicts: bool, losses: bool) -> Need:
+    working = [agent for agent in agents if agent.state == "working"]
+    has_finished_work = any(agent.state in ("idle", "ended") and agent.work.files for agent in agents)
     is_handed_in = branch.has_landed or branch.remote is OnRemote.PUSHED
     applies = {
-        Need.ANSWER: any(agent["asking"] for agent in agents),
+        Need.ANSWER: any(agent.asking for agent in agents),
         Need.LOSS: losses,
-        Need.FAILURE: (branch.has_failed and not working) or any(agent["error"] for agent in agents),
+        Need.FAILURE: (branch.has_failed and not working) or any(agent.error for agent in agents),
         Need.CONFLICT: conflicts,
         Need.REVIEW: has_finished_work or (branch.ahead and not is_handed_in and not working),
         Need.WORKING: working,
@@ -74,18 +87,17 @@ def _need(branch: BranchState, agents: Sequence[Document], *, conflicts: bool, l
     return next((need for need, holds in applies.items() if holds), Need.NOTHING)
 
 
-def by_urgency(rows: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
+def by_urgency(rows: Iterable[R]) -> list[R]:
     """Rows that are equally urgent keep their order."""
-    return sorted(rows, key=lambda row: list(Need).index(row["need"]))
+    return sorted(rows, key=lambda row: list(Need).index(row.need))
 
 
-def agents_by_urgency(agents: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
+def agents_by_urgency(agents: Iterable[W]) -> list[W]:
     """Who asks the person comes first. After the agents come uncertain lines, the person, and mere visitors."""
 
-    def rank(agent: Document) -> tuple[bool, bool, bool, bool, str]:
-        is_known = agent["state"] or agent["work"]["files"] or agent.get("tasks") or agent.get("waits")
-        padded = re.sub(r"\d+", lambda number: number[0].zfill(9), agent["name"])  # claude-10 after claude-9
-        return not agent["asking"], not is_known, agent["name"] == "you", is_uncertain(agent["name"]), padded
+    def rank(agent: Writer) -> tuple[bool, bool, bool, bool, str]:
+        padded = re.sub(r"\d+", lambda number: number[0].zfill(9), agent.name)  # claude-10 after claude-9
+        return not agent.asking, agent.is_visitor, agent.name == "you", is_uncertain(agent.name), padded
 
     return sorted(agents, key=rank)
 

@@ -10,13 +10,19 @@ from synapse_git.landing.model import results
 from synapse_git.landing.model.outcome import NotLanded, Outcome, Reason, Status
 from synapse_git.views import branch_states, side_by_side, worktree_rows
 from synapse_git.views.branch_states import BranchState
+from synapse_git.views.replies.rows import Counts, WorktreeRow, Writer
 from synapse_hub.service.overview.refreshed import Refreshed, Source
 from tests.waiting import until
 
 
+def row_of(branch, *agents, name="", conflicts=(), losses=False):
+    row = WorktreeRow(worktree="", root="", name=name, agents=agents)
+    return worktree_rows.with_branch(row, branch, conflicts=conflicts, losses=losses)
+
+
 def progress(root):
     states = branch_states.read(f"{root}/.git").values()
-    return {state.branch: worktree_rows.summary(state, [], conflicts=(), losses=False)["progress"] for state in states}
+    return {state.branch: row_of(state).progress for state in states}
 
 
 def test_commits_ahead_are_what_git_counts_in_a_tangled_history(box):
@@ -75,10 +81,8 @@ def test_results_that_cannot_be_read_are_none_and_newer_ones_stay(box, stored):
 
 def test_whoever_needs_the_person_comes_first():
     def row(name, branch=None, state="idle", asking=False, files=0, conflicts=(), losses=False):
-        agents = [{"state": state, "asking": asking, "error": "", "work": {"files": files}}]
-        return {"name": name} | worktree_rows.summary(
-            branch or BranchState(), agents, conflicts=conflicts, losses=losses
-        )
+        agent = Writer(name="ana", state=state, asking=asking, work=Counts(files))
+        return row_of(branch or BranchState(), agent, name=name, conflicts=conflicts, losses=losses)
 
     failed = BranchState("b", "tip", ahead=1, landing=results.Result("b", "main", "tip", 0.0, "the tests fail"))
     rows = [
@@ -120,5 +124,5 @@ def test_a_worktree_that_hangs_holds_up_no_other(monkeypatch):
 
 def test_a_landed_branch_says_what_conflicts_with_what():
     landed = BranchState("b", "tip", landing=results.Result("b", "main", "tip", 0.0))
-    row = worktree_rows.summary(landed, [], conflicts=["main"], losses=False)
-    assert row["progress"] == "landed; its new commits conflict with main"
+    row = row_of(landed, conflicts=["main"])
+    assert row.progress == "landed; its new commits conflict with main"

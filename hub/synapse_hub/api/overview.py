@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from msgspec import structs
 from starlette.requests import Request
 from starlette.responses import Response
 
@@ -15,5 +16,7 @@ async def overview(services: Services, request: Request) -> Response:
     given = filters(services, request, "follow", "worktree")
     if given.get("follow") == "true":
         return responses.stream(services.overview.stream())
-    told = await services.overview.look(given.get("worktree", ""))
-    return responses.document(told, services.hub.state.seq, services.hub.now())
+    if worktree := given.get("worktree"):
+        view = await services.overview.of_worktree(worktree)
+        return responses.current(services.hub, {"needs_you": view.needs_you, "worktrees": view.worktrees})
+    return responses.current(services.hub, structs.asdict(await services.overview.snapshot()))

@@ -17,6 +17,7 @@ from collections.abc import AsyncIterator, Mapping
 from contextlib import suppress
 from pathlib import Path
 
+import msgspec
 import uvicorn
 from starlette.requests import Request
 from starlette.responses import HTMLResponse, JSONResponse, PlainTextResponse, Response
@@ -24,6 +25,7 @@ from starlette.types import Receive, Scope, Send
 
 from synapse_git.base import texts
 from synapse_git.base.errors import SynapseError
+from synapse_git.views.replies.review import Diff, Turns
 from synapse_hub.api import responses
 from synapse_hub.api.host import Host
 from synapse_hub.api.listeners import bind, open_listener
@@ -121,21 +123,20 @@ class WebPage:
         return answer
 
     async def _review(self, what: str, asked: Mapping[str, str]) -> Response:
-        """A ``diff`` is `{patch, cut, note, problem}`, and ``turns`` are `{turns, problem}`. See `review`."""
+        """Answer with a writer's ``diff`` or its ``turns``."""
         from synapse_git.views import review  # the hub starts sooner without it
 
-        answer: dict[str, object] = {"patch": "", "cut": False, "note": ""} if what == "diff" else {"turns": []}
+        answer: Diff | Turns = Diff() if what == "diff" else Turns()
         location, writer = await self._services.overview.location(asked.get("worktree", "")), asked.get("writer", "")
         try:
             if location and what == "diff":
                 part = asked.get("part", review.UNCOMMITTED)
-                patch = await in_own_thread(review.patch, os.environ, location.root, writer, part)
-                answer = {"patch": patch.text, "cut": patch.cut, "note": patch.note}
+                answer = await in_own_thread(review.patch, os.environ, location.root, writer, part)
             elif location:
-                answer = {"turns": await in_own_thread(review.turns_of, os.environ, location.root, writer)}
+                answer = Turns(await in_own_thread(review.turns_of, os.environ, location.root, writer))
         except SynapseError as error:
-            answer["problem"] = texts.said(error, most=None)
-        return JSONResponse({"problem": ""} | answer, headers=_PRIVATE)
+            answer = msgspec.structs.replace(answer, problem=texts.said(error, most=None))
+        return JSONResponse(msgspec.to_builtins(answer), headers=_PRIVATE)
 
     async def _live(self) -> AsyncIterator[bytes]:
         self._open_pages += 1

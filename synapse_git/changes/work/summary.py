@@ -5,9 +5,8 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import closing, contextmanager
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
-from synapse_git.base import repo_paths
 from synapse_git.changes.work import patches
 from synapse_git.changes.work.checkout_work import FileWork, Origin, Work, by, names_of
 from synapse_git.history.lines.line_owners import Line
@@ -41,19 +40,6 @@ class Summary(NamedTuple):
     @property
     def removed(self) -> int:
         return sum(file.removed for file in self.files)
-
-    def document(self, most: int) -> dict[str, Any]:
-        """`{files, added, removed, changed_at, first}`, with up to ``most`` files in ``first``."""
-        return {
-            "files": len(self.files),
-            "added": self.added,
-            "removed": self.removed,
-            "changed_at": self.files[0].at if self.files else None,
-            "first": [
-                {"path": repo_paths.show(file.path), "added": file.added, "removed": file.removed}
-                for file in self.files[:most]
-            ],
-        }
 
 
 def by_writer(store: Store, root: str) -> dict[str, Summary]:

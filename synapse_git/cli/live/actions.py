@@ -17,11 +17,13 @@ from synapse_git.cli.common import output
 from synapse_git.cli.common.confirmation import confirm
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.live.comments import Drafts
-from synapse_git.cli.live.selection import Part, Selected, root_of
-from synapse_git.cli.worktrees.table import Document, Row, operand
+from synapse_git.cli.live.selection import Part, Row, Selected, root_of
+from synapse_git.cli.worktrees.table import operand
 from synapse_git.repo import git
 from synapse_git.views import needs_you
+from synapse_git.views.items import ListedItem
 from synapse_git.views.reader import Reader
+from synapse_git.views.replies.overview import Agent, Place
 from synapse_git.views.review import BRANCH, NEW
 from synapse_git.views.worktree_rows import is_uncertain
 
@@ -47,7 +49,7 @@ class Actions:
     def takes(self, key: str) -> bool:
         return key in ("a", "l", "m", "S", *self._on_selected, *self._on_agent)
 
-    def press(self, key: str, worktrees: Sequence[Document], selected: Selected) -> str:
+    def press(self, key: str, worktrees: Sequence[Place], selected: Selected) -> str:
         """``worktrees`` and ``selected``: what the person saw when they pressed it."""
         row = selected.row
         try:
@@ -61,16 +63,16 @@ class Actions:
                 return self._send_comments()
             if key in self._on_agent:
                 return self._on_agent[key](row.agent) if row and row.agent else ""
-            return self._on_selected[key](row, selected) if row and row.worktree["root"] else ""
+            return self._on_selected[key](row, selected) if row and row.worktree.root else ""
         except (EOFError, KeyboardInterrupt):
             output.result("")
             return "Cancelled"
         except SynapseError as error:
             return texts.said(error, most=None)
 
-    def mark_seen(self, needs: Sequence[Document], selected: Selected, *, everything: bool) -> str:
+    def mark_seen(self, needs: Sequence[ListedItem], selected: Selected, *, everything: bool) -> str:
         """What has happened since the screen was drawn stays on the list. This asks nothing, so the view stays."""
-        items = [item for item in (needs if everything else selected.own(needs)) if item["marks"]]
+        items = [item for item in (needs if everything else selected.own(needs)) if item.marks]
         if not items:
             return "Nothing new" if everything else "Nothing new here. To mark all as seen, press V"
         try:
@@ -90,11 +92,11 @@ class Actions:
             command = _command(row, "diff", row.name, "--new", *_paths(selected))
         elif part:
             command = _command(row, "diff", row.name, *_turn("--turn", part), *_paths(selected))
-        elif agent and agent["tasks"] and not agent["state"]:
+        elif agent and agent.tasks and not agent.state:
             # No hooks tell what it wrote, so this shows all changes to what it has claimed.
             env = git.scrubbed(env)
             diff = [git.program(env), "-C", root, "--literal-pathspecs", "--paginate", "diff", "HEAD"]
-            command = [*diff, "--", *([] if agent["everything"] else agent["paths"])]
+            command = [*diff, "--", *([] if agent.everything else agent.paths)]
         else:
             return _no_changes(row)
         # Git starts its pager even for an empty diff.
@@ -104,7 +106,7 @@ class Actions:
         return _first_line(ended.stderr)
 
     def _commit(self, row: Row, selected: Selected) -> str:
-        if not row.agent or not row.agent["work"]["files"]:
+        if not row.agent or not row.agent.work.files:
             return _no_changes(row)
         part, words = _as_turn(selected.part), _paths(selected)
         if part and part.name == NEW:
@@ -165,17 +167,17 @@ class Actions:
 
     def _land(self, row: Row, _: Selected) -> str:
         branch = operand(row.worktree)
-        if not row.worktree["ahead"]:
+        if not row.worktree.ahead:
             return "Nothing to land: no commit is ahead of main"
         output.result("")
         if self._preview(row, "land", "--dry-run", "--", branch):
             _pause()
-        elif _confirm(row, f"Land {texts.said(branch)}, with its {texts.count(row.worktree['ahead'], 'commit')}?"):
+        elif _confirm(row, f"Land {texts.said(branch)}, with its {texts.count(row.worktree.ahead, 'commit')}?"):
             return self._run(row, "land", "--", branch)
         return _NOTHING_DONE
 
     def _confirm_uncommitted(self, row: Row, paths: Sequence[str], verb: str) -> bool:
-        output.result(f"\nUncommitted, by {texts.said(row.name)}, in {row.worktree['place']}:")
+        output.result(f"\nUncommitted, by {texts.said(row.name)}, in {row.worktree.place}:")
         if self._preview(row, "diff", "--stat", row.name, *paths):
             _pause()
             return False
@@ -198,12 +200,10 @@ class Actions:
 
     # ---- calls that need a yes ----
 
-    def _allow(self, worktrees: Sequence[Document], selected: Document | None) -> str:
+    def _allow(self, worktrees: Sequence[Place], selected: Agent | None) -> str:
         """The selected agent's oldest call, else the oldest of all that are shown."""
-        everybody = [agent for worktree in worktrees for agent in worktree["agents"]]
-        ids = {
-            ask["id"] for agent in ([selected] if selected and selected["asks"] else everybody) for ask in agent["asks"]
-        }
+        everybody = [agent for worktree in worktrees for agent in worktree.agents]
+        ids = {ask.id for agent in ([selected] if selected and selected.asks else everybody) for ask in agent.asks}
         call = next((call for call in pending_calls.waiting(self._context.hub) if call.id in ids), None)
         if call is None:
             return "Nobody needs your yes"
@@ -228,20 +228,20 @@ class Actions:
         _pause()
         return ""
 
-    def _send(self, agent: Document) -> str:
-        name = agent["name"]
+    def _send(self, agent: Agent) -> str:
+        name = agent.name
         text = input(f"Tell {name}: ").strip() if name != "you" and not is_uncertain(name) else ""
         return self._quietly(["send", "--to", name, "--", text]) if text else ""
 
-    def _hand_over(self, agent: Document) -> str:
-        name, tasks = agent["name"], _tasks(agent)
+    def _hand_over(self, agent: Agent) -> str:
+        name, tasks = agent.name, _tasks(agent)
         to = input(f"Hand over the claims of {name} to: ").strip() if tasks else ""
-        handoffs = (["handoff", "-t", task["task"], "--agent", task["owner"], "--", to] for task in agent["tasks"])
+        handoffs = (["handoff", "-t", task.task, "--agent", task.owner, "--", to] for task in agent.tasks)
         return self._quietly(*handoffs) if to else ""
 
-    def _release(self, agent: Document) -> str:
-        name, tasks = agent["name"], _tasks(agent)
-        if not tasks or agent["tasks"][0]["owner"] == self._context.agent:
+    def _release(self, agent: Agent) -> str:
+        name, tasks = agent.name, _tasks(agent)
+        if not tasks or agent.tasks[0].owner == self._context.agent:
             return self._quietly(*(["release", "-t", task] for task in tasks))
         reason = input(f"Take it away from {name}, who is told why. Reason: ").strip()
         forced = (["release", "-t", task, "--force", "--reason", reason] for task in tasks)
@@ -276,22 +276,22 @@ def _paths(selected: Selected) -> list[str]:
 
 
 def _confirm(row: Row, question: str) -> bool:
-    if row.agent and row.agent["state"] == "working":
+    if row.agent and row.agent.state == "working":
         output.result(f"{texts.said(row.name)} is still working.")
     return confirm(question)
 
 
-def _losses(worktrees: Sequence[Document]) -> str:
-    losses = [(worktree, loss) for worktree in worktrees for loss in worktree["losses"]]
+def _losses(worktrees: Sequence[Place]) -> str:
+    losses = [(worktree, loss) for worktree in worktrees for loss in worktree.losses]
     if not losses:
         return "No recent losses. For older ones: synapse-git recover"
     for worktree, loss in losses:
-        output.result(f"\n{loss['by']} took away {Reader().work_of(loss['of'])} in {worktree['place']}:")
-        for path in loss["paths"]:
+        output.result(f"\n{loss.by} took away {Reader().work_of(loss.of)} in {worktree.place}:")
+        for path in loss.paths:
             output.result(f"  {path}")
-        if loss["total"] > len(loss["paths"]):
-            output.result(f"  and {loss['total'] - len(loss['paths'])} more")
-        output.result(loss["fix"])
+        if loss.total > len(loss.paths):
+            output.result(f"  and {loss.total - len(loss.paths)} more")
+        output.result(loss.fix)
     _pause()
     return ""
 
@@ -314,5 +314,5 @@ def _first_line(text: str) -> str:
     return texts.said(text.strip().partition("\n")[0], most=None)
 
 
-def _tasks(agent: Document) -> list[str]:
-    return [one["task"] for one in agent["tasks"]]
+def _tasks(agent: Agent) -> list[str]:
+    return [one.task for one in agent.tasks]

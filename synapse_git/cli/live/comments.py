@@ -17,9 +17,8 @@ from synapse_git.cli.common import output
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.live import diff
 from synapse_git.cli.live.diff import Remarks, Spot
-from synapse_git.cli.live.selection import Selected, root_of
+from synapse_git.cli.live.selection import Row, Selected, root_of
 from synapse_git.cli.review import comment
-from synapse_git.cli.worktrees.table import Row
 from synapse_git.views.review import BRANCH
 from synapse_git.views.worktree_rows import is_uncertain
 
@@ -57,7 +56,7 @@ class Drafts:
 
     def remarks(self, row: Row | None) -> Remarks:
         """Those to draw in the diffs of this row."""
-        root = root_of(row.worktree) if row and row.worktree["root"] else ""
+        root = root_of(row.worktree) if row and row.worktree.root else ""
         return {
             (path, line): f"to {draft.recipient.name}: {draft.text}"
             for (place, path, line), draft in self._drafts.items()
@@ -101,7 +100,7 @@ class Drafts:
 
     def _recipient(self, row: Row, selected: Selected, draft: _Draft) -> Recipient | None:
         """Whoever wrote the line, else the agent under review, else the one that the person names."""
-        has_hooks = bool(row.agent and row.agent["state"]) and not is_uncertain(row.name)
+        has_hooks = bool(row.agent and row.agent.state) and not is_uncertain(row.name)
         reviewed = comment_delivery.resolve(self._context.hub, row.name) if has_hooks else None
         is_change = draft.spot.line.sign != " "
         if reviewed and is_change and selected.part and selected.part.name != BRANCH:

@@ -12,7 +12,8 @@ from rich.text import Text
 
 from synapse_git.base import texts
 from synapse_git.cli.live.selection import Selected
-from synapse_git.cli.worktrees.table import Document
+from synapse_git.views.items import ListedItem
+from synapse_git.views.replies.overview import Place
 from synapse_git.views.review import BRANCH
 from synapse_git.views.worktree_rows import is_uncertain
 
@@ -67,31 +68,29 @@ def read(descriptor: int) -> str:
     return key
 
 
-def hints(
-    worktrees: Sequence[Document], needs: Sequence[Document], selected: Selected, unsent: int, width: int
-) -> Text:
+def hints(worktrees: Sequence[Place], needs: Sequence[ListedItem], selected: Selected, unsent: int, width: int) -> Text:
     """Those that do something now, as many as fit. ``unsent``: the number of comments."""
     row, part = selected.row, selected.part
     agent = row.agent if row else None
-    has_lines = bool(agent and agent["work"]["files"])
+    has_lines = bool(agent and agent.work.files)
     keys = {
         "? help": True,
         "q quit": True,
         f"S send {texts.count(unsent, 'comment')}": bool(unsent),
         "m comment": bool(selected.spot),
-        "a allow": any(one["asks"] for worktree in worktrees for one in worktree["agents"]),
-        "l losses": any(worktree["losses"] for worktree in worktrees),
-        "v seen": any(item["marks"] for item in selected.own(needs)),
-        "V all seen": any(item["marks"] for item in needs),
+        "a allow": any(one.asks for worktree in worktrees for one in worktree.agents),
+        "l losses": any(worktree.losses for worktree in worktrees),
+        "v seen": any(item.marks for item in selected.own(needs)),
+        "V all seen": any(item.marks for item in needs),
         "Tab next list": bool(part),
         "u undo": bool(part and part.name != BRANCH),
         "c commit": has_lines,
-        "L land": bool(row and row.worktree["ahead"]),
-        "d pager": bool(part or (agent and agent["tasks"])),
+        "L land": bool(row and row.worktree.ahead),
+        "d pager": bool(part or (agent and agent.tasks)),
         "e events": bool(part),
-        "s message": bool(agent and agent["name"] != "you" and not is_uncertain(agent["name"])),
-        "r release": bool(agent and agent["tasks"]),
-        "h hand over": bool(agent and agent["tasks"]),
+        "s message": bool(agent and agent.name != "you" and not is_uncertain(agent.name)),
+        "r release": bool(agent and agent.tasks),
+        "h hand over": bool(agent and agent.tasks),
     }
     line = Text()
     for hint in (hint for hint, applies in keys.items() if applies):

@@ -11,7 +11,6 @@ import termios
 import threading
 import time
 from contextlib import suppress
-from typing import Any
 
 from rich.console import Console
 from rich.control import Control
@@ -28,6 +27,8 @@ from synapse_git.cli.live.selection import Pane, Position, Selected, Selection
 from synapse_git.cli.log.command import hub_grants
 from synapse_git.client import hub_client
 from synapse_git.repo.checkout import Checkout
+from synapse_git.views.replies.decoding import decode
+from synapse_git.views.replies.overview import Snapshot, Update
 
 _PAGE_KEYS = {"?": Page.HELP, "e": Page.EVENTS, keys.ESCAPE: Page.REVIEW}
 _REFRESH_S = 15.0
@@ -65,28 +66,29 @@ class _LiveView:
         while True:
             try:
                 for event in hub_client.stream(self._context.hub, "/v2/overview?follow=true"):
-                    told = json.loads(event["data"])
-                    self._view = self._of_this_repository(told["view"], told["now"] - time.time())
+                    told = decode(json.loads(event["data"]), Update)
+                    self._view = self._of_this_repository(told.view, told.now - time.time())
                     self._connected = True
                     self._wake()
             except HubUnreachable:
                 pass  # the screen says so
             self._connected = False
             self._wake()
+            time.sleep(_LOOK_S)
             while not hub_grants(self._context):
                 time.sleep(_LOOK_S)
 
-    def _of_this_repository(self, overview: dict[str, Any], ahead: float) -> View:
-        worktrees, news, activity = overview["worktrees"], overview["news"], overview["activity"]
-        needs = overview["needs_you"]
+    def _of_this_repository(self, overview: Snapshot, ahead: float) -> View:
+        worktrees, news, activity = overview.worktrees, overview.news, overview.activity
+        needs = overview.needs_you
         if self._here:
             repository = os.fsencode(self._here.outer.common_dir).decode("utf-8", "replace")
             project = self._here.namespace() or None
-            worktrees = [one for one in worktrees if one["repository"] == repository or one["project"] == project]
-            trees = {"", self._here.tree(), *(worktree["worktree"] for worktree in worktrees)}
-            news = [event for event in news if event["worktree"] in trees]
-            activity = [event for event in activity if event["repository"] == repository]
-            needs = [item for item in needs if item["repository"] == repository]
+            worktrees = [one for one in worktrees if one.repository == repository or one.project == project]
+            trees = {"", self._here.tree(), *(worktree.worktree for worktree in worktrees)}
+            news = [event for event in news if event.worktree in trees]
+            activity = [event for event in activity if event.repository == repository]
+            needs = [item for item in needs if item.repository == repository]
         return View(worktrees, news, activity, ahead, needs)
 
     def run(self) -> None:

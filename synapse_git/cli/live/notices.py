@@ -8,8 +8,8 @@ from collections.abc import Iterator, Sequence
 from rich.text import Text
 
 from synapse_git.base import texts
-from synapse_git.cli.worktrees.table import Document
-from synapse_git.views.items import Kind
+from synapse_git.views.items import Kind, ListedItem
+from synapse_git.views.replies.overview import Activity, Agent, News, Place
 
 _NEEDS = {
     Kind.QUESTION: ("?", "bold yellow"),
@@ -29,14 +29,12 @@ _MARKS = {
 }
 
 
-def title(worktrees: Sequence[Document], needs: Sequence[Document]) -> Text:
-    agents = [agent for worktree in worktrees for agent in worktree["agents"]]
-    waiting = {agent["name"] for agent in agents if agent["waits"] or agent["asking"]}
-    free = [agent for agent in agents if agent["name"] not in waiting]
-    busy = len(
-        {agent["name"] for agent in free if agent["state"] == "working" or (agent["tasks"] and not agent["state"])}
-    )
-    idle = len({agent["name"] for agent in free if agent["state"] == "idle"})
+def title(worktrees: Sequence[Place], needs: Sequence[ListedItem]) -> Text:
+    agents = [agent for worktree in worktrees for agent in worktree.agents]
+    waiting = {agent.name for agent in agents if agent.waits or agent.asking}
+    free = [agent for agent in agents if agent.name not in waiting]
+    busy = len({agent.name for agent in free if agent.state == "working" or (agent.tasks and not agent.state)})
+    idle = len({agent.name for agent in free if agent.state == "idle"})
     line = Text.assemble((f"{busy} at work" if busy else "Nobody is at work", "bold"), f", {idle} idle" * bool(idle))
     if waiting:
         line.append(f", {len(waiting)} wait{'s' * (len(waiting) == 1)}", "yellow")
@@ -45,51 +43,54 @@ def title(worktrees: Sequence[Document], needs: Sequence[Document]) -> Text:
     return line
 
 
-def needs_you(needs: Sequence[Document]) -> list[Text]:
+def needs_you(needs: Sequence[ListedItem]) -> list[Text]:
     """One line for each item. Its names come first, so a narrow terminal cuts the detail."""
     lines = []
     for item in needs:
-        mark, style = _NEEDS[item["kind"]]
-        line = Text.assemble((f"{mark} ", style), texts.said(item["text"], most=None))
-        if item["advice"] == "synapse-git allow":
+        mark, style = _NEEDS[item.kind]
+        line = Text.assemble((f"{mark} ", style), texts.said(item.text, most=None))
+        if item.advice == "synapse-git allow":
             line.append(". Press a", "bold")
-        elif item["kind"] == Kind.LOSS:
+        elif item.kind == Kind.LOSS:
             line.append(". Press l", "bold")
-        elif item["detail"]:
-            detail = texts.said(item["detail"], most=None)
-            line.append(f": “{detail}”" if item["kind"] == Kind.FINISHED else f": {detail}", "dim")
+        elif item.detail:
+            detail = texts.said(item.detail, most=None)
+            line.append(f": “{detail}”" if item.kind == Kind.FINISHED else f": {detail}", "dim")
         lines.append(line)
     return lines
 
 
-def notices(worktrees: Sequence[Document]) -> list[Text]:
+def notices(worktrees: Sequence[Place]) -> list[Text]:
     """What is worth knowing besides `needs_you`, the most urgent first."""
-    agents = [agent for worktree in worktrees for agent in worktree["agents"]]
+    agents = [agent for worktree in worktrees for agent in worktree.agents]
     lines = [
-        *((worktree["problem"], "red") for worktree in worktrees if worktree["problem"]),
+        *((worktree.problem, "red") for worktree in worktrees if worktree.problem),
         *((wait, "yellow") for agent in agents for wait in _waits(agent)),
         *(
-            (f"{texts.count(agent['messages'], 'unread message')} for {agent['name']}", "cyan")
+            (f"{texts.count(agent.messages, 'unread message')} for {agent.name}", "cyan")
             for agent in agents
-            if agent["messages"]
+            if agent.messages
         ),
     ]
     return [Text(texts.said(text, most=None), style) for text, style in dict.fromkeys(lines)]
 
 
-def events(news: Sequence[Document], activity: Sequence[Document], ahead: float) -> list[Text]:
+def events(news: Sequence[News], activity: Sequence[Activity], ahead: float) -> list[Text]:
     """Newest first. ``ahead``: how far the hub's clock is ahead of this one."""
+    happened = list(news)
+    for step in activity:
+        prompt = f": “{texts.said(step.prompt)}”" if step.prompt else ""
+        happened.append(News(step.at, step.kind, step.subject, step.text + prompt))
+    happened.sort(key=lambda event: event.at)
     lines = []
-    for event in sorted([*news, *activity], key=lambda event: event["at"])[::-1]:
-        moment = time.strftime("%H:%M", time.localtime(event["at"] - ahead))
-        subject = texts.said(event.get("subject") or event["agent"])
-        mark = _MARKS.get(event["kind"], (" ", ""))
-        prompt = f": “{texts.said(event['prompt'])}”" if event.get("prompt") else ""
-        lines.append(Text.assemble((moment, "dim"), " ", mark, " ", (subject, "bold"), " ", event["text"], prompt))
+    for event in reversed(happened):
+        moment = time.strftime("%H:%M", time.localtime(event.at - ahead))
+        mark = _MARKS.get(event.kind, (" ", ""))
+        lines.append(Text.assemble((moment, "dim"), " ", mark, " ", (texts.said(event.agent), "bold"), " ", event.text))
     return lines
 
 
-def _waits(agent: Document) -> Iterator[str]:
-    for wait in agent["waits"]:
-        verb = "wait" if agent["name"] == "you" else "waits"
-        yield f"{agent['name']} {verb} for {wait['for']}: {texts.few(wait['paths'], 2) or 'everything'}"
+def _waits(agent: Agent) -> Iterator[str]:
+    for wait in agent.waits:
+        verb = "wait" if agent.name == "you" else "waits"
+        yield f"{agent.name} {verb} for {wait.holder}: {texts.few(wait.paths, 2) or 'everything'}"

@@ -14,11 +14,13 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.cli.common import columns
 from synapse_git.cli.live import diff, keys, notices
 from synapse_git.cli.live.diff import Drawn, Remarks, Spot
-from synapse_git.cli.live.selection import Pane, Position, Selected, key_of
+from synapse_git.cli.live.selection import Pane, Position, Row, Selected, key_of
 from synapse_git.cli.worktrees import table as worktree_table
-from synapse_git.cli.worktrees.table import Column, Document, Row
+from synapse_git.cli.worktrees.table import Column
+from synapse_git.views.items import ListedItem
 from synapse_git.views.reader import Reader
-from synapse_git.views.worktree_rows import Need
+from synapse_git.views.replies.overview import Activity, News, Place
+from synapse_git.views.replies.rows import Need
 
 _STATES = {"working": "green", "ended": "dim", "asks you": "bold yellow", "failed": "red", "waits": "yellow"}
 _PROGRESS = {Need.FAILURE: "red", Need.CONFLICT: "yellow", Need.NOTHING: "dim"}
@@ -40,14 +42,17 @@ class Page(Enum):
 class View(NamedTuple):
     """The overview, as far as it is about this repository. ``ahead``: how far the hub's clock is ahead of this one."""
 
-    worktrees: Sequence[Document] = ()
-    news: Sequence[Document] = ()
-    activity: Sequence[Document] = ()
+    worktrees: Sequence[Place] = ()
+    news: Sequence[News] = ()
+    activity: Sequence[Activity] = ()
     ahead: float = 0.0
-    needs: Sequence[Document] = ()
+    needs: Sequence[ListedItem] = ()
 
     def rows(self) -> list[Row]:
-        return worktree_table.rows_of(self.worktrees)
+        rows = []
+        for worktree in self.worktrees:
+            rows += [Row(worktree, agent) for agent in worktree.agents] or [Row(worktree, None)]
+        return rows
 
 
 class Frame(NamedTuple):
@@ -74,7 +79,7 @@ class Screen:
         width, height = size[0], max(size[1] - 2, 3)
         top = [
             *_first(notices.needs_you(view.needs), min(_MAX_NEEDS, height // 5), width),
-            *_table(view.rows(), selected.row, focus, width, max(height // 3, 2)),
+            *_table(view, selected.row, focus, width, max(height // 3, 2)),
             *_first(notices.notices(view.worktrees), min(_MAX_NOTICES, height // 10), width),
         ]
         room = max(height - len(top) - 1, 1)
@@ -157,17 +162,18 @@ def _why_nothing(selected: Selected) -> list[Text]:
     if selected.note:
         return [Text(selected.note, "red")]
     agent = selected.row.agent if selected.row else None
-    if agent and agent["tasks"] and not agent["state"]:
+    if agent and agent.tasks and not agent.state:
         return [
-            Text(f"No hooks tell what {texts.said(agent['name'])} writes. Press d for the changes to its files.", "dim")
+            Text(f"No hooks tell what {texts.said(agent.name)} writes. Press d for the changes to its files.", "dim")
         ]
     return [Text("Nothing to review here.", "dim")] if selected.row else []
 
 
-def _table(rows: Sequence[Row], selected: Row | None, focus: Pane, width: int, most: int) -> list[Text]:
+def _table(view: View, selected: Row | None, focus: Pane, width: int, most: int) -> list[Text]:
+    rows = view.rows()
     if not rows:
         return [Text("Whoever edits a file here is shown.", "dim")]
-    headings, *cells = worktree_table.lay_out(rows, Reader(), width - 2)
+    headings, *cells = worktree_table.lay_out(view.worktrees, Reader(), width - 2)
     at = [*map(key_of, rows)].index(key_of(selected)) if selected else 0
     lines = []
     for number, (row, texts_of_row) in enumerate(zip(rows, cells, strict=True)):
@@ -185,7 +191,7 @@ def _cell(column: str, text: str, row: Row) -> Text:
     styles: dict[str, str] = {
         Column.BRANCH: "cyan",
         Column.STATE: _STATES.get(text.strip(), ""),
-        Column.COMMITS: _PROGRESS.get(row.worktree["need"], ""),
+        Column.COMMITS: _PROGRESS.get(row.worktree.need, ""),
     }
     return Text.assemble((text, styles.get(column, "")))
 

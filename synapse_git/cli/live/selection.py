@@ -6,14 +6,16 @@ import os
 from collections.abc import Callable, Mapping, Sequence
 from enum import IntEnum
 from functools import partial
-from typing import Any, NamedTuple, TypeVar
+from typing import NamedTuple, TypeVar
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.cli.live import diff
 from synapse_git.cli.live.diff import File, Spot
 from synapse_git.cli.live.loader import Loader
-from synapse_git.cli.worktrees.table import Document, Row
 from synapse_git.views import review
+from synapse_git.views.items import ListedItem
+from synapse_git.views.replies.overview import Activity, Agent, Place
+from synapse_git.views.replies.review import ListedTurn
 from synapse_git.views.review import BRANCH, NEW, UNCOMMITTED
 
 T = TypeVar("T")
@@ -26,6 +28,17 @@ class Pane(IntEnum):
     CHANGES = 1
     FILES = 2
     DIFF = 3
+
+
+class Row(NamedTuple):
+    """A line of the table. ``agent``: None if nobody is in the worktree."""
+
+    worktree: Place
+    agent: Agent | None
+
+    @property
+    def name(self) -> str:
+        return self.agent.name if self.agent else ""
 
 
 class Part(NamedTuple):
@@ -56,12 +69,12 @@ class Selected(NamedTuple):
     note: str = ""
     spot: Spot | None = None
 
-    def own(self, needs: Sequence[Document]) -> list[Document]:
+    def own(self, needs: Sequence[ListedItem]) -> list[ListedItem]:
         """The items that concern the selected agent, or no agent and its worktree."""
         if self.row is None:
             return []
-        there = [item for item in needs if item["root"] == self.row.worktree["root"]]
-        return [item for item in there if self.row.name in item["agents"] or not item["agents"]]
+        there = [item for item in needs if item.root == self.row.worktree.root]
+        return [item for item in there if self.row.name in item.agents or not item.agents]
 
 
 class Position(NamedTuple):
@@ -74,12 +87,12 @@ class Position(NamedTuple):
         return Position(self.scroll + rows, None if self.cursor is None else self.cursor + rows)
 
 
-def root_of(worktree: Document) -> str:
-    return os.fsdecode(repo_paths.to_bytes(repo_paths.from_wire(worktree["root"])))
+def root_of(worktree: Place) -> str:
+    return os.fsdecode(repo_paths.to_bytes(repo_paths.from_wire(worktree.root)))
 
 
 def key_of(row: Row) -> tuple[str, str]:
-    return row.worktree["worktree"] or row.worktree["project"], row.name
+    return row.worktree.worktree or row.worktree.project, row.name
 
 
 class Selection:
@@ -90,7 +103,7 @@ class Selection:
 
     def __init__(self, env: Mapping[str, str], wake: Callable[[], object]) -> None:
         self._env = env
-        self._turns = Loader[list[dict[str, Any]]](wake)
+        self._turns = Loader[list[ListedTurn]](wake)
         self._patches = Loader[tuple[list[File], str]](wake)
         self._row: tuple[str, str] | None = None
         self._part = ""
@@ -98,17 +111,17 @@ class Selection:
         self.focus = Pane.AGENTS
         self.position = Position()
 
-    def resolve(self, rows: Sequence[Row], activity: Sequence[Document]) -> Selected:
+    def resolve(self, rows: Sequence[Row], activity: Sequence[Activity]) -> Selected:
         """What is selected among these rows. It starts to load what is missing or outdated."""
         row = self._find(rows)
-        if row is None or not row.worktree["root"]:
+        if row is None or not row.worktree.root:
             return Selected(row)
         root, worktree = root_of(row.worktree), row.worktree
-        happened = [event["at"] for event in activity if event["repository"] == worktree["repository"]]
+        happened = [event.at for event in activity if event.repository == worktree.repository]
         stamp = (
-            worktree["head"],
-            worktree["ahead"],
-            [(one["work"], one["state"], one["unseen"]) for one in worktree["agents"]],
+            worktree.head,
+            worktree.ahead,
+            [(one.work, one.state, one.unseen) for one in worktree.agents],
             happened,
         )
         turns = self._turns.get((root, row.name), stamp, partial(review.turns_of, self._env, root, row.name))
@@ -153,31 +166,32 @@ class Selection:
     def _load(self, root: str, writer: str, part: str) -> tuple[list[File], str]:
         patch = review.patch(self._env, root, writer, part)
         notes = [patch.note, "Only the first part is shown. Press d for all of it." * patch.cut]
-        return diff.parse(patch.text), " ".join(filter(None, notes))
+        return diff.parse(patch.patch), " ".join(filter(None, notes))
 
 
-def _unseen(row: Row, turns: Sequence[Document]) -> list[Part]:
+def _unseen(row: Row, turns: Sequence[ListedTurn]) -> list[Part]:
     """The first choice for an agent that has unseen turns."""
-    if not row.agent or not (count := row.agent["unseen"]):
+    if not row.agent or not (count := row.agent.unseen):
         return []
-    unseen = [turn for turn in turns if turn["unseen"]]
-    added, removed = (sum(turn[key] for turn in unseen) for key in ("added", "removed"))
-    numbers = tuple(turn["number"] for turn in unseen)
+    unseen = [turn for turn in turns if turn.unseen]
+    added = sum(turn.added for turn in unseen)
+    removed = sum(turn.removed for turn in unseen)
+    numbers = tuple(turn.number for turn in unseen)
     return [Part(NEW, f"New, {texts.count(count, 'unseen turn')}", added, removed, numbers)]
 
 
 def _parts_of(row: Row) -> list[Part]:
     parts = []
-    if row.agent and (work := row.agent["work"])["files"]:
-        parts.append(Part(UNCOMMITTED, "Uncommitted", work["added"], work["removed"]))
-    if ahead := row.worktree["ahead"]:
+    if row.agent and (work := row.agent.work).files:
+        parts.append(Part(UNCOMMITTED, "Uncommitted", work.added, work.removed))
+    if ahead := row.worktree.ahead:
         parts.append(Part(BRANCH, f"Whole branch, {ahead} ahead"))
     return parts
 
 
-def _turn(turn: Document) -> Part:
-    label = f"Turn {turn['number']}  {repo_paths.show(turn['prompt']) if turn['prompt'] else ''}".rstrip()
-    return Part(str(turn["number"]), label, turn["added"], turn["removed"])
+def _turn(turn: ListedTurn) -> Part:
+    label = f"Turn {turn.number}  {repo_paths.show(turn.prompt) if turn.prompt else ''}".rstrip()
+    return Part(str(turn.number), label, turn.added, turn.removed)
 
 
 def _default(parts: Sequence[Part]) -> Part | None:

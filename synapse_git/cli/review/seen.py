@@ -7,6 +7,7 @@ from collections import Counter
 from collections.abc import Sequence
 
 import click
+import msgspec
 
 from synapse_git.agents import agent_names
 from synapse_git.base import texts
@@ -56,7 +57,7 @@ def seen(context: Context, agent: str | None, everywhere: bool) -> None:
     needs_you.mark_seen(context.hub, documents)
     if not agent:
         marks.SEEN.add(context.hub, {marks.key_of_warnings(here.outer.common_dir if here else ""): began})
-    context.answer({"seen": documents}, _summary(items, agent))
+    context.answer({"seen": msgspec.to_builtins(documents)}, _summary(items, agent))
 
 
 def _check_known(context: Context, agent: str) -> None:

@@ -8,6 +8,8 @@ from contextlib import closing
 from typing import Any, NamedTuple
 from urllib.parse import quote
 
+from msgspec import structs
+
 from synapse_git.agents import agent_names, agent_states, pending_calls
 from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS
 from synapse_git.base.errors import CheckoutError, HubUnreachable, SynapseError
@@ -18,19 +20,20 @@ from synapse_git.client import hub_client
 from synapse_git.history.storage import location
 from synapse_git.repo import uncommitted
 from synapse_git.views import side_by_side
+from synapse_git.views.replies.rows import Counts
+from synapse_git.views.replies.status import StatusRow, StatusWriter
 
-_NO_LINES = {"files": 0, "added": 0, "removed": 0}
 # How long to wait for the hub to record a repository with several worktrees. It gives up on a slow one before that.
 _SYNC_PATIENCE_S = 3.0
 
-# By writer: `{files, added, removed}`.
-Lines = Mapping[str, Mapping[str, int]]
+# By writer.
+Lines = Mapping[str, Counts]
 
 
 class Writers(NamedTuple):
-    """Those of one worktree, as `{name, prompt, task, state, asks, work}`. ``is_slow``: no lines were counted."""
+    """Those of one worktree. ``is_slow``: no lines were counted."""
 
-    agents: list[dict[str, Any]]
+    agents: list[StatusWriter]
     is_slow: bool = False
 
 
@@ -49,32 +52,33 @@ def find(context: Context, worktrees: Sequence[Worktree]) -> dict[str, Writers]:
         if changed is None:  # deleted, but Git still lists it
             continue
         asking = [call for call in calls if call.worktree(roots) == worktree.root]
-        present = worktree.listed["agents"] if worktree.listed else ()
+        present = worktree.listed.agents if worktree.listed else ()
         names = {name for name in present if states.of(name).state and agent_names.SUBAGENT not in name}
         names |= changed.keys() | {call.agent for call in asking}
         agents = [
-            {
-                "name": name,
-                "prompt": states.of(name).first_prompt,
-                "task": states.of(name).task,
-                "state": states.of(name).state,
-                "asks": [call.id for call in asking if call.agent == name],
-                "work": changed.get(name, _NO_LINES),
-            }
+            StatusWriter(
+                name=name,
+                prompt=states.of(name).first_prompt,
+                task=states.of(name).task,
+                state=states.of(name).state,
+                asks=[call.id for call in asking if call.agent == name],
+                work=changed.get(name, Counts()),
+            )
             for name in names
         ]
         writers[worktree.root] = Writers(agents, is_slow=worktree.root not in lines)
     return writers
 
 
-def documents(rows: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
+def documents(rows: Sequence[StatusRow]) -> list[dict[str, Any]]:
     """The agents of all rows, each with its ``worktree`` and the keys of its work. The person is listed beside one."""
     listed = []
     for row in rows:
-        if row["worktree"] and any(agent["name"] != "you" for agent in row["agents"]):
-            for agent in row["agents"]:
-                about = {key: value for key, value in agent.items() if key != "work"}
-                listed.append({**about, "worktree": row["worktree"], **agent["work"]})
+        if row.worktree and any(agent.name != "you" for agent in row.agents):
+            for agent in row.agents:
+                document = structs.asdict(agent) | {"worktree": row.worktree} | structs.asdict(agent.work)
+                del document["work"]
+                listed.append(document)
     return listed
 
 
@@ -102,12 +106,12 @@ def _from_history(context: Context, folder: str, worktrees: Sequence[Worktree]) 
         if not os.path.lexists(f"{root}/.git"):
             return None
         return {
-            name: {"files": len(summary.files), "added": summary.added, "removed": summary.removed}
+            name: Counts(len(summary.files), summary.added, summary.removed)
             for name, summary in work_summary.by_writer(store, os.path.realpath(root)).items()
         }
 
     with closing(Store(folder)) as store:
-        is_occupied = any(worktree.listed and worktree.listed["agents"] for worktree in worktrees)
+        is_occupied = any(worktree.listed and worktree.listed.agents for worktree in worktrees)
         # Catching up gives every change to the person, so it must not run while an agent may be in a call.
         if not _is_recorded(context, worktrees) and not is_occupied:
             if not any(writer.agents for writer in upkeep.owners(store)):
@@ -142,4 +146,4 @@ def _from_git(root: str) -> Lines | None:
     except CheckoutError as error:
         output.message(f"note: uncommitted files cannot be counted: {error}")
         return {}
-    return {"you": _NO_LINES | {"files": changed.count(b"\0")}} if changed else {}
+    return {"you": Counts(files=changed.count(b"\0"))} if changed else {}

@@ -2,31 +2,31 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from typing import Any, NamedTuple
+from collections.abc import Sequence
+from typing import NamedTuple
 
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import AUTOMATIC, COMMAND, LANDING, NAMES_TREE
 from synapse_git.cli.common import columns, output
+from synapse_git.cli.common.output import Claim
 from synapse_git.history import sharing
 from synapse_git.repo.checkout import Checkout
 from synapse_git.views.reader import Reader
-
-Document = Mapping[str, Any]
+from synapse_git.views.replies.status import StatusRow
 
 
 class Claims(NamedTuple):
     """``rows``: of the worktrees. ``tree``: the id of ``here``. ``now``: by the hub's clock."""
 
-    claims: Sequence[Document]
-    rows: Sequence[Document]
+    claims: Sequence[Claim]
+    rows: Sequence[StatusRow]
     here: Checkout | None
     tree: str
     now: float
 
     @property
-    def by_hand(self) -> list[Document]:
+    def by_hand(self) -> list[Claim]:
         return [claim for claim in self.claims if not claim["task_id"].startswith((AUTOMATIC, COMMAND, LANDING))]
 
     def print_table(self, reader: Reader, width: int) -> None:
@@ -39,10 +39,10 @@ class Claims(NamedTuple):
         lines = [*self._of_commands(reader, verbose=verbose), *self._automatic(reader, verbose=verbose)]
         return [columns.cut(line, width) for line in lines]
 
-    def _where(self, claim: Document) -> str:
+    def _where(self, claim: Claim) -> str:
         if not claim["worktree"]:
             return f"shared: {claim['namespace']}"
-        return str(next((row["name"] for row in self.rows if row["worktree"] == claim["worktree"]), claim["worktree"]))
+        return str(next((row.name for row in self.rows if row.worktree == claim["worktree"]), claim["worktree"]))
 
     def _of_commands(self, reader: Reader, *, verbose: bool) -> list[str]:
         lines = []
@@ -67,17 +67,17 @@ class Claims(NamedTuple):
             lines.append("each holds only its own lines there: other agents may edit the rest")
         return lines
 
-    def _has_uncommitted(self, claim: Document) -> bool:
+    def _has_uncommitted(self, claim: Claim) -> bool:
         """Then its holder's row says it all. Any other claim keeps agents out for no visible reason."""
         for row in self.rows:
-            if claim["worktree"] in (row["worktree"], ""):
-                writers = [agent["name"] for agent in row["agents"] if agent["work"]["files"]]
+            if claim["worktree"] in (row.worktree, ""):
+                writers = [agent.name for agent in row.agents if agent.work.files]
                 if any(agent_names.related(name, claim["owner"]) for name in writers):
                     return True
         return False
 
 
-def _hold_only_lines(here: Checkout, claims: Sequence[Document]) -> bool:
+def _hold_only_lines(here: Checkout, claims: Sequence[Claim]) -> bool:
     rules = sharing.read(here)
     paths = (repo_paths.from_wire(path) for claim in claims for path in claim["paths"])
     return all(rules.of(here, path) is not sharing.Shared.NOTHING for path in paths)

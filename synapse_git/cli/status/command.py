@@ -10,6 +10,7 @@ from functools import partial
 from typing import Any, NamedTuple
 
 import click
+import msgspec
 
 from synapse_git.base import hub_process, repo_paths, texts
 from synapse_git.base.constants import NAMES_TREE
@@ -29,7 +30,7 @@ from synapse_git.cli.status import worktrees as status_worktrees
 from synapse_git.cli.status.agents import Writers
 from synapse_git.cli.status.claims import Claims
 from synapse_git.cli.status.warnings import Warnings
-from synapse_git.cli.status.worktrees import Listed, Worktree
+from synapse_git.cli.status.worktrees import Worktree
 from synapse_git.cli.worktrees import table as worktree_table
 from synapse_git.client import hub_client
 from synapse_git.repo import checkout, checkout_ids
@@ -37,6 +38,9 @@ from synapse_git.repo.checkout import Checkout
 from synapse_git.views import needs_you, worktree_rows
 from synapse_git.views.items import Item, Kind
 from synapse_git.views.reader import Reader
+from synapse_git.views.replies.decoding import decode
+from synapse_git.views.replies.status import Listed, NamedConflict, StatusRow
+from synapse_git.views.replies.worktrees import Worktrees
 
 
 @command()
@@ -77,8 +81,8 @@ class Overview(NamedTuple):
 
     items: list[Item]
     claims: list[dict[str, Any]]
-    listed: list[dict[str, Any]]
-    rows: list[dict[str, Any]]
+    listed: list[Listed]
+    rows: list[StatusRow]
     machines: list[dict[str, Any]] | None
     tree: str
     namespace: str
@@ -87,7 +91,7 @@ class Overview(NamedTuple):
     @property
     def names(self) -> dict[str, str]:
         """The short names of the worktrees, by id."""
-        return {row["worktree"]: row["name"] for row in self.rows}
+        return {row.worktree: row.name for row in self.rows}
 
 
 def _show(context: Context, everywhere: bool, all_hosts: bool, verbose: bool) -> int:
@@ -107,50 +111,48 @@ def _show(context: Context, everywhere: bool, all_hosts: bool, verbose: bool) ->
         worktree_setup.restore_guard(context, here)
     if around and tree:
         worktree_setup.ensure_listed(context, around)
-    reply = context.query("/v2/worktrees").document
-    claims, known = hub_client.claims(context.hub), reply["worktrees"]
+    reply = decode(context.query("/v2/worktrees").document, Worktrees)
+    claims, known = hub_client.claims(context.hub), reply.worktrees
     if here:
-        known = [item for item in known if item["worktree"] in ids]
+        known = [item for item in known if item.worktree in ids]
         shared = [(namespace, ""), (namespace, NAMES_TREE)]
         claims = [one for one in claims if one["worktree"] in ids or (one["namespace"], one["worktree"]) in shared]
     listed = status_worktrees.as_they_stand(context, known, here)
-    deleted = {item["worktree"] for item in listed if item["gone"] and _is_deleted(item)}
+    deleted = {item.worktree for item in listed if item.gone and _is_deleted(item)}
     claims = [one for one in claims if one["worktree"] not in deleted]
     claimed = {tree, *(claim["worktree"] for claim in claims)}
-    shown = [item for item in listed if not item["gone"] or item["worktree"] in claimed]
-    shown.sort(key=lambda item: (item["worktree"] != tree, item["namespace"] != namespace, str(item["root"])))
+    shown = [item for item in listed if not item.gone or item.worktree in claimed]
+    shown.sort(key=lambda item: (item.worktree != tree, item.namespace != namespace, str(item.root)))
     worktrees = status_worktrees.with_branches(shown, here)
     writers = status_agents.find(context, worktrees)
     warnings = status_warnings.find(context, here)
     warnings.other.extend({f"lost work cannot be recovered: {why}" for item in listed if (why := _why_no_copies(item))})
-    used = {item["repository"] for item in shown if item["worktree"] in claimed or status_worktrees.matters(item)}
+    used = {item.repository for item in shown if item.worktree in claimed or status_worktrees.matters(item)}
     wanted = [worktree for worktree in worktrees if here or worktree.repository in used]
     conflicts = status_conflicts.find(wanted, writers)
     items = status_needs.find(context, wanted, conflicts)
     rows = _rows(wanted, writers, conflicts, items)
     machines = other_hosts.other_machines(context) if all_hosts else None
     if context.json:
-        ids_by_root = {status_worktrees.root_of(item): item["worktree"] for item in shown}
+        ids_by_root = {status_worktrees.root_of(item): item.worktree for item in shown}
         document = {
             "agents": status_agents.documents(rows),
             "branches": worktree_rows.by_urgency(rows),
             "claims": claims,
-            "needs_you": [item.document() | {"worktree": ids_by_root.get(item.root, "")} for item in items],
+            "needs_you": [item.listed(ids_by_root.get(item.root, "")) for item in items],
             "warnings": [*warnings.also_items, *warnings.other],
-            "worktrees": [item | legacy.worktree_keys(item, context.env) for item in listed],
+            "worktrees": [item | legacy.worktree_keys(item, context.env) for item in msgspec.to_builtins(listed)],
         }
-        output.structure(document | ({} if machines is None else {"hosts": machines}))
+        output.structure(msgspec.to_builtins(document) | ({} if machines is None else {"hosts": machines}))
     else:
-        overview = Overview(
-            items, claims, shown, worktree_rows.by_urgency(rows), machines, tree, namespace, reply["now"]
-        )
+        overview = Overview(items, claims, shown, worktree_rows.by_urgency(rows), machines, tree, namespace, reply.now)
         _print(context, overview, here, warnings, verbose=verbose)
     output.flush()
-    return int(reply["seq"])
+    return reply.seq
 
 
 def _why_no_copies(item: Listed) -> str:
-    return "" if item["gone"] else str(item["watch"]["copies"])
+    return "" if item.gone else item.watch.copies
 
 
 def _trees(here: Checkout) -> set[str]:
@@ -159,7 +161,7 @@ def _trees(here: Checkout) -> set[str]:
 
 def _is_deleted(item: Listed) -> bool:
     """Is it gone from a repository that is still there? Then the hub is about to end its claims."""
-    return os.path.isdir(item["repository"]) and not os.path.lexists(repo_paths.from_wire(item["root"]))
+    return os.path.isdir(item.repository) and not os.path.lexists(repo_paths.from_wire(item.root))
 
 
 def _rows(
@@ -167,7 +169,7 @@ def _rows(
     writers: Mapping[str, Writers],
     found: status_conflicts.Conflicts,
     items: Sequence[Item],
-) -> list[dict[str, Any]]:
+) -> list[StatusRow]:
     """One for each worktree. One that was deleted gets a row only for its claims or commits."""
     worktrees = [
         worktree for worktree in worktrees if worktree.root in writers or worktree.is_gone or worktree.branch.ahead
@@ -178,28 +180,23 @@ def _rows(
     for worktree in worktrees:
         is_gone = worktree.is_gone or worktree.root not in writers
         agents, is_slow = Writers([]) if is_gone else writers[worktree.root]
-        agents = worktree_rows.agents_by_urgency(
-            agent | needs_you.about(items, agent["name"], worktree.root) for agent in agents
+        agents = [needs_you.with_needs(agent, items, worktree.root) for agent in agents]
+        conflicts = []
+        for conflict in found.get(worktree.root, ()):
+            name = labels.get(conflict.other, status_conflicts.MAIN)
+            conflicts.append(NamedConflict(other=conflict.other, paths=conflict.paths, since=conflict.since, name=name))
+        row = StatusRow(
+            worktree=worktree.listed.worktree if worktree.listed else "",
+            root=repo_paths.to_wire(repo_paths.from_bytes(os.fsencode(worktree.root))),
+            name=names[worktree.root],
+            gone=is_gone,
+            slow=is_slow,
+            agents=worktree_rows.agents_by_urgency(agents),
+            conflicts=conflicts,
         )
-        conflicts = [
-            conflict | {"name": labels.get(conflict["with"], status_conflicts.MAIN)}
-            for conflict in found.get(worktree.root, ())
-        ]
-        rivals = [labels.get(conflict["with"], "main") for conflict in conflicts]
+        rivals = [labels.get(conflict.other, "main") for conflict in conflicts]
         has_losses = any(item.kind is Kind.LOSS and item.root == worktree.root for item in items)
-        rows.append(
-            {
-                "worktree": worktree.listed["worktree"] if worktree.listed else "",
-                "root": repo_paths.to_wire(repo_paths.from_bytes(os.fsencode(worktree.root))),
-                "name": names[worktree.root],
-                "branch": os.fsencode(worktree.branch.branch).decode("utf-8", "replace"),
-                "gone": is_gone,
-                "slow": is_slow,
-                "agents": agents,
-                "conflicts": conflicts,
-                **worktree_rows.summary(worktree.branch, agents, conflicts=rivals, losses=has_losses),
-            }
-        )
+        rows.append(worktree_rows.with_branch(row, worktree.branch, conflicts=rivals, losses=has_losses))
     return rows
 
 
@@ -208,15 +205,15 @@ def _rows(
 
 def _print(context: Context, overview: Overview, here: Checkout | None, warnings: Warnings, *, verbose: bool) -> None:
     reader, width = Reader.of(context), columns.output_width()
-    listed = [item for item in overview.listed if item["worktree"] in overview.names]
+    listed = [item for item in overview.listed if item.worktree in overview.names]
     needs = status_needs.lines(overview.items, reader, width, here, context.directory)
     notes = [
         *worktree_table.merged(overview.rows),
         *(
-            f"{texts.span(overview.now - edit['at'])} ago {log_lines.foreign_edit(edit, reader)}"
+            f"{texts.span(overview.now - edit.at)} ago {log_lines.foreign_edit(msgspec.to_builtins(edit), reader)}"
             for item in listed
-            for edit in item["foreign_edits"]
-            if time.time() - (overview.now - edit["at"]) > warnings.seen_at
+            for edit in item.foreign_edits
+            if time.time() - (overview.now - edit.at) > warnings.seen_at
         ),
         *(columns.in_two_lines(f"warning: {warning}", width) for warning in warnings.other),
     ]
@@ -251,11 +248,11 @@ def _print(context: Context, overview: Overview, here: Checkout | None, warnings
 
 
 def _table(overview: Overview, reader: Reader, width: int, here: Checkout | None) -> list[str]:
-    def marked(row: Mapping[str, Any]) -> Mapping[str, Any]:
-        is_here = row["worktree"] == overview.tree if overview.tree else bool(here and row["root"] == here.outer.root)
-        return {**row, "name": row["name"] + (" (gone)" if row["gone"] else " (here)" * is_here)}
+    def marked(row: StatusRow) -> StatusRow:
+        is_here = row.worktree == overview.tree if overview.tree else bool(here and row.root == here.outer.root)
+        return msgspec.structs.replace(row, name=row.name + (" (gone)" if row.gone else " (here)" * is_here))
 
-    rows = worktree_table.rows_of([marked(row) for row in overview.rows])
+    rows = [marked(row) for row in overview.rows]
     lines = worktree_table.lay_out(rows, reader, width) if rows else []
     return [columns.GAP.join(cells.values()).rstrip() for cells in lines]
 
@@ -274,11 +271,11 @@ def _if_unclaimed(overview: Overview, *, is_shared: bool, verbose: bool) -> list
     unclaimed = "nothing is claimed by agents of this machine" if is_shared else "nothing is claimed"
     if verbose:
         return [f"{unclaimed}. Agents claim files by editing them"]
-    return [] if any(row["agents"] for row in overview.rows) else [f"nobody is at work, and {unclaimed}"]
+    return [] if any(row.agents for row in overview.rows) else [f"nobody is at work, and {unclaimed}"]
 
 
 def _next_step(context: Context, overview: Overview, here: Checkout, listed: Sequence[Listed]) -> list[str]:
-    own = next((item for item in listed if item["worktree"] == overview.tree), None)
+    own = next((item for item in listed if item.worktree == overview.tree), None)
     if own and not overview.claims and status_worktrees.lacks_agent_hooks(own):
         return [agent_setup.next_step(here.root, context.env)]
     return [] if listed or here.installed() else ["commits are not checked here yet: synapse-git install"]

@@ -9,7 +9,6 @@ import os
 import time
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
-from typing import Any
 
 from synapse_git.base import layout, repo_paths, texts
 from synapse_git.base.errors import CheckoutError
@@ -20,19 +19,20 @@ from synapse_git.merging import conflicts, trial_merge
 from synapse_git.merging.conflicts import Side
 from synapse_git.repo import checkout
 from synapse_git.views import side_by_side, worktree_rows
+from synapse_git.views.replies.worktrees import Conflict
 
 MAIN = "the main branch"
 
 _TIMEOUT_S = 5.0
 _MAX_PATHS = 100
 
-# By the root of a worktree: `{with, paths, since}` for each of its conflicts.
-Conflicts = dict[str, list[dict[str, Any]]]
+# By the root of a worktree.
+Conflicts = dict[str, list[Conflict]]
 
 
 def find(worktrees: Sequence[Worktree], writers: Mapping[str, Writers]) -> Conflicts:
-    """``with``: the other worktree's id, its root if the hub has not met it, or '' for the main branch."""
-    found: Conflicts = {worktree.root: worktree.listed["conflicts"] for worktree in worktrees if worktree.listed}
+    """``other``: the other worktree's id, its root if the hub has not met it, or '' for the main branch."""
+    found: Conflicts = {worktree.root: [*worktree.listed.conflicts] for worktree in worktrees if worktree.listed}
     with_work = defaultdict[str, list[Worktree]](list)
     for worktree in worktrees:
         is_readable = worktree.root in writers and not writers[worktree.root].is_slow and not worktree.is_gone
@@ -54,8 +54,8 @@ def find(worktrees: Sequence[Worktree], writers: Mapping[str, Writers]) -> Confl
 
 
 def key_of(worktree: Worktree) -> str:
-    """What ``with`` calls it."""
-    return str(worktree.listed["worktree"]) if worktree.listed else repo_paths.show(worktree.root)
+    """What ``other`` calls it."""
+    return worktree.listed.worktree if worktree.listed else repo_paths.show(worktree.root)
 
 
 def labels(worktrees: Sequence[Worktree]) -> dict[str, str]:
@@ -65,11 +65,11 @@ def labels(worktrees: Sequence[Worktree]) -> dict[str, str]:
 
 
 def _has_uncommitted(writers: Writers) -> bool:
-    return any(agent["work"]["files"] for agent in writers.agents)
+    return any(agent.work.files for agent in writers.agents)
 
 
 def _has_live_agent(writers: Writers) -> bool:
-    return any(agent["state"] not in ("", "ended") for agent in writers.agents)
+    return any(agent.state not in ("", "ended") for agent in writers.agents)
 
 
 def _compared(worktrees: Sequence[Worktree], writers: Mapping[str, Writers]) -> Conflicts:
@@ -91,10 +91,10 @@ def _compared(worktrees: Sequence[Worktree], writers: Mapping[str, Writers]) -> 
         for own, other in (conflict.sides, conflict.sides[::-1]):
             if own.root:
                 key = key_of(by_root[other.root]) if other.root else ""
-                found[own.root].append({"with": key, "paths": paths, "since": _since(by_root[own.root], key)})
+                found[own.root].append(Conflict(other=key, paths=paths, since=_since(by_root[own.root], key)))
     return found
 
 
 def _since(worktree: Worktree, other: str) -> float:
-    known = worktree.listed["conflicts"] if worktree.listed else ()
-    return next((conflict["since"] for conflict in known if conflict["with"] == other), time.time())
+    known = worktree.listed.conflicts if worktree.listed else ()
+    return next((conflict.since for conflict in known if conflict.other == other), time.time())

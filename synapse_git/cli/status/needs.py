@@ -31,10 +31,8 @@ def find(context: Context, worktrees: Sequence[Worktree], conflicts: status_conf
     listed = []
     for worktree in worktrees:
         for conflict in conflicts.get(worktree.root, ()):
-            sides = labels[status_conflicts.key_of(worktree)], labels.get(conflict["with"], status_conflicts.MAIN)
-            listed.append(
-                Conflict(worktree.root, sides, [*map(repo_paths.from_wire, conflict["paths"])], conflict["since"])
-            )
+            sides = labels[status_conflicts.key_of(worktree)], labels.get(conflict.other, status_conflicts.MAIN)
+            listed.append(Conflict(worktree.root, sides, [*map(repo_paths.from_wire, conflict.paths)], conflict.since))
 
     def read(repository: str) -> list[Item]:
         return backlog.read(context.hub, repository, reader, partial(_branches, worktrees, repository))

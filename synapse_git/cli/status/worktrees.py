@@ -6,7 +6,9 @@ import os
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from typing import Any, NamedTuple
+from typing import NamedTuple
+
+from msgspec import structs
 
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
@@ -19,10 +21,11 @@ from synapse_git.repo import checkout, checkout_ids
 from synapse_git.repo.checkout import Checkout
 from synapse_git.views import branch_states, side_by_side
 from synapse_git.views.branch_states import BranchState
+from synapse_git.views.replies.status import Listed
+from synapse_git.views.replies.worktrees import Registered
 
 TOOLS = "tools"
 WATCHER = "watcher"
-Listed = Mapping[str, Any]
 
 
 class Worktree(NamedTuple):
@@ -35,24 +38,27 @@ class Worktree(NamedTuple):
 
     @property
     def is_gone(self) -> bool:
-        return bool(self.listed and self.listed["gone"])
+        return bool(self.listed and self.listed.gone)
 
 
 def root_of(listed: Listed) -> str:
-    return os.fsdecode(repo_paths.to_bytes(repo_paths.from_wire(listed["root"])))
+    return os.fsdecode(repo_paths.to_bytes(repo_paths.from_wire(listed.root)))
 
 
-def as_they_stand(context: Context, known: Sequence[Listed], here: Checkout | None) -> list[dict[str, Any]]:
+def as_they_stand(context: Context, known: Sequence[Registered], here: Checkout | None) -> list[Listed]:
     """What the hub was told, with hooks, tools and branch as they are now. A slow worktree stays as it was told.
 
-    ``gone``: does it stand there no more? ``displaced``: why hooks that were installed do not run. ``tools``: the
-    coding agents that ask before they edit. In a repository, text names those only for ``here``.
+    In a repository, text names the tools only for ``here``.
     """
-    env, by_id = context.env, {listed["worktree"]: listed for listed in known}
+    env = context.env
     hooks_here = worktree_setup.hooks(here.outer.root, env) if here else None
-    at_work = agent_names.at_work({name for listed in known for name in listed["agents"]}, env)
+    at_work = agent_names.at_work({name for listed in known for name in listed.agents}, env)
+    by_id = {}
+    for registered in known:
+        agents = [name for name in registered.agents if name in at_work]
+        by_id[registered.worktree] = structs.replace(Listed(**structs.asdict(registered)), agents=agents)
 
-    def update(worktree: str) -> dict[str, Any]:
+    def update(worktree: str) -> Listed:
         listed = by_id[worktree]
         root = _standing(listed)
         if not root:
@@ -61,29 +67,22 @@ def as_they_stand(context: Context, known: Sequence[Listed], here: Checkout | No
             hooks = hooks_here
         else:
             hooks = worktree_setup.hooks(root, env)
-        displaced = hooks.wrong if root and not hooks.active and GUARD in listed["layers"] else ""
+        displaced = hooks.wrong if root and not hooks.active and GUARD in listed.layers else ""
         # Without our hooks no edit is judged, whoever asks.
         wanted = (hooks.active or displaced) and (context.json or not here or root == here.outer.root)
         tools = agent_setup.asking(root, env) if wanted else []
-        others = [layer for layer in listed["layers"] if layer not in (GUARD, TOOLS)]
-        return {
-            "layers": [GUARD] * hooks.active + [TOOLS] * bool(tools) + others,
-            "branch": checkout.branch(checkout.at(root)) if root else listed["branch"],
-            "gone": not root,
-            "displaced": displaced,
-            "tools": tools,
-        }
+        others = [layer for layer in listed.layers if layer not in (GUARD, TOOLS)]
+        return structs.replace(
+            listed,
+            layers=[GUARD] * hooks.active + [TOOLS] * bool(tools) + others,
+            branch=checkout.branch(checkout.at(root)) if root else listed.branch,
+            gone=not root,
+            displaced=displaced,
+            tools=tools,
+        )
 
     updates = side_by_side.read_each(by_id, update)
-    as_told: dict[str, Any] = {"gone": False, "displaced": "", "tools": []}
-    return [
-        {
-            **listed,
-            "agents": [name for name in listed["agents"] if name in at_work],
-            **updates.get(listed["worktree"], as_told),
-        }
-        for listed in known
-    ]
+    return [updates.get(worktree, listed) for worktree, listed in by_id.items()]
 
 
 def _has_same_hooks(root: str, here: Checkout) -> bool:
@@ -99,29 +98,27 @@ def _has_same_hooks(root: str, here: Checkout) -> bool:
 
 def _standing(listed: Listed) -> str:
     """Where the worktree stands, '' if it is gone: nothing is there, or another one."""
-    root = repo_paths.from_wire(listed["root"])
+    root = repo_paths.from_wire(listed.root)
     if not os.path.isfile(f"{checkout.at(root)}/HEAD"):
         return ""
     try:
         identity = checkout_ids.lookup(checkout.at(root), "worktree")
     except CheckoutError:
         return root
-    return "" if identity and listed["worktree"] != f"wt:{identity}" else root
+    return "" if identity and listed.worktree != f"wt:{identity}" else root
 
 
 def with_branches(known: Sequence[Listed], here: Checkout | None) -> list[Worktree]:
     """``known``, and all other worktrees of their repositories and of that of ``here``."""
     states: dict[str, dict[str, BranchState]] = defaultdict(dict)
-    repositories = {listed["repository"] for listed in known if not listed["gone"]} - {""}
+    repositories = {listed.repository for listed in known if not listed.gone} - {""}
     for repository in repositories or ([here.outer.common_dir] if here else []):
         with suppress(CheckoutError):  # its worktrees are shown without their commits
             states[repository] = branch_states.read(repository)
     worktrees = []
     for listed in known:
-        state = None if listed["gone"] else states[listed["repository"]].pop(root_of(listed), None)
-        worktrees.append(
-            Worktree(root_of(listed), listed["repository"], state or BranchState(listed["branch"]), listed)
-        )
+        state = None if listed.gone else states[listed.repository].pop(root_of(listed), None)
+        worktrees.append(Worktree(root_of(listed), listed.repository, state or BranchState(listed.branch), listed))
     for repository, others in states.items():
         worktrees += [Worktree(root, repository, state, None) for root, state in others.items()]
     return worktrees
@@ -129,11 +126,11 @@ def with_branches(known: Sequence[Listed], here: Checkout | None) -> list[Worktr
 
 def matters(listed: Listed) -> bool:
     """Is anybody in the worktree, or are our hooks? What was removed or left long ago does not matter."""
-    return not listed["gone"] and bool(listed["agents"] or listed["layers"] or listed["displaced"])
+    return not listed.gone and bool(listed.agents or listed.layers or listed.displaced)
 
 
 def lacks_agent_hooks(listed: Listed) -> bool:
-    return GUARD in listed["layers"] and not listed["tools"]
+    return GUARD in listed.layers and not listed.tools
 
 
 def checks(known: Sequence[Listed], names: Mapping[str, str], tree: str, *, verbose: bool) -> list[str]:
@@ -144,18 +141,16 @@ def checks(known: Sequence[Listed], names: Mapping[str, str], tree: str, *, verb
     by_checks = defaultdict[str, list[str]](list)
     problems = []
     for listed in known:
-        root, name = repo_paths.from_wire(listed["root"]), names[listed["worktree"]]
-        if listed["gone"]:
+        root, name = repo_paths.from_wire(listed.root), names[listed.worktree]
+        if listed.gone:
             how = "is another checkout now" if os.path.isdir(root) else "is gone"
             problems.append(
                 f"{repo_paths.show(root)} {how}. Claims in the one that was there: synapse-git release -t TASK"
             )
-        elif (
-            (verbose and tree in ("", listed["worktree"])) or GUARD not in listed["layers"] or _watcher_problem(listed)
-        ):
+        elif (verbose and tree in ("", listed.worktree)) or GUARD not in listed.layers or _watcher_problem(listed):
             by_checks[_checked_by(listed)].append(name)
-        if listed["displaced"]:
-            problems.append(f"the hooks in {repo_paths.show(root)} do not run: {listed['displaced']}")
+        if listed.displaced:
+            problems.append(f"the hooks in {repo_paths.show(root)} do not run: {listed.displaced}")
             problems.append(f"do: synapse-git -C {texts.shell(root)} install")
     named = {name for where in by_checks.values() for name in where}
     needs_no_names = len(by_checks) == 1 and (names.get(tree) in named or len(named) == len(known))
@@ -165,18 +160,18 @@ def checks(known: Sequence[Listed], names: Mapping[str, str], tree: str, *, verb
 
 
 def _checked_by(listed: Listed) -> str:
-    words = {GUARD: "Git hooks", TOOLS: f"tools ({', '.join(listed['tools'])})"}
-    layers = [str(words.get(layer, layer)) for layer in listed["layers"] if layer != WATCHER]
-    if not listed["layers"]:
-        return "nothing: displaced" if listed["displaced"] else "nothing: synapse-git install"
-    watcher = _watcher_problem(listed) or WATCHER * (WATCHER in listed["layers"])
+    words = {GUARD: "Git hooks", TOOLS: f"tools ({', '.join(listed.tools)})"}
+    layers = [words.get(layer, layer) for layer in listed.layers if layer != WATCHER]
+    if not listed.layers:
+        return "nothing: displaced" if listed.displaced else "nothing: synapse-git install"
+    watcher = _watcher_problem(listed) or WATCHER * (WATCHER in listed.layers)
     return ", ".join(filter(None, [*layers, watcher]))
 
 
 def _watcher_problem(listed: Listed) -> str:
-    watch = listed["watch"]
-    if not watch["reason"] or watch["reason"] == WATCHER_STARTING:
+    watch = listed.watch
+    if not watch.reason or watch.reason == WATCHER_STARTING:
         return ""
-    if WATCHER in listed["layers"]:
-        return f"watcher ({watch['state']}: {watch['reason']})"
-    return f"no watcher: {watch['reason']}" if listed["agents"] else ""
+    if WATCHER in listed.layers:
+        return f"watcher ({watch.state}: {watch.reason})"
+    return f"no watcher: {watch.reason}" if listed.agents else ""

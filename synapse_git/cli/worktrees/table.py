@@ -1,18 +1,17 @@
-"""The table of worktrees and their agents, for `status` and the live view. It takes the documents of the overview."""
+"""The table of worktrees and their agents, for `status` and the live view."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from enum import StrEnum
-from typing import Any, NamedTuple
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.cli.common import columns
 from synapse_git.views.branch_states import OnRemote
 from synapse_git.views.reader import Reader
+from synapse_git.views.replies.overview import Agent
+from synapse_git.views.replies.rows import Counts, WorktreeRow, Writer
 from synapse_git.views.worktree_rows import is_uncertain
-
-Document = Mapping[str, Any]
 
 
 class Column(StrEnum):
@@ -38,30 +37,12 @@ _LAYOUTS: list[tuple[bool, dict[str, int]]] = [
 _NAMES = (Column.WORKTREE, Column.BRANCH)
 
 
-class Row(NamedTuple):
-    """An agent in a worktree. ``agent``: None if nobody is there. Only a worktree's first row describes it."""
-
-    worktree: Document
-    agent: Document | None
-    is_first: bool
-
-    @property
-    def name(self) -> str:
-        return str(self.agent["name"]) if self.agent else ""
-
-
-def rows_of(worktrees: Sequence[Document]) -> list[Row]:
-    return [
-        Row(worktree, agent, number == 0)
-        for worktree in worktrees
-        for number, agent in enumerate(worktree["agents"] or [None])
-    ]
-
-
-def lay_out(rows: Sequence[Row], reader: Reader, width: int) -> list[dict[str, str]]:
-    """The headings and then each row, as padded cells by column."""
+def lay_out(worktrees: Sequence[WorktreeRow], reader: Reader, width: int) -> list[dict[str, str]]:
+    """The headings, then a line for each writer and each worktree without one, as padded cells by column."""
     for with_files, minimums in _LAYOUTS:
-        cells = [_cells(row, reader, with_files=with_files) for row in rows]
+        cells = []
+        for worktree in worktrees:
+            cells += _lines(worktree, reader, with_files=with_files)
         headings = [column for column in Column if column is not Column.TASK or column in minimums]
         widths = columns.fit(cells, headings, minimums, width)
         if sum(widths.values()) + len(columns.GAP) * (len(widths) - 1) <= width:
@@ -72,60 +53,71 @@ def lay_out(rows: Sequence[Row], reader: Reader, width: int) -> list[dict[str, s
     ]
 
 
-def _cells(row: Row, reader: Reader, *, with_files: bool) -> dict[str, str]:
-    cells: dict[str, str] = {}
-    if row.is_first:
-        worktree = row.worktree
-        detached = f"({worktree['head'][:7]})" if worktree["head"] else ""
-        cells[Column.WORKTREE] = worktree["name"]
-        cells[Column.BRANCH] = texts.said(worktree["branch"]) or detached
-        cells[Column.COMMITS] = worktree["progress"]
-    if agent := row.agent:
-        cells[Column.AGENT] = reader.name(agent["name"])
-        cells[Column.STATE] = _state(agent)
-        cells[Column.UNCOMMITTED] = _uncommitted(agent["work"], with_files=with_files)
-        cells[Column.TASK] = texts.said(agent["task"], most=None) or _claimed(agent)
-    elif url := row.worktree.get("pull_request"):
-        cells[Column.TASK] = f"pull request #{url.rpartition('/')[2]}"
-    elif subject := row.worktree.get("subject"):
-        cells[Column.TASK] = f"last commit: {subject}"
-    if row.worktree.get("slow"):
-        cells[Column.UNCOMMITTED] = "(slow)"
-    return cells
+def _lines(worktree: WorktreeRow, reader: Reader, *, with_files: bool) -> list[dict[str, str]]:
+    """The cells of a worktree's writers. Only the first line describes the worktree."""
+    lines: list[dict[str, str]] = []
+    for agent in worktree.agents:
+        lines.append(
+            {
+                Column.AGENT: reader.name(agent.name),
+                Column.STATE: _state(agent),
+                Column.UNCOMMITTED: _uncommitted(agent.work, with_files=with_files),
+                Column.TASK: texts.said(agent.task, most=None) or _claimed(agent),
+            }
+        )
+    if not lines:
+        lines.append({Column.TASK: _last_result(worktree)})
+    detached = f"({worktree.head[:7]})" if worktree.head else ""
+    lines[0][Column.WORKTREE] = worktree.name
+    lines[0][Column.BRANCH] = texts.said(worktree.branch) or detached
+    lines[0][Column.COMMITS] = worktree.progress
+    if worktree.slow:
+        for line in lines:
+            line[Column.UNCOMMITTED] = "(slow)"
+    return lines
 
 
-def _state(agent: Document) -> str:
-    if agent["asking"]:
+def _last_result(worktree: WorktreeRow) -> str:
+    if worktree.pull_request:
+        return f"pull request #{worktree.pull_request.rpartition('/')[2]}"
+    return f"last commit: {worktree.subject}" if worktree.subject else ""
+
+
+def _state(agent: Writer) -> str:
+    if agent.asking:
         return "asks you"
-    if agent["error"]:
+    if agent.error:
         return "failed"
-    if agent.get("waits"):
+    if isinstance(agent, Agent) and agent.waits:
         return "waits"
-    return "uncertain" if is_uncertain(agent["name"]) else str(agent["state"])
+    return "uncertain" if is_uncertain(agent.name) else agent.state
 
 
-def _uncommitted(work: Document, *, with_files: bool) -> str:
-    if not work["files"]:
+def _uncommitted(work: Counts, *, with_files: bool) -> str:
+    if not work.files:
         return ""
-    files = texts.count(work["files"], "file")
-    if not work["added"] and not work["removed"]:
+    files = texts.count(work.files, "file")
+    if not work.added and not work.removed:
         return files
-    return f"+{work['added']} -{work['removed']}" + f" in {files}" * with_files
+    return f"+{work.added} -{work.removed}" + f" in {files}" * with_files
 
 
-def _claimed(agent: Document) -> str:
+def _claimed(agent: Writer) -> str:
     """For an agent without hooks, its claims are all that is known of its task."""
-    if note := next((task["note"] for task in agent.get("tasks", ()) if task["note"]), ""):
-        return str(note)
-    return "everything" if agent.get("everything") else texts.few(agent.get("paths", ()), 1, agent.get("files", 0))
+    if not isinstance(agent, Agent):
+        return ""
+    for task in agent.tasks:
+        if task.note:
+            return task.note
+    return "everything" if agent.everything else texts.few(agent.paths, 1, agent.files)
 
 
-def operand(worktree: Document) -> str:
+def operand(worktree: WorktreeRow) -> str:
     """What commands call its branch: the name, or the worktree's path if it has none."""
-    return str(worktree["branch"]) or repo_paths.from_wire(worktree["root"])
+    return worktree.branch or repo_paths.from_wire(worktree.root)
 
 
-def merged(worktrees: Sequence[Document]) -> list[str]:
+def merged(worktrees: Sequence[WorktreeRow]) -> list[str]:
     """A line that names `tidy`, if it would find something."""
-    number = sum(worktree.get("remote") == OnRemote.MERGED and not worktree["agents"] for worktree in worktrees)
+    number = sum(worktree.remote == OnRemote.MERGED and not worktree.agents for worktree in worktrees)
     return [f"To remove {texts.count(number, 'finished worktree')}: synapse-git tidy"] if number else []

@@ -8,6 +8,7 @@ from synapse_git.cli.live.selection import Pane, Part, Position, Selected
 from synapse_git.views import worktree_rows
 from synapse_git.views.branch_states import BranchState
 from synapse_git.views.items import Item, Kind
+from synapse_git.views.replies.overview import Agent, Place, Work
 
 ODD = 'sp ace/"ü" b\t.py'
 
@@ -38,18 +39,16 @@ def test_a_line_of_a_patch_is_found_among_equal_ones_by_its_neighbours():
 
 
 def worktree(number):
-    work = {"files": 12, "added": 1200, "removed": 34}
-    agent = {"name": f"claude-{number}", "state": "working", "task": "カートを追加 " * 9, "work": work, "messages": 1}
-    agents = [agent | {"asks": [], "asking": False, "error": "", "waits": [], "tasks": []}]
+    work = Work(files=12, added=1200, removed=34)
+    agent = Agent(name=f"claude-{number}", state="working", task="カートを追加 " * 9, work=work, messages=1)
     branch = BranchState(f"feature/a-rather-long-name-{number}", "0" * 40, ahead=12)
-    known = {"worktree": f"wt:{number}", "name": f"the-shop-a-rather-long-name-{number}", "branch": branch.branch}
-    empty = {"losses": [], "conflicts": [], "problem": ""}
-    return known | empty | {"agents": agents} | worktree_rows.summary(branch, agents, conflicts=True, losses=False)
+    place = Place(worktree=f"wt:{number}", root="", name=f"the-shop-a-rather-long-name-{number}", agents=[agent])
+    return worktree_rows.with_branch(place, branch, conflicts=["main"], losses=False)
 
 
 @pytest.mark.parametrize("size", [(200, 60), (100, 24), (80, 24), (50, 12), (10, 4)])
 def test_the_selected_row_and_every_end_of_a_line_can_be_seen_at_any_size(size):
-    items = [Item(kind, "", 0, "", "", f"codex-{kind} needs you", detail="語" * 99).document() for kind in Kind]
+    items = [Item(kind, "", 0, "", "", f"codex-{kind} needs you", detail="語" * 99).listed("") for kind in Kind]
     view = View([worktree(number) for number in range(30)], needs=items * 3)
     files = live_diff.parse("diff --git a/f b/f\n@@ -0,0 +1,99 @@\n" + f"+{'語' * 90}\n" * 98 + f"+{'x' * 200}$\n")
     parts = [Part(str(number), f"Turn {number}") for number in range(30)]

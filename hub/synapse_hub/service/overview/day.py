@@ -10,6 +10,7 @@ import msgspec
 from synapse_git.agents import agent_names
 from synapse_git.views import refusals
 from synapse_git.views.reader import Reader
+from synapse_git.views.replies.overview import News
 from synapse_hub.core.claim import Claim, TaskKey
 from synapse_hub.core.events import (
     ClaimDenied,
@@ -27,7 +28,7 @@ from synapse_hub.core.events import (
     kind_of,
 )
 from synapse_hub.journal.sqlite_store import open_reader, read
-from synapse_hub.service.overview.news import News, news, shown_paths
+from synapse_hub.service.overview.news import news, shown_paths
 
 # How far back the journal is read for a first look, and how much of the day is told.
 _MOST_EVENTS = 20_000
@@ -35,7 +36,7 @@ MOST_SPANS = 600
 _MOST_NEWS = 200
 
 
-class Span(msgspec.Struct):
+class Holding(msgspec.Struct):
     """An agent held something from ``begun`` to ``ended``, None while it does. ``paths`` are the first of ``total``."""
 
     agent: str
@@ -69,8 +70,8 @@ class Day:
         self._reader = Reader(person)
         self._last_refusal: GuardDenied | None = None
         self.seq = 0
-        self.held: dict[TaskKey, Span] = {}
-        self.over: deque[Span] = deque(maxlen=MOST_SPANS)
+        self.held: dict[TaskKey, Holding] = {}
+        self.over: deque[Holding] = deque(maxlen=MOST_SPANS)
         self.news: deque[News] = deque(maxlen=_MOST_NEWS)
         # The refused claim or edit that is the last thing each agent did, by agent and by the task in its way.
         self.waits: dict[tuple[str, TaskKey], Wait] = {}
@@ -117,7 +118,7 @@ class Day:
             self._end(claim.key, at)
             span = None
         if span is None:
-            span = self.held[claim.key] = Span(claim.owner, claim.worktree, [], 0, at)
+            span = self.held[claim.key] = Holding(claim.owner, claim.worktree, [], 0, at)
         if len(claim.paths) >= span.total:  # it may get smaller, commit by commit
             span.paths, span.total = shown_paths(claim.paths), len(claim.paths)
 

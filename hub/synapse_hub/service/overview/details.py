@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field, replace
 from functools import partial
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from synapse_git.agents import agent_names, agent_states, pending_calls
 from synapse_git.agents.agent_states import AgentStates
@@ -25,6 +25,7 @@ from synapse_git.views import branch_states, happenings, lost_commits
 from synapse_git.views.branch_states import BranchState
 from synapse_git.views.happenings import Happening
 from synapse_git.views.reader import Reader
+from synapse_git.views.replies.overview import Loss
 from synapse_hub.core.events import WorktreeRegistered
 from synapse_hub.service.overview.news import shown_paths
 from synapse_hub.service.overview.refreshed import Refreshed, Source
@@ -42,13 +43,13 @@ class Location(NamedTuple):
 
 @dataclass(frozen=True)
 class CheckoutDetails:
-    """``work``: by writer. ``losses``: documents, newest first. ``problem``: why the history cannot be read.
+    """``work``: by writer. ``losses``: newest first. ``problem``: why the history cannot be read.
 
     ``slow``: its work has not been read yet.
     """
 
     work: Mapping[str, Summary] = field(default_factory=dict)
-    losses: tuple[dict[str, Any], ...] = ()
+    losses: tuple[Loss, ...] = ()
     asking: tuple[PendingCall, ...] = ()
     problem: str = ""
     gone: bool = False
@@ -148,32 +149,32 @@ def _from_history(env: Mapping[str, str], place: Location) -> CheckoutDetails:
         with closing(Store(folder)) as store:
             lost = [_loss(one) for one in losses.recent(store) if one.root == root]
             lost += [_lost_commits(one) for one in lost_commits.recent(store) if one.root == root]
-            lost.sort(key=lambda loss: loss["at"], reverse=True)
+            lost.sort(key=lambda loss: loss.at, reverse=True)
             return CheckoutDetails(work_summary.by_writer(store, root), tuple(lost[:_MAX_LOSSES]))
     except (SynapseError, OSError) as error:
         return CheckoutDetails(problem=str(error))
 
 
-def _lost_commits(loss: lost_commits.LostCommits) -> dict[str, Any]:
-    return {
-        "at": int(loss.at),
-        "by": loss.agent,
-        "of": [name or YOU for name in loss.owners],
-        "paths": shown_paths([f"refs/heads/{loss.branch}"]),
-        "total": 1,
-        "fix": loss.way_back(),
-    }
+def _lost_commits(loss: lost_commits.LostCommits) -> Loss:
+    return Loss(
+        at=int(loss.at),
+        by=loss.agent,
+        of=[name or YOU for name in loss.owners],
+        paths=shown_paths([f"refs/heads/{loss.branch}"]),
+        total=1,
+        fix=loss.way_back(),
+    )
 
 
-def _loss(loss: losses.Loss) -> dict[str, Any]:
-    return {
-        "at": int(loss.at),
-        "by": loss.writer.name,
-        "of": [name or YOU for name in loss.victims],
-        "paths": shown_paths(loss.paths),
-        "total": len(loss.paths),
-        "fix": loss.way_back(),
-    }
+def _loss(loss: losses.Loss) -> Loss:
+    return Loss(
+        at=int(loss.at),
+        by=loss.writer.name,
+        of=[name or YOU for name in loss.victims],
+        paths=shown_paths(loss.paths),
+        total=len(loss.paths),
+        fix=loss.way_back(),
+    )
 
 
 def _root(entry: WorktreeRegistered) -> str:

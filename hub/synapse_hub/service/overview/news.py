@@ -6,13 +6,12 @@ import os
 from collections.abc import Iterable, Sequence
 from itertools import islice
 
-import msgspec
-
 from synapse_git.base import texts
 from synapse_git.base.constants import AUTOMATIC, HUB_AGENT
 from synapse_git.base.repo_paths import WirePath, from_wire, show
 from synapse_git.views import refusals
 from synapse_git.views.reader import Reader
+from synapse_git.views.replies.overview import News
 from synapse_hub.core.events import (
     ClaimDenied,
     ClaimReleased,
@@ -29,16 +28,6 @@ from synapse_hub.core.events import (
 SHOWN_PATHS = 12
 # From so many characters on, news name a file without its directories.
 _LONG_PATH = 40
-
-
-class News(msgspec.Struct):
-    """What ``agent`` did; ``text`` goes on after its name."""
-
-    at: float
-    kind: str
-    agent: str
-    text: str
-    worktree: str = ""
 
 
 def news(event: Event, reader: Reader) -> News | None:

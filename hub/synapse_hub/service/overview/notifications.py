@@ -21,6 +21,7 @@ from synapse_git.repo import git
 from synapse_git.views import marks, refusals, worktree_rows
 from synapse_git.views.items import Item, Kind
 from synapse_git.views.reader import Reader
+from synapse_git.views.replies.overview import News
 from synapse_hub.core.events import (
     ClaimDenied,
     Event,
@@ -29,7 +30,7 @@ from synapse_hub.core.events import (
 )
 from synapse_hub.core.state import State
 from synapse_hub.service.overview.attention import Attention
-from synapse_hub.service.overview.news import News, news
+from synapse_hub.service.overview.news import news
 from synapse_hub.threads import in_own_thread, in_thread
 
 _SETTING = ("config", "--type=bool", "synapse.notify")

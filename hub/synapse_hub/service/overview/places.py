@@ -7,7 +7,6 @@ import time
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from itertools import chain, islice
-from typing import Any
 
 import msgspec
 
@@ -19,6 +18,7 @@ from synapse_git.history.lines.writers import YOU
 from synapse_git.views import needs_you, worktree_rows
 from synapse_git.views.branch_states import BranchState
 from synapse_git.views.items import Item, Kind
+from synapse_git.views.replies.overview import Agent, Ask, ChangedFile, Place, PlaceConflict, Task, Wait, Work
 from synapse_hub.core.claim import Claim, TreeKey
 from synapse_hub.service.checkout_memory import CheckoutMemory
 from synapse_hub.service.overview import waits
@@ -58,7 +58,7 @@ class Places:
             if details.agents.of(agent).state != "ended"
         ]
 
-    def documents(self, only: str = "") -> list[dict[str, Any]]:
+    def listed(self, only: str = "") -> list[Place]:
         """``only``: the id of one worktree."""
         places: defaultdict[TreeKey, dict[str, list[Claim]]] = defaultdict(dict)
         for claim in self._claims(only):
@@ -103,7 +103,7 @@ class Places:
             if item.root in ids and item.kind in (Kind.QUESTION, Kind.ERROR):
                 yield ids[item.root], item.agent
 
-    def _worktree(self, tree: TreeKey, held: dict[str, list[Claim]], names: Mapping[str, str]) -> dict[str, Any]:
+    def _worktree(self, tree: TreeKey, held: dict[str, list[Claim]], names: Mapping[str, str]) -> Place:
         namespace, worktree = tree
         entry = self._state.worktrees.get(worktree)
         details = self._details.of(worktree)
@@ -116,70 +116,74 @@ class Places:
             for other, paths in self._checkouts.conflicts(worktree)
             if other in self._state.worktrees or not other
         ]
-        document: dict[str, Any] = {
-            "worktree": worktree,
-            "root": to_wire(root),
-            "repository": location.repository if location else entry.repository if entry else "",
-            "name": names.get(root) or f"shared: {texts.said(namespace)}",
-            "place": self._place(worktree),
-            "project": namespace,
-            "lost": self._checkouts.watched(worktree).lost,
-            "losses": list(details.losses),
-            "problem": details.problem,
-            "slow": details.slow,
-            "branch": os.fsencode(branch.branch).decode("utf-8", "replace"),
-            "conflicts": [
-                {
-                    "with": self._place(other) if other else "the main branch",
-                    "name": names.get(self._root(other), "the main branch"),
-                    "paths": [show(path) for path in islice(paths, SHOWN_PATHS)],
-                    "since": int(min(paths.values()) + self._ahead),
-                }
-                for other, paths in conflicts
-            ],
-            "agents": worktree_rows.agents_by_urgency(
-                self._claimed(claims, edits.get(name, ())) | self._agent(name, tree, details)
-                for name, claims in held.items()
-            ),
-        }
+        agents = []
+        for name, claims in held.items():
+            agents.append(self._with_claims(self._agent(name, tree, details), claims, edits.get(name, ())))
+        place = Place(
+            worktree=worktree,
+            root=to_wire(root),
+            repository=location.repository if location else entry.repository if entry else "",
+            name=names.get(root) or f"shared: {texts.said(namespace)}",
+            place=self._place(worktree),
+            project=namespace,
+            lost=self._checkouts.watched(worktree).lost,
+            losses=details.losses,
+            problem=details.problem,
+            slow=details.slow,
+            conflicts=[self._conflict(other, paths, names) for other, paths in conflicts],
+            agents=worktree_rows.agents_by_urgency(agents),
+        )
         rivals = [names.get(self._root(other), "main") for other, _ in conflicts]
         has_losses = any(item.kind is Kind.LOSS and item.root == root for item in self._items)
-        return document | worktree_rows.summary(branch, document["agents"], conflicts=rivals, losses=has_losses)
+        return worktree_rows.with_branch(place, branch, conflicts=rivals, losses=has_losses)
 
-    def _claimed(self, claims: Sequence[Claim], edits: Iterable[str]) -> dict[str, Any]:
-        """``edits``: what the agent edited, the latest first."""
+    def _conflict(self, other: str, paths: Mapping[str, float], names: Mapping[str, str]) -> PlaceConflict:
+        return PlaceConflict(
+            place=self._place(other) if other else "the main branch",
+            name=names.get(self._root(other), "the main branch"),
+            paths=[show(path) for path in islice(paths, SHOWN_PATHS)],
+            since=int(min(paths.values()) + self._ahead),
+        )
+
+    def _with_claims(self, agent: Agent, claims: Sequence[Claim], edits: Iterable[str]) -> Agent:
+        """Add its claims to an agent. ``edits``: what it edited, the latest first."""
+        if not claims:
+            return agent
         paths = {from_wire(path): None for claim in claims for path in claim.paths}
         # What was committed since is not claimed any more.
         edited = [path for path in edits if any(above in paths for above in upwards(path))]
         begun = (self._day.held[one.key].begun if one.key in self._day.held else one.granted_at for one in claims)
-        return {
-            "since": int(min(begun) + self._ahead) if claims else None,
-            "files": len(paths),
-            "everything": any(not one.paths for one in claims),
-            "paths": [show(path) for path in islice(dict.fromkeys([*edited, *paths]), SHOWN_PATHS)],
-            "tasks": [{"task": one.task_id, "note": texts.said(one.note), "owner": one.owner} for one in claims],
-        }
+        return msgspec.structs.replace(
+            agent,
+            since=int(min(begun) + self._ahead),
+            files=len(paths),
+            everything=any(not claim.paths for claim in claims),
+            paths=[show(path) for path in islice(dict.fromkeys([*edited, *paths]), SHOWN_PATHS)],
+            tasks=[Task(claim.task_id, texts.said(claim.note), claim.owner) for claim in claims],
+        )
 
-    def _agent(self, name: str, tree: TreeKey, details: CheckoutDetails) -> dict[str, Any]:
+    def _agent(self, name: str, tree: TreeKey, details: CheckoutDetails) -> Agent:
         state = self._details.agents.of(name)
         mailbox = self._details.person if name == YOU else name
-        return {
-            "name": name,
-            "prompt": state.first_prompt,
-            "task": state.task,
-            "state": state.state,
-            "work": details.work.get(name, Summary()).document(SHOWN_PATHS),
-            "seen": int(self._seen.get(tree, {}).get(name, 0.0)) // 60 * 60 or None,
-            "waits": [
-                {"for": wait.owner, "paths": wait.paths, "since": int(wait.at + self._ahead)}
-                for agent, wait in self._waits
-                if agent == name
-            ],
-            "wanted": sorted({agent for agent, wait in self._waits if wait.owner == name}),
-            "asks": [{"id": call.id, "since": int(call.at)} for call in details.asking if call.agent == name],
-            "messages": sum(not message.notice for message in self._state.mail.box(mailbox)),
-            **needs_you.about(self._items, name, self._root(tree[1])),
-        }
+        waits, wanted = [], set()
+        for waiter, wait in self._waits:
+            if waiter == name:
+                waits.append(Wait(holder=wait.owner, paths=wait.paths, since=int(wait.at + self._ahead)))
+            if wait.owner == name:
+                wanted.add(waiter)
+        agent = Agent(
+            name=name,
+            prompt=state.first_prompt,
+            task=state.task,
+            state=state.state,
+            work=_work(details.work.get(name, Summary())),
+            seen=int(self._seen.get(tree, {}).get(name, 0.0)) // 60 * 60 or None,
+            waits=waits,
+            wanted=sorted(wanted),
+            asks=[Ask(call.id, int(call.at)) for call in details.asking if call.agent == name],
+            messages=sum(not message.notice for message in self._state.mail.box(mailbox)),
+        )
+        return needs_you.with_needs(agent, self._items, self._root(tree[1]))
 
     def _place(self, worktree: str) -> str:
         """Its root, for people; '' if it is unknown."""
@@ -195,3 +199,10 @@ class Places:
     def _name(self, agent: str) -> str:
         """The person has one row, for claims and lines alike."""
         return YOU if agent == self._details.person else agent
+
+
+def _work(summary: Summary) -> Work:
+    if not summary.files:
+        return Work()
+    first = [ChangedFile(show(file.path), file.added, file.removed) for file in summary.files[:SHOWN_PATHS]]
+    return Work(len(summary.files), summary.added, summary.removed, summary.files[0].at, first)

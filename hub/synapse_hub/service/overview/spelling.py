@@ -5,9 +5,11 @@ from __future__ import annotations
 import asyncio
 import os
 from collections.abc import Mapping
-from typing import Any
+
+from msgspec.structs import replace
 
 from synapse_git.repo.spelling import Spelling
+from synapse_git.views.replies.overview import Place, Snapshot
 
 _PATIENCE_S = 2.0
 
@@ -17,9 +19,9 @@ class ViewSpelling:
 
     def __init__(self) -> None:
         self._by_root: dict[str, Spelling] = {}
-        self._running: asyncio.Future[dict[str, Any]] | None = None
+        self._running: asyncio.Future[Snapshot] | None = None
 
-    async def restore(self, view: dict[str, Any], roots: Mapping[str, str]) -> dict[str, Any]:
+    async def restore(self, view: Snapshot, roots: Mapping[str, str]) -> Snapshot:
         """A copy of ``view`` with real spellings, or ``view`` if that takes too long. ``roots``: by worktree id."""
         if self._running and not self._running.done():
             return view
@@ -27,14 +29,24 @@ class ViewSpelling:
         done, _ = await asyncio.wait([self._running], timeout=_PATIENCE_S)
         return done.pop().result() if done else view
 
-    def _restore(self, view: dict[str, Any], roots: Mapping[str, str]) -> dict[str, Any]:
+    def _restore(self, view: Snapshot, roots: Mapping[str, str]) -> Snapshot:
         self._by_root = {root: self._by_root[root] for root in roots.values() if root in self._by_root}
-        restored = {}
-        for part, items in view.items():
-            restored[part] = [
-                _restored(item, self._spelling(roots.get(item.get("worktree", ""), ""))) for item in items
-            ]
-        return restored
+
+        def spelling(worktree: str) -> Spelling:
+            return self._spelling(roots.get(worktree, ""))
+
+        news = []
+        for event in view.news:
+            if event.kind == "message":
+                news.append(event)
+            else:
+                news.append(replace(event, text=spelling(event.worktree).notice(event.text)))
+        return replace(
+            view,
+            worktrees=[_restored(place, spelling(place.worktree)) for place in view.worktrees],
+            spans=[replace(span, paths=spelling(span.worktree).all(span.paths)) for span in view.spans],
+            news=news,
+        )
 
     def _spelling(self, root: str) -> Spelling:
         if root not in self._by_root:
@@ -42,15 +54,11 @@ class ViewSpelling:
         return self._by_root[root]
 
 
-def _restored(item: dict[str, Any], spelling: Spelling) -> dict[str, Any]:
-    """A worktree, agent, wait, span or piece of news."""
+def _restored(place: Place, spelling: Spelling) -> Place:
     if not spelling.folds:
-        return item
-    changed: dict[str, Any] = {}
-    if "paths" in item:
-        changed["paths"] = spelling.all(item["paths"])
-    if "text" in item and item["kind"] != "message":
-        changed["text"] = spelling.notice(item["text"])
-    for key in item.keys() & {"agents", "waits"}:
-        changed[key] = [_restored(inner, spelling) for inner in item[key]]
-    return item | changed
+        return place
+    agents = []
+    for agent in place.agents:
+        waits = [replace(wait, paths=spelling.all(wait.paths)) for wait in agent.waits]
+        agents.append(replace(agent, paths=spelling.all(agent.paths), waits=waits))
+    return replace(place, agents=agents)

@@ -7,21 +7,20 @@ import os
 import time
 from collections.abc import AsyncIterator, Sequence
 from itertools import chain
-from typing import Any
 
 import msgspec
 
 from synapse_git.agents import agent_names
 from synapse_git.base.repo_paths import from_wire
-from synapse_git.views.items import Item
+from synapse_git.views.items import Item, ListedItem
 from synapse_git.views.reader import Reader
+from synapse_git.views.replies.overview import Activity, Snapshot, Span
 from synapse_hub.core.events import WorktreeRegistered
 from synapse_hub.service.changes import Changes
 from synapse_hub.service.checkout_memory import CheckoutMemory
 from synapse_hub.service.overview.attention import Attention
-from synapse_hub.service.overview.day import MOST_SPANS, Day, Span
+from synapse_hub.service.overview.day import MOST_SPANS, Day
 from synapse_hub.service.overview.details import DetailReader, Details, Location
-from synapse_hub.service.overview.news import News
 from synapse_hub.service.overview.places import Places, clock_ahead
 from synapse_hub.service.overview.spelling import ViewSpelling
 from synapse_hub.service.scratch_worktrees import is_scratch
@@ -63,45 +62,63 @@ class Overview:
         self._reading: asyncio.Future[tuple[Details, float]] | None = None
         self._read_after = 0.0
 
-    async def look(self, worktree: str = "") -> dict[str, Any]:
-        """All there is to see; with ``worktree`` only who is at work there, and what needs the person."""
+    async def snapshot(self) -> Snapshot:
+        """All there is to see."""
         async with self._turn:
             await self._catch_up()
-            if worktree:  # status lines ask this at every prompt
-                items = await self.attention.items(at_once=True, patience_s=_STATUS_LINE_PATIENCE_S)
-                places = self._places(Details(), items).documents(worktree)
-                return await self._spelled({"needs_you": self._documents(items), "worktrees": places})
             items, _ = await asyncio.gather(self.attention.items(at_once=True), self._read_details(at_once=True))
             return await self._spelled(self._whole(items))
 
-    async def _spelled(self, view: dict[str, Any]) -> dict[str, Any]:
+    async def of_worktree(self, worktree: str) -> Snapshot:
+        """Only who works there, and what needs the person. Status lines ask this at every prompt."""
+        async with self._turn:
+            await self._catch_up()
+            items = await self.attention.items(at_once=True, patience_s=_STATUS_LINE_PATIENCE_S)
+            places = self._places(Details(), items).listed(worktree)
+            return await self._spelled(Snapshot(needs_you=self._listed(items), worktrees=places))
+
+    async def _spelled(self, view: Snapshot) -> Snapshot:
         roots = {tree: from_wire(entry.root) for tree, entry in self._hub.state.worktrees.items()}
         return await self._spelling.restore(view, roots)
 
-    def _documents(self, items: Sequence[Item]) -> list[dict[str, Any]]:
+    def _listed(self, items: Sequence[Item]) -> list[ListedItem]:
         ids = {from_wire(entry.root): worktree for worktree, entry in self._hub.state.worktrees.items()}
         ids = {location.root: worktree for worktree, location in self._details.locations.items()} | ids
-        return [item.document() | {"worktree": ids.get(item.root, "")} for item in items]
+        return [item.listed(ids.get(item.root, "")) for item in items]
 
-    def _whole(self, items: Sequence[Item]) -> dict[str, Any]:
-        ahead, day, since = clock_ahead(self._hub), self._day, self._hub.now() - _DAY_S
+    def _whole(self, items: Sequence[Item]) -> Snapshot:
+        ahead, since = clock_ahead(self._hub), self._hub.now() - _DAY_S
+        news = [event for event in self._day.news if event.at > since]
+        return Snapshot(
+            needs_you=self._listed(items),
+            worktrees=self._places(self._details, items).listed(),
+            spans=self._spans(since, ahead),
+            news=[msgspec.structs.replace(event, at=int(event.at + ahead)) for event in news],
+            activity=self._activity(),
+        )
+
+    def _spans(self, since: float, ahead: int) -> list[Span]:
         reader = Reader(self._details.person)
-        spans = [one for one in chain(day.over, day.held.values()) if (one.ended or self._hub.now()) > since]
-        return {
-            "needs_you": self._documents(items),
-            "worktrees": self._places(self._details, items).documents(),
-            "spans": [_moved(one, ahead) | {"agent": reader.name(one.agent)} for one in spans[-MOST_SPANS:]],
-            "news": [_moved(one, ahead) for one in day.news if one.at > since],
-            "activity": [
-                one._asdict() | {"at": int(one.at), "repository": repository}
-                for repository, happenings in sorted(self._details.happenings.items())
-                for one in happenings
-                if one.at > time.time() - _DAY_S
-            ],
-        }
+        holdings = chain(self._day.over, self._day.held.values())
+        recent = [held for held in holdings if held.ended is None or held.ended > since]
+        spans = []
+        for held in recent[-MOST_SPANS:]:
+            begun = int(held.begun + ahead)
+            ended = None if held.ended is None else int(held.ended + ahead)
+            spans.append(Span(reader.name(held.agent), held.worktree, held.paths, held.total, begun, ended))
+        return spans
+
+    def _activity(self) -> list[Activity]:
+        since = time.time() - _DAY_S
+        activity = []
+        for repository, happenings in sorted(self._details.happenings.items()):
+            for at, kind, subject, text, prompt in happenings:
+                if at > since:
+                    activity.append(Activity(int(at), kind, subject, text, prompt, repository))
+        return activity
 
     async def stream(self) -> AsyncIterator[bytes]:
-        """What `look` finds, again whenever it has changed, as Server-Sent Events."""
+        """The `snapshot`, again whenever it has changed, as Server-Sent Events."""
         last, silent_since = b"", 0.0
         async for _ in self._changes.follow(_LOOK_S):
             while (left := self._pause_until - time.monotonic()) > 0:  # a loop wakes a little early
@@ -137,7 +154,7 @@ class Overview:
     async def location(self, worktree: str) -> Location | None:
         """None for a worktree that is not in the overview."""
         if worktree not in self._details.locations:
-            await self.look()
+            await self.snapshot()
         return self._details.locations.get(worktree)
 
     async def _read_details(self, *, at_once: bool) -> None:
@@ -163,9 +180,3 @@ class Overview:
 
     def _places(self, details: Details, items: Sequence[Item]) -> Places:
         return Places(self._hub, self._leases, self._checkouts, self._day, details, items)
-
-
-def _moved(one: Span | News, ahead: int) -> dict[str, Any]:
-    """As a document, by the wall clock."""
-    told = msgspec.structs.asdict(one)
-    return {name: int(value + ahead) if isinstance(value, float) else value for name, value in told.items()}

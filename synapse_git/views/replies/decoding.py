@@ -1,0 +1,21 @@
+"""Turn a hub's JSON document into its type."""
+
+from __future__ import annotations
+
+from typing import TypeVar
+
+import msgspec
+
+from synapse_git.base.errors import HubUnreachable
+
+T = TypeVar("T")
+
+
+def decode(document: object, kind: type[T]) -> T:
+    """Check ``document`` against ``kind``. Keys that a later release adds are ignored. Raises: HubUnreachable."""
+    try:
+        return msgspec.convert(document, kind)
+    except msgspec.ValidationError as error:
+        raise HubUnreachable(
+            f"the hub's reply cannot be read: {error}. To replace the hub with this version's: synapse-git hub stop"
+        ) from error

@@ -1,0 +1,153 @@
+"""The reply to ``GET /v2/overview``, which the live view and the page show.
+
+Times are Unix seconds. Lists of paths have only the first few, escaped for display.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from msgspec import Struct, field
+
+from synapse_git.views.items import ListedItem
+from synapse_git.views.replies.rows import Counts, WorktreeRow, Writer
+
+
+class ChangedFile(Struct, frozen=True):
+    path: str
+    added: int
+    removed: int
+
+
+class Work(Counts, frozen=True):
+    """``first``: the files that changed last."""
+
+    changed_at: float | None = None
+    first: Sequence[ChangedFile] = ()
+
+
+class Task(Struct, frozen=True):
+    """A claim."""
+
+    task: str
+    note: str
+    owner: str
+
+
+class Wait(Struct, frozen=True, kw_only=True):
+    holder: str = field(name="for")
+    paths: Sequence[str]
+    since: int
+
+
+class Ask(Struct, frozen=True):
+    """A call that waits for `allow`."""
+
+    id: str
+    since: int
+
+
+class Agent(Writer, frozen=True, kw_only=True):
+    """A writer with its claims, which ``since``, ``files``, ``everything``, ``paths`` and ``tasks`` describe.
+
+    ``seen``: when it was last active. ``wanted``: who waits for it. ``messages``: how many it has not read.
+    """
+
+    work: Work = Work()
+    since: int | None = None
+    files: int = 0
+    everything: bool = False
+    paths: Sequence[str] = ()
+    tasks: Sequence[Task] = ()
+    seen: int | None = None
+    waits: Sequence[Wait] = ()
+    wanted: Sequence[str] = ()
+    asks: Sequence[Ask] = ()
+    messages: int = 0
+
+    @property
+    def is_visitor(self) -> bool:
+        return super().is_visitor and not self.tasks and not self.waits
+
+
+class Loss(Struct, frozen=True, kw_only=True):
+    """``by`` discarded work ``of`` those writers in ``total`` files. ``fix``: how to get it back."""
+
+    at: int
+    by: str
+    of: Sequence[str]
+    paths: Sequence[str]
+    total: int
+    fix: str
+
+
+class PlaceConflict(Struct, frozen=True, kw_only=True):
+    """``place`` and ``name``: those of the other side."""
+
+    place: str = field(name="with")
+    name: str
+    paths: Sequence[str]
+    since: int
+
+
+class Place(WorktreeRow, frozen=True, kw_only=True):
+    """A worktree, or without a root the shared tree of ``project``. ``place``: its root, for display.
+
+    ``lost``: in how many files work was lost lately. ``problem``: why its history cannot be read.
+    """
+
+    agents: Sequence[Agent] = ()
+    repository: str = ""
+    place: str = ""
+    project: str = ""
+    lost: int = 0
+    losses: Sequence[Loss] = ()
+    problem: str = ""
+    conflicts: Sequence[PlaceConflict] = ()
+
+
+class Span(Struct, frozen=True):
+    """An agent held ``total`` paths. ``ended``: None while it does."""
+
+    agent: str
+    worktree: str
+    paths: Sequence[str]
+    total: int
+    begun: int
+    ended: int | None
+
+
+class News(Struct, frozen=True):
+    """An event of the journal. ``text`` follows the name of ``agent``."""
+
+    at: int | float  # whole seconds in a reply
+    kind: str
+    agent: str
+    text: str
+    worktree: str = ""
+
+
+class Activity(Struct, frozen=True):
+    """A `Happening` in ``repository``."""
+
+    at: int
+    kind: str
+    subject: str
+    text: str
+    prompt: str
+    repository: str
+
+
+class Snapshot(Struct, frozen=True, kw_only=True):
+    needs_you: Sequence[ListedItem] = ()
+    worktrees: Sequence[Place] = ()
+    spans: Sequence[Span] = ()
+    news: Sequence[News] = ()
+    activity: Sequence[Activity] = ()
+
+
+class Update(Struct, frozen=True):
+    """One event of ``?follow=true``."""
+
+    now: float
+    view: Snapshot

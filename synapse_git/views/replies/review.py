@@ -1,0 +1,31 @@
+"""The replies to the page's requests for a writer's turns and diffs. ``problem``: why they could not be read."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from msgspec import Struct
+
+
+class ListedTurn(Struct, frozen=True, kw_only=True):
+    number: int
+    at: int
+    prompt: str
+    files: int
+    added: int
+    removed: int
+    unseen: bool
+
+
+class Turns(Struct, frozen=True):
+    turns: Sequence[ListedTurn] = ()
+    problem: str = ""
+
+
+class Diff(Struct, frozen=True):
+    """``cut``: the patch is only the beginning. ``note``: what else changed, and is not in it."""
+
+    patch: str = ""
+    cut: bool = False
+    note: str = ""
+    problem: str = ""

@@ -1,0 +1,63 @@
+"""The reply to ``GET /v2/worktrees``. Times are by the hub's lease clock."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from msgspec import Struct, field
+
+from synapse_git.base.repo_paths import WirePath
+
+
+class Watch(Struct, frozen=True):
+    """How a worktree is watched. ``state``: live, degraded or off. ``copies``: why none are kept, '' if they are."""
+
+    state: str
+    reason: str = ""
+    copies: str = ""
+    foreground: bool = False  # earlier releases could run the watcher in a terminal
+
+
+class Holder(Struct, frozen=True):
+    namespace: str
+    task_id: str
+    owner: str
+
+
+class ForeignEdit(Struct, frozen=True):
+    """An edit of files that others have claimed. ``agent``: '' if it is unknown."""
+
+    at: float
+    agent: str
+    paths: Sequence[WirePath]
+    paths_total: int
+    holders: Sequence[Holder]
+
+
+class Conflict(Struct, frozen=True, kw_only=True):
+    """``other``: the id of the other worktree, '' for the main branch."""
+
+    other: str = field(name="with")
+    paths: Sequence[WirePath]
+    since: float
+
+
+class Registered(Struct, frozen=True, kw_only=True):
+    """A worktree that the hub knows. ``worktree``: its id. ``layers``: what checks the work in it."""
+
+    worktree: str
+    root: WirePath
+    repository: str
+    namespace: str
+    branch: str
+    layers: Sequence[str]
+    agents: Sequence[str]
+    watch: Watch
+    foreign_edits: Sequence[ForeignEdit] = ()
+    conflicts: Sequence[Conflict] = ()
+
+
+class Worktrees(Struct, frozen=True):
+    worktrees: Sequence[Registered]
+    seq: int
+    now: float

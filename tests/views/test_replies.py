@@ -1,0 +1,60 @@
+"""The types of the views' replies have the JSON of the last release, and `claim` does not pay for them."""
+
+import json
+
+import httpx
+import msgspec
+import pytest
+
+from synapse_git.base import hub_process
+from synapse_git.base.errors import HubUnreachable
+from synapse_git.views.replies.decoding import decode
+from synapse_git.views.replies.overview import Snapshot
+from synapse_git.views.replies.worktrees import Worktrees
+from tests.releases import Installation
+
+RELEASE_0_5_0 = "324ec93"
+
+
+def assert_kept(old, new):
+    """Keys may be added, and nothing else may change."""
+    assert type(old) is type(new)
+    if isinstance(old, dict):
+        for key, value in old.items():
+            assert_kept(value, new[key])
+    elif isinstance(old, list):
+        for pair in zip(old, new, strict=True):
+            assert_kept(*pair)
+    else:
+        assert old == new
+
+
+def test_the_replies_of_an_earlier_hub_pass_through_their_types_unchanged(box, tmp_path):
+    Installation(tmp_path / "program", RELEASE_0_5_0).activate(box)
+    box.cwd = box.init()
+    box.done("synapse-git", "install")
+    box.done("synapse-git", "claim", "--agent", "ana", "src")
+    box.write("src/a.py", "a = 2\n")
+    assert box.run("synapse-git", "claim", "--agent", "ben", "src/a.py").status == 1
+    # Our own client would replace that hub.
+    transport = httpx.HTTPTransport(uds=hub_process.recorded(hub_process.state_dir(box.env)))
+    with httpx.Client(transport=transport, timeout=30) as client:
+        worktrees = client.get("http://localhost/v2/worktrees").json()
+        overview = client.get("http://localhost/v2/overview").json()
+    del overview["seq"], overview["now"]
+    assert overview["news"] and overview["spans"] and worktrees["worktrees"]
+    for document, kind in ((worktrees, Worktrees), (overview, Snapshot)):
+        assert_kept(document, json.loads(msgspec.json.encode(decode(document, kind))))
+
+
+def test_a_later_hubs_keys_are_ignored_and_a_malformed_reply_is_explained():
+    assert decode({"later": 1}, Snapshot) == Snapshot()
+    with pytest.raises(HubUnreachable, match=r"worktrees.*synapse-git hub stop"):
+        decode({"worktrees": 1}, Snapshot)
+
+
+def test_claim_imports_none_of_it(box):
+    box.cwd = box.init()
+    box.done("synapse-git", "hub", "start")
+    imports = box.run("synapse-git", "claim", "src", env={"PYTHONPROFILEIMPORTTIME": "1"}).err
+    assert "hub_client" in imports and "msgspec" not in imports and "synapse_git.views" not in imports
