@@ -46,14 +46,7 @@ def install(context: Context, strict: bool) -> None:
     here, name = context.checkout, context.agent_option
     if name:
         name = agent_names.checked(name, "--agent", context.env)
-    report = in_submodules_too(context, here, partial(git_hooks.install, strict=strict))
-    setup_scope.mark(context.env, here.outer.common_dir, None)
-    _choose_hub(context, here)
-    worktree_setup.ensure_listed(context, here)
-    if name:
-        agent_names.set_default_agent(here.outer.git_dir, name)
-    worktree_setup.tell_hub_of_all(context, here)
-    _record_overrides(context, here)
+    report = guard_repository(context, here, strict=strict, agent=name)
     done = "installed" if report["changed"] else "already installed"
     lines = [f"{done} in {places(here, report)}: commits are checked against the unfinished work of others"]
     if chained := report.get("chained"):
@@ -64,6 +57,19 @@ def install(context: Context, strict: bool) -> None:
     lines.append(agent_setup.next_step(here.root, context.env))
     made = {"worktree": here.tree(), "namespace": here.namespace(), "root": here.root, "agent": name}
     context.answer(report | made, "\n".join(lines))
+
+
+def guard_repository(context: Context, here: Checkout, *, strict: bool = False, agent: str = "") -> dict[str, Any]:
+    """Install the Git hooks and register the worktrees. Returns the installer's report. Raises: SynapseError."""
+    report = in_submodules_too(context, here, partial(git_hooks.install, strict=strict))
+    setup_scope.mark(context.env, here.outer.common_dir, None)
+    _choose_hub(context, here)
+    worktree_setup.ensure_listed(context, here)
+    if agent:
+        agent_names.set_default_agent(here.outer.git_dir, agent)
+    worktree_setup.tell_hub_of_all(context, here)
+    _record_overrides(context, here)
+    return report
 
 
 def check_it_stays(env: Mapping[str, str]) -> None:
