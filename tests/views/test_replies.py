@@ -1,6 +1,7 @@
 """The types of the views' replies have the JSON of the last release, and `claim` does not pay for them."""
 
 import json
+import sys
 
 import httpx
 import msgspec
@@ -35,7 +36,7 @@ def test_the_replies_of_an_earlier_hub_pass_through_their_types_unchanged(box, t
     box.done("synapse-git", "install")
     box.done("synapse-git", "claim", "--agent", "ana", "src")
     box.write("src/a.py", "a = 2\n")
-    assert box.run("synapse-git", "claim", "--agent", "ben", "src/a.py").status == 1
+    assert box.run("synapse-git", "claim", "--agent", "ben", "src/a.py").code == 1
     # Our own client would replace that hub.
     transport = httpx.HTTPTransport(uds=hub_process.recorded(hub_process.state_dir(box.env)))
     with httpx.Client(transport=transport, timeout=30) as client:
@@ -56,5 +57,5 @@ def test_a_later_hubs_keys_are_ignored_and_a_malformed_reply_is_explained():
 def test_claim_imports_none_of_it(box):
     box.cwd = box.init()
     box.done("synapse-git", "hub", "start")
-    imports = box.run("synapse-git", "claim", "src", env={"PYTHONPROFILEIMPORTTIME": "1"}).err
+    imports = box.run(sys.executable, "-X", "importtime", "-m", "synapse_git", "claim", "src").err
     assert "hub_client" in imports and "msgspec" not in imports and "synapse_git.views" not in imports
