@@ -10,13 +10,13 @@ from typing import NamedTuple
 
 from synapse_git.history.attribution import manifests
 from synapse_git.history.storage.selection import Patterns
-from synapse_git.repo import git, guard_settings
+from synapse_git.repo import git_config, guard_settings
 from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.settings import BOOLEAN_WORDS, SHARE
 
 _CHANGELOG = re.compile(r"(changelog|changes|history|news|release[-_]?notes)(\.(md|rst|txt|adoc))?", re.IGNORECASE)
-# Values that drop the default and all earlier values, and those that bring the default back.
-_OFF = ("", "false", "no", "off", "none", "0")
-_ON = ("true", "yes", "on", "1")
+# Values that drop the default and all earlier values. Those for true bring the default back. Other numbers are names.
+_OFF = ("", "none", *(word for word, is_on in BOOLEAN_WORDS.items() if not is_on))
 
 
 class Shared(IntEnum):
@@ -65,9 +65,8 @@ def read(here: Checkout) -> Sharing:
     if policy.unclaimed != "allow":  # every change needs a claim
         return Sharing(())
     values: list[str] = []
-    if guard_settings.SHARE in here.settings:  # which has only the last value
-        listed = git.output(here.outer.root, "config", "-z", "--get-all", guard_settings.SHARE, ok=(0, 1))
-        values = listed.split("\0")[:-1]
+    if SHARE.key in here.settings:  # which has only the last value
+        values = git_config.cached(here.outer.git_dir).all_values(SHARE)
     limit = policy.share_at_most
     if limit is not None and all(value.startswith("!") for value in limit) and limit:
         limit = ("*", *limit)
@@ -80,7 +79,7 @@ def parse(values: Iterable[str]) -> tuple[Rule, ...]:
     for value in map(str.strip, values):
         if value.lower() in _OFF:
             rules.clear()
-        elif value.lower() in _ON:
+        elif BOOLEAN_WORDS.get(value.lower()):
             rules.append(Rule(None))
         else:
             words = dict.fromkeys([value, *re.split(r"[\s,]+", value)])  # the whole may be a name with a space

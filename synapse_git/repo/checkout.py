@@ -11,7 +11,8 @@ from synapse_git.base import files, hub_process, layout, repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.layout import is_ours as is_ours
 from synapse_git.base.layout import root_around as root_around
-from synapse_git.repo import checkout_ids, git, refs
+from synapse_git.repo import checkout_ids, git, git_config, refs
+from synapse_git.repo.settings import NAMESPACE, boolean
 
 _LONGEST = 8192
 
@@ -90,9 +91,6 @@ def branch(git_dir: str) -> str:
         return ""
 
 
-_TRUE = ("true", "yes", "on", "1")
-
-
 class Checkout:
     """One real checkout.
 
@@ -133,7 +131,7 @@ class Checkout:
 
         Raises: CheckoutError, where the remotes belong to several.
         """
-        return self.settings.get("synapse.namespace") or self._id("namespace", self._read_namespace, create=create)
+        return self.settings.get(NAMESPACE.key) or self._id("namespace", self._read_namespace, create=create)
 
     def _id(self, name: str, read: Callable[[_FindId], str], *, create: bool) -> str:
         known = {} if self._known_ids is None else self._known_ids
@@ -155,7 +153,7 @@ class Checkout:
         """The shared namespace that this repository belongs to, None if there is none. Raises as `namespace`."""
         bound = checkout_ids.read(self.outer.common_dir)
         known = read_projects((bound and bound.state) or hub_process.state_dir(os.environ))
-        if configured := self.settings.get("synapse.namespace"):
+        if configured := self.settings.get(NAMESPACE.key):
             return next((one for one in known if one.namespace == configured), None)
         urls = set(map(canonical, self.remotes())) if known else set()
         found = [one for one in known if not urls.isdisjoint(map(canonical, one.remotes))]
@@ -218,7 +216,7 @@ class Checkout:
         return self._is("core.precomposeunicode")
 
     def _is(self, key: str) -> bool:
-        return self.settings.get(key, "").lower() in _TRUE
+        return bool(boolean(self.settings.get(key, "")))
 
     def locate(self, given: str, cwd: str) -> str:
         """The path that a person typed in ``cwd``, as this tree calls it.
@@ -268,13 +266,13 @@ def find(cwd: str, env: Mapping[str, str]) -> Checkout:
 
     Raises: CheckoutError, where there is none that has files, or Git will not open it (its own words are given).
     """
-    asked = git.question(git.scrubbed(env), "-C", cwd)
+    asked = git_config.start(cwd, env)
     try:
         directories = locate(cwd, env)
     except CheckoutError:
         asked.finish()
         raise
-    return _placed(Checkout(*directories, git.parsed(asked.result(ok=(0, 1)))), env)
+    return _placed(Checkout(*directories, git_config.parse(asked.result()).settings), env)
 
 
 def locate(cwd: str, env: Mapping[str, str]) -> Directories:
@@ -339,7 +337,7 @@ def beside(here: Checkout, git_dir: str, env: Mapping[str, str]) -> Checkout:
     """The checkout of ``git_dir``, another one of the repository of ``here``, whose settings have been read."""
     there = Checkout(work_tree(git_dir, env), git_dir, here.common_dir, here.settings)
     if here.outer is not here:  # those are its superproject's
-        there.settings = git.parsed(git.question(git.scrubbed(env) | {"GIT_DIR": git_dir}).result(ok=(0, 1)))
+        there.settings = git_config.of_git_dir(git_dir, env).settings
     return _placed(there, env)
 
 

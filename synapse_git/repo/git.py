@@ -91,14 +91,31 @@ def program(env: Mapping[str, str]) -> str:
     raise CheckoutError("git is not on PATH. Install Git 2.34 or newer, or repair PATH")
 
 
+def users_places(directory: str) -> Mapping[str, str]:
+    """Where Git calls of this thread find the user's configuration for ``directory``. Raises: CheckoutError."""
+    from synapse_git.repo import config_places
+
+    return config_places.recall(os.environ, directory) if _is_confined.get() else config_places.of(os.environ)
+
+
+def _with_users_config(arguments: Sequence[str], env: Mapping[str, str]) -> Mapping[str, str]:
+    """Lead the hub's Git to the user's configuration, unless the caller has chosen another than the hub's own."""
+    from synapse_git.repo import config_places
+
+    directory = arguments[1] if arguments[0] in ("-C", "--git-dir") else env.get("GIT_DIR")
+    if not directory or config_places.of(env) != config_places.of(os.environ):
+        return env
+    return config_places.applied(env, users_places(directory))
+
+
 def _prepared(
-    arguments: Sequence[str], env: Mapping[str, str], *, owns_index: bool = False
+    arguments: Sequence[str], env: Mapping[str, str], *, owns_index: bool = False, keeps_config: bool = False
 ) -> tuple[list[str], Mapping[str, str]]:
     """The command line and the environment of a Git process. Raises: CheckoutError."""
     if _is_confined.get():
         from synapse_git.repo import git_confinement  # commands start sooner without it
 
-        given = env
+        given = env if keeps_config else _with_users_config(arguments, env)
         arguments, env = git_confinement.confined(arguments, given, lambda words: run(words, given, ok=(0, 1)))
         env = {**env, "PATH": trusted_programs.search_path(env)}
     return [program(env), *_SETTINGS, *([] if owns_index else [_NO_LOCKS]), *arguments], env
@@ -121,13 +138,15 @@ class Question:
         reads: Question | None = None,
         stdin: IO[bytes] | None = None,
         owns_index: bool = False,
+        keeps_config: bool = False,
     ) -> None:
         """Its input is the file ``stdin``, or the output of ``reads``, whose `finish` then gives none.
 
         ``owns_index``: nobody else uses the index that ``env`` names, so Git may lock it to update its caches.
+        ``keeps_config``: the user's configuration is where ``env`` says, whatever `config_places` remembers.
         """
         self._arguments = arguments
-        words, env = _prepared(arguments, env, owns_index=owns_index)
+        words, env = _prepared(arguments, env, owns_index=owns_index, keeps_config=keeps_config)
         self._child: _Child = _Child(
             words,
             env=env,

@@ -9,69 +9,17 @@ from typing import NamedTuple
 from synapse_git.base import files, texts
 from synapse_git.base.constants import AUTOMATIC
 from synapse_git.base.errors import CheckoutError
+from synapse_git.repo import settings
 from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.settings import POLICIES, Kind, Setting
 
 FILE = ".synapse.toml"
 MAX_FILE_BYTES = 65_536
-_KEPT = ("commit", "merge", "manual")
-_BOOLEAN = ("false", "true")
-_SPELLINGS = {"yes": "true", "on": "true", "1": "true", "no": "false", "off": "false", "0": "false"}
-
-
-class Key(NamedTuple):
-    """``name``: in the file; ``typed``: in Git's configuration; ``words``: its values, the strictest last."""
-
-    name: str
-    typed: str
-    words: tuple[str, ...]
-    default: str
-
-    @property
-    def git(self) -> str:
-        """As Git tells its name."""
-        return self.typed.lower()
-
-    @property
-    def in_file(self) -> str:
-        """With its table, such as ``guard.hub_down``."""
-        return f"{self.typed.split('.')[1]}.{self.name}"
-
-
-KEYS = (
-    Key("unclaimed", "synapse.guard.unclaimed", ("allow", "warn", "refuse"), "allow"),
-    Key("hub_down", "synapse.guard.hubDown", ("warn", "refuse"), "refuse"),
-    Key("owner_down", "synapse.guard.ownerDown", ("warn", "refuse"), "warn"),
-    Key("own_agents", "synapse.guard.ownAgents", ("allow", "refuse"), "allow"),
-    Key("auto_claim", "synapse.guard.autoClaim", _BOOLEAN, "true"),
-    # Who keeps a claim longer is the stricter one. '': it depends on who took it, see `Policy.release_on`.
-    Key("release_on", "synapse.guard.releaseOn", _KEPT, ""),
-    Key("pre_push", "synapse.guard.prePush", ("off", "warn", "refuse"), "warn"),
-    Key("on_conflict", "synapse.watch.onConflict", ("report", "restore"), "report"),
-    Key("show_task", "synapse.guard.showTask", ("true", "false"), "true"),
-    Key("agents", "synapse.land.agents", ("allow", "tested", "ask"), "tested"),
-)
-# Our settings in Git's configuration that are no policy.
-SHARE = "synapse.guard.share"
-HISTORY_EXCLUDE = "synapse.history.exclude"
-HISTORY_REBUILDABLE = "synapse.history.rebuildable"
-LAND_BY = "synapse.land.by"
-LAND_TEST = "synapse.land.test"
-LAND_TIMEOUT = "synapse.land.timeout"
-PREPARE_RUN = "synapse.prepare.run"
-SETUP_EXCLUDE = "synapse.setup.exclude"
-_OTHER_KEYS = (
-    "synapse.namespace",
-    "synapse.notify",
-    "synapse.team.showTask",
-    SETUP_EXCLUDE,
-    SHARE,
-    PREPARE_RUN,
-    HISTORY_EXCLUDE,
-    HISTORY_REBUILDABLE,
-    LAND_BY,
-    LAND_TEST,
-    LAND_TIMEOUT,
-)
+SHARE = settings.SHARE.key
+LAND_BY = settings.LAND_BY.key
+LAND_TEST = settings.LAND_TEST.key
+LAND_TIMEOUT = settings.LAND_TIMEOUT.key
+SETUP_EXCLUDE = settings.SETUP_EXCLUDE.key
 
 
 class Policy:
@@ -88,46 +36,56 @@ class Policy:
 
     ``show_task``: is the start of an agent's first prompt kept, to be shown as its task?
     ``share_at_most``: the patterns to which the tracked file limits sharing, None if it does not; see `sharing`.
-    ``looser``: names in the tracked file that would have weakened the guard, and therefore do not count.
+    ``looser``: settings in the tracked file that would have weakened the guard, and therefore do not count.
     """
 
-    def __init__(self, values: Mapping[str, str], given: Mapping[str, str]) -> None:
-        """``values``: of Git's configuration; ``given``: of the file."""
-        self.share_at_most = tuple(given["share"].splitlines()) if "share" in given else None
-        order = {key.name: key.words.index for key in KEYS}
-        # What is not set at all says less than any word.
-        self.looser = [
-            name for name in order if name in given and order[name](given[name]) < order[name](values[name] or "merge")
-        ]
-        stricter = {name: word for name, word in given.items() if name not in self.looser}
-        words = {**values, **stricter}
-        self.unclaimed, self.hub_down, self.owner_down = words["unclaimed"], words["hub_down"], words["owner_down"]
-        self.own_agents, self.pre_push = words["own_agents"], words["pre_push"]
-        self.auto_claim = words["auto_claim"] == "true"
-        self.on_conflict = words["on_conflict"]
-        self.show_task = words["show_task"] == "true"
-        self.land_agents = words["agents"]
-        self._release_on, self._at_least = values["release_on"], stricter.get("release_on", "commit")
+    def __init__(self, values: Mapping[str, str], tracked: Mapping[Setting, str]) -> None:
+        """``values``: of Git's configuration; ``tracked``: of the file."""
+        self.share_at_most = tuple(tracked[settings.SHARE].splitlines()) if settings.SHARE in tracked else None
+        self.looser: list[Setting] = []
+        words, stricter = {}, {}
+        for setting in POLICIES:
+            words[setting] = setting.get(values)
+            if setting not in tracked:
+                continue
+            if setting.is_looser(tracked[setting], than=words[setting]):
+                self.looser.append(setting)
+            else:
+                stricter[setting] = tracked[setting]
+        self._release_on = words[settings.RELEASE_ON]
+        self._at_least = stricter.get(settings.RELEASE_ON, "commit")
+        words |= stricter
+        self.unclaimed = words[settings.UNCLAIMED]
+        self.hub_down = words[settings.HUB_DOWN]
+        self.owner_down = words[settings.OWNER_DOWN]
+        self.own_agents = words[settings.OWN_AGENTS]
+        self.pre_push = words[settings.PRE_PUSH]
+        self.auto_claim = words[settings.AUTO_CLAIM] == "true"
+        self.on_conflict = words[settings.ON_CONFLICT]
+        self.show_task = words[settings.SHOW_TASK] == "true"
+        self.land_agents = words[settings.LAND_AGENTS]
 
     def release_on(self, task_id: str) -> str:
         """When the claim of a task goes back by itself: ``manual`` (never), ``commit`` or ``merge``."""
         usual = self._release_on or ("commit" if task_id.startswith(AUTOMATIC) else "manual")
-        return max(usual, self._at_least, key=_KEPT.index)
+        return max(usual, self._at_least, key=settings.RELEASE_ON.words.index)
 
 
 class Settings(NamedTuple):
-    """``policy``: has the default for whatever is wrong; ``errors``: what is wrong, each with its fix.
+    """``policy``: has the default for whatever is wrong. The lists say what is wrong, each with its fix.
 
-    ``unknown``: the same for names outside ``synapse.guard``, which a newer release may know.
+    ``errors``: these refuse commits. ``invalid``: values of the settings that are no policy.
+    ``unknown``: names outside ``synapse.guard``, which a newer release may know.
     """
 
     policy: Policy
     errors: list[str]
+    invalid: list[str]
     unknown: list[str]
 
     @property
     def problems(self) -> list[str]:
-        return [*self.errors, *self.unknown]
+        return [*self.errors, *self.invalid, *self.unknown]
 
 
 def of(here: Checkout) -> Policy:
@@ -143,52 +101,63 @@ def of(here: Checkout) -> Policy:
 
 def read(here: Checkout) -> Settings:
     """The same for callers that must go on whatever is wrong."""
-    known = {key.git: key for key in KEYS}
-    values = {key.name: key.default for key in KEYS}
-    errors: list[str] = []
-    unknown: list[str] = []
-    for typed, given in here.settings.items():
-        name = typed.lower()  # Git keeps the case of the middle part
-        if (key := known.get(name)) and (word := _word(key, given)):
-            values[key.name] = word
-        elif key:
-            errors.append(
-                f"{key.typed} = {texts.said(given)} in Git's configuration is none of {', '.join(key.words)}. "
-                f"See where it is set: git config --show-origin {key.typed}    "
-                f"Then set it: git config {key.typed} {key.default or 'manual'}"
-            )
-        elif name.startswith("synapse.") and name not in map(str.lower, _OTHER_KEYS):
-            (errors if name.startswith("synapse.guard.") else unknown).append(_unknown(typed))
-    return Settings(Policy(values, _from_file(f"{here.outer.root}/{FILE}", errors, unknown)), errors, unknown)
+    errors, invalid, unknown = [], [], []
+    for key, value in here.settings.items():
+        if not settings.is_wrong(key, value):
+            continue
+        text = f"{describe_mistake(key, value)} "
+        text += f"See where it is set: synapse-git doctor    If that is this repository: {correction(key)}"
+        if settings.refuses_commits(key, value):
+            errors.append(text)
+        elif key in settings.ALL:
+            invalid.append(text)
+        else:
+            unknown.append(text)
+    tracked = read_file(here.outer.root, errors, unknown)
+    return Settings(Policy(here.settings, tracked), errors, invalid, unknown)
 
 
-def _word(key: Key, given: str) -> str:
-    """The value of ``key`` that ``given`` spells, '' if there is none."""
-    word = given.strip().lower()
-    word = _SPELLINGS.get(word, word) if set(key.words) == set(_BOOLEAN) else word
-    return word if word in key.words else ""
+def describe_mistake(key: str, value: str) -> str:
+    """Say what is wrong with an entry of Git's configuration, in whole sentences."""
+    setting = settings.ALL.get(key.lower())
+    if setting is None:
+        text = f"{texts.said(key)} in Git's configuration is no setting that this version knows."
+        if near := settings.nearest(key):
+            text += f" Did you mean {' or '.join(one.key for one in near)}?"
+        return text
+    if setting.words:
+        return f"{setting.key} = {texts.said(value)} in Git's configuration is none of {', '.join(setting.words)}."
+    return f"{setting.key} = {texts.said(value)} in Git's configuration is not {setting.kind.value}."
 
 
-def _unknown(typed: str) -> str:
-    import difflib
+def correction(key: str, file: str = "") -> str:
+    """The command that corrects a wrong entry in ``file``, by default in the repository's configuration."""
+    config = f"git config --file {texts.shell(file)}" if file else "git config"
+    setting = settings.ALL.get(key.lower())
+    if setting is None:
+        return f"{config} --unset-all {texts.shell(key)}"
+    example = "20m" if setting.kind is Kind.DURATION else setting.default or setting.words[-1]
+    # Git tells the letter case of the middle part apart.
+    return f"{config} --replace-all {setting.key if key.islower() else key} {example}"
 
-    names = {name.lower(): name for name in (*_OTHER_KEYS, *(key.typed for key in KEYS))}
-    close = difflib.get_close_matches(typed.lower(), names, n=1, cutoff=0.85)
-    guess = f"Did you mean {names[close[0]]}? " if close else ""
-    return (
-        f"{texts.said(typed)} in Git's configuration is no setting that this version knows. {guess}"
-        f"Take it out: git config --unset {texts.shell(typed)}"
-    )
+
+def _word(setting: Setting, given: object) -> str | None:
+    """The standard spelling of a value in the tracked file, where an empty text or any number is no boolean."""
+    text = str(given).strip().lower()
+    if setting.kind is Kind.BOOLEAN and text not in settings.BOOLEAN_WORDS:
+        return None
+    return setting.parse(text)
 
 
-def _from_file(path: str, errors: list[str], unknown: list[str]) -> dict[str, str]:
-    """The valid policies in the tracked file, by name. What is wrong with it is added to ``errors`` or ``unknown``."""
+def read_file(root: str, errors: list[str], unknown: list[str]) -> dict[Setting, str]:
+    """The valid values in the tracked file. What is wrong with it is added to ``errors`` or ``unknown``."""
+    path = f"{root}/{FILE}"
     try:
         document = _load(path)
     except (OSError, ValueError, RecursionError) as error:
         errors.append(f"{path} cannot be read: {error}. Mend it")
         return {}
-    known = {key.git.removeprefix("synapse."): key for key in KEYS}
+    known = {name.replace("_", ""): setting for setting, name in POLICIES.items()}
     found = {}
     for table, entries in document.items():
         if table.lower() == "prepare":
@@ -206,13 +175,13 @@ def _from_file(path: str, errors: list[str], unknown: list[str]) -> dict[str, st
             if f"{table}.{name}".lower() == "guard.share":
                 patterns = value if isinstance(value, list) else [str(value) if isinstance(value, bool) else value]
                 if all(isinstance(pattern, str) for pattern in patterns):
-                    found["share"] = "\n".join(patterns)
+                    found[settings.SHARE] = "\n".join(patterns)
                 else:
                     errors.append(f"{where} is neither false nor a list of patterns. Mend it")
             elif key is None:
-                errors.append(f"{where} is no policy. There are {', '.join(one.in_file for one in KEYS)}. Mend it")
-            elif word := _word(key, str(value)):
-                found[key.name] = word
+                errors.append(f"{where} is no policy. There are {', '.join(POLICIES.values())}. Mend it")
+            elif word := _word(key, value):
+                found[key] = word
             else:
                 errors.append(f"{where} = {texts.said(value)} is none of {', '.join(key.words)}. Mend it")
     return found

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from synapse_git.repo import git, guard_settings
+from synapse_git.repo import git
+from synapse_git.repo.settings import LAND_BY
 
 BY_PULL_REQUEST, LOCALLY = "pr", "local"
 """The values of ``synapse.land.by``."""
@@ -33,7 +34,7 @@ class RemoteBranch(NamedTuple):
 
 def landing_mode(settings: Mapping[str, str]) -> str:
     """The value of ``synapse.land.by`` in `Checkout.settings`, which may be invalid."""
-    return settings.get(guard_settings.LAND_BY, "").strip().lower() or LOCALLY
+    return LAND_BY.given(settings).lower() or LAND_BY.default
 
 
 def uses_pull_requests(settings: Mapping[str, str]) -> bool:

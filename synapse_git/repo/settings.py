@@ -61,6 +61,10 @@ class Setting(NamedTuple):
     def is_on(self, values: Mapping[str, str]) -> bool:
         return self.get(values) == "true"
 
+    def is_looser(self, word: str, than: str) -> bool:
+        """Compare two valid values of a policy. An unset ``releaseOn`` lies between its extremes."""
+        return self.words.index(word) < self.words.index(than or "merge")
+
     def parse(self, given: str) -> str | None:
         """The standard spelling of a value, None if it is invalid."""
         value = given.strip()

@@ -12,8 +12,8 @@ from fnmatch import fnmatchcase
 
 from synapse_git.base import files, hub_process, layout
 from synapse_git.base.versioned_files import Format
-from synapse_git.repo import git
-from synapse_git.repo.guard_settings import SETUP_EXCLUDE
+from synapse_git.repo import git_config
+from synapse_git.repo.settings import SETUP_EXCLUDE
 
 _FILE = Format(version=1, max_bytes=4 << 20)
 _MAX_MARKS = 5000
@@ -21,7 +21,7 @@ _MAX_MARKS = 5000
 _STARTS_A_PROGRAM = re.compile(
     r"filter\..*\.(clean|smudge|process)|merge\..*\.driver|core\.(fsmonitor|worktree)|hook\..*"
 )
-_KNOWN_VALUE = re.compile(r"git-lfs (clean -- %f|smudge -- %f|filter-process)|true|false")
+_KNOWN_VALUE = re.compile(r"git-lfs (clean -- %f|smudge -- %f|filter-process)|true|false|")
 
 
 class LeftAlone(StrEnum):
@@ -34,7 +34,7 @@ class LeftAlone(StrEnum):
     OTHER_USER = "this repository belongs to another user"
     NESTED = "this repository lies inside another one, where an agent could have configured it"
     CHANGED = "this repository was configured while the agent was running"
-    EXCLUDED = f"{SETUP_EXCLUDE} covers this repository"
+    EXCLUDED = f"{SETUP_EXCLUDE.key} covers this repository"
     PROGRAMS = "this repository's own configuration names a program, which the hub would run"
     FAILED = "the last attempt to install it failed"
 
@@ -102,14 +102,14 @@ def why_left_alone(root: str, env: Mapping[str, str], agent_began: float = math.
         return LeftAlone.NESTED
     if os.stat(f"{common_dir}/config").st_ctime > agent_began:
         return LeftAlone.CHANGED
-    settings = [*_settings(root, env, "--show-scope")]
-    patterns = [os.path.expanduser(value).rstrip("/") for _, key, value in settings if key == SETUP_EXCLUDE]
+    config = git_config.read(root, env)
+    patterns = [os.path.expanduser(value).rstrip("/") for value in config.all_values(SETUP_EXCLUDE) if value]
     places = [*layout.upwards(root), *layout.upwards(common_dir)]
     if any(fnmatchcase(place, spelled) for pattern in patterns for spelled in _spellings(pattern) for place in places):
         return LeftAlone.EXCLUDED
-    own = [(key, value) for scope, key, value in settings if scope in ("local", "worktree")]
+    own = [entry for entry in config.entries if entry.scope in ("local", "worktree")]
     own += _settings_of_submodules(common_dir, env)
-    if any(_STARTS_A_PROGRAM.fullmatch(key) and not _KNOWN_VALUE.fullmatch(value) for key, value in own):
+    if any(_STARTS_A_PROGRAM.fullmatch(entry.key) and not _KNOWN_VALUE.fullmatch(entry.value) for entry in own):
         return LeftAlone.PROGRAMS
     return marked
 
@@ -119,20 +119,10 @@ def _spellings(pattern: str) -> set[str]:
     return {pattern, os.path.realpath(pattern)} if pattern.startswith("/") else {f"*/{pattern}"}
 
 
-def _settings_of_submodules(common_dir: str, env: Mapping[str, str]) -> Iterator[tuple[str, str]]:
+def _settings_of_submodules(common_dir: str, env: Mapping[str, str]) -> Iterator[git_config.Entry]:
     for depth in range(1, 5):
         for config in glob.glob(f"{glob.escape(common_dir)}/modules/{'*/' * depth}config"):
-            settings = _settings("/", env, "--show-scope", "--includes", "--file", config)
-            yield from ((key, value) for _, key, value in settings if key != "core.worktree")
-
-
-def _settings(directory: str, env: Mapping[str, str], *options: str) -> Iterator[tuple[str, str, str]]:
-    """The scope, key and value of each. Listing them starts no program."""
-    listed = git.run(["-C", directory, "config", "-z", "--list", *options], git.scrubbed(env))
-    fields = os.fsdecode(listed).split("\0")
-    for scope, entry in zip(fields[::2], fields[1::2], strict=False):
-        key, _, value = entry.partition("\n")
-        yield scope, key, value or "true"
+            yield from (entry for entry in git_config.read_file(config, env).entries if entry.key != "core.worktree")
 
 
 def _marks(env: Mapping[str, str]) -> dict[str, str]:

@@ -10,6 +10,8 @@ from synapse_git.base import constants
 from synapse_git.base.errors import CheckoutError
 from synapse_git.repo import guard_settings
 from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.git_config import Config, Entry
+from synapse_git.repo.settings import POLICIES
 
 
 def _of(root: Path, tracked: str | bytes = "", **settings: str) -> guard_settings.Policy:
@@ -17,7 +19,8 @@ def _of(root: Path, tracked: str | bytes = "", **settings: str) -> guard_setting
     if tracked:
         (root / guard_settings.FILE).write_bytes(tracked if isinstance(tracked, bytes) else tracked.encode())
     here = Checkout(str(root), str(root / ".git"), str(root / ".git"), {})
-    here.settings = {f"synapse.{name.replace('_', '.')}": value for name, value in settings.items()}
+    entries = [Entry("local", "", f"synapse.{name.replace('_', '.')}", value) for name, value in settings.items()]
+    here.settings = Config(entries).settings
     return guard_settings.of(here)
 
 
@@ -103,7 +106,7 @@ def test_the_tracked_file_never_loosens(tmp_path: Path) -> None:
     )
     assert (found.unclaimed, found.hub_down, found.owner_down, found.pre_push) == ("refuse", "refuse", "refuse", "warn")
     assert (found.auto_claim, found.own_agents, found.release_on("login")) == (True, "refuse", "manual")
-    assert found.looser == [key.name for key in guard_settings.KEYS]
+    assert found.looser == list(POLICIES)
 
 
 @pytest.mark.parametrize(

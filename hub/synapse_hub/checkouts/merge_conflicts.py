@@ -10,10 +10,13 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.base.libgit2 import pygit2
 from synapse_git.merging import trial_merge
 from synapse_git.merging.trial_merge import Merged, Merger
-from synapse_git.repo import git
+from synapse_git.repo import git, git_config
 
 # Each commit of a range costs two Git calls.
 _MAX_PICKS = 50
+
+# Git itself has opened the repository a moment ago, and checked its owner.
+pygit2.option(pygit2.enums.Option.SET_OWNER_VALIDATION, 0)
 
 
 class _Pick(NamedTuple):
@@ -70,7 +73,7 @@ def _empty_tree(directory: str) -> str:
 
 def _with_git(directory: str, head: str, picks: Sequence[_Pick], *, merges: bool) -> tuple[str, ...]:
     common_dir = git.output(directory, "rev-parse", "--path-format=absolute", "--git-common-dir")
-    settings = git.parsed(git.question(git.scrubbed(os.environ), "-C", directory).result(ok=(0, 1)))
+    settings = git_config.read(directory, os.environ).settings
     root = os.path.join(directory, git.output(directory, "rev-parse", "--show-cdup"))
     with trial_merge.opened(root, common_dir, settings) as merger:
         if merges:

@@ -18,7 +18,7 @@ from synapse_git.agents import agent_names
 from synapse_git.base import hub_process, repo_paths, shared_mounts, texts
 from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS
 from synapse_git.base.errors import EXIT_REFUSED, AnotherHub, CheckoutError, SynapseError
-from synapse_git.cli.admin import agent_findings, history_findings, self_test
+from synapse_git.cli.admin import agent_findings, history_findings, self_test, setting_findings
 from synapse_git.cli.admin.finding import Finding
 from synapse_git.cli.common import agent_setup, output, worktree_setup
 from synapse_git.cli.common.command import command
@@ -26,7 +26,7 @@ from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
 from synapse_git.isolation.alone import places
 from synapse_git.landing.model import set_aside
-from synapse_git.repo import checkout, checkout_ids, git, guard_settings, lfs, setup_scope
+from synapse_git.repo import checkout, checkout_ids, git, lfs, setup_scope
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.setup_scope import LeftAlone
 from synapse_hooks.git import hook_config, stand_ins
@@ -106,7 +106,6 @@ def _findings(context: Context, *, with_trial: bool = False) -> Iterator[Finding
         yield from _ids(context, here)
         seen = worktree_setup.hooks_of([here.root, *checkout.all_of(here.root, context.env)], context.env)
         yield from _hooks(context, seen, layers)
-        yield from _policy(here)
         yield from _set_aside(here)
         yield from _other_tools(here, context.env)
         yield from agent_findings.find(here.root, context.env)
@@ -114,6 +113,7 @@ def _findings(context: Context, *, with_trial: bool = False) -> Iterator[Finding
         yield from _shared_mounts(seen)
     else:
         yield from agent_findings.find("", context.env)
+    yield from setting_findings.find(context)
     yield from history_findings.find(context.env, here)
     guarded = [root for root, names in layers.items() if worktree_setup.GUARD in names]
     others = [root for root in guarded if root not in seen and os.path.lexists(f"{root}/.git")]
@@ -315,17 +315,6 @@ def _set_aside(here: Checkout) -> Iterator[Finding]:
         place = repo_paths.show(set_aside.folder(here.common_dir))
         what = f"files that were moved aside from removed worktrees take {texts.size(size_bytes)} in {place}"
         yield Finding(None, f"{what}. They are kept for {set_aside.KEPT_DAYS} days, and `recover` lists them")
-
-
-def _policy(here: Checkout) -> Iterator[Finding]:
-    settings = guard_settings.read(here)
-    wanted = settings.policy
-    yield from (Finding(False, error) for error in settings.errors)
-    yield from (Finding(None, unknown) for unknown in settings.unknown)
-    for key in guard_settings.KEYS:
-        if key.name in wanted.looser:
-            what = f"{key.in_file} in {guard_settings.FILE} would weaken the checks, and does not count"
-            yield Finding(None, what, f"take it out, or set it for yourself: git config {key.typed} VALUE")
 
 
 def _other_tools(here: Checkout, env: Mapping[str, str]) -> Iterator[Finding]:

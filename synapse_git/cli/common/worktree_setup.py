@@ -7,11 +7,13 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from typing import NamedTuple
 
+from synapse_git.agents import agent_names
+from synapse_git.base import hub_process
 from synapse_git.base.errors import CheckoutError, SynapseError
 from synapse_git.cli.common import output
 from synapse_git.cli.common.context import Context
 from synapse_git.client.worktree_registry import WorktreeRegistry
-from synapse_git.repo import checkout, git
+from synapse_git.repo import checkout, config_places, git, git_config
 from synapse_git.repo.checkout import Checkout
 
 GUARD = "guard"
@@ -72,14 +74,27 @@ def restore_guard(context: Context, here: Checkout) -> None:
         try:
             install.install(here.outer.root, context.env)
             # Installing may have changed core.hooksPath.
-            env = git.scrubbed(context.env) | {"GIT_DIR": here.outer.git_dir}
-            here.settings = here.outer.settings = git.parsed(git.question(env).result(ok=(0, 1)))
+            here.settings = here.outer.settings = git_config.read(here.outer.root, context.env).settings
             output.message(f"note: {displaced}. It is back now")
         except SynapseError as error:
             output.message(f"note: {displaced}, and cannot be put back: {error}")
 
 
 # ---- what the hub is told ----
+
+
+def is_persons_shell(context: Context) -> bool:
+    return not context.env.get("SYNAPSE_AGENT") and not agent_names.within_agent(context.env)
+
+
+def remember_git_config(context: Context, here: Checkout) -> None:
+    """Have the hub read Git's configuration where this shell has it, if that is the person's. Raises: SynapseError."""
+    if not is_persons_shell(context) or hub_process.configured(context.env):
+        return
+    try:
+        config_places.remember_persons(context.hub, here.outer.root)
+    except OSError as error:
+        output.message(f"note: the hub was not told where your Git configuration is: {error}")
 
 
 def registry(context: Context) -> WorktreeRegistry:

@@ -18,7 +18,7 @@ from synapse_git.isolation.files import differences
 from synapse_git.isolation.prepare import missing, project_step
 from synapse_git.isolation.prepare.preparation import Preparation
 from synapse_git.repo import checkout, refs
-from synapse_git.repo.guard_settings import PREPARE_RUN
+from synapse_git.repo.settings import PREPARE_RUN
 
 _INTERRUPTED = 128 + signal.SIGINT
 
@@ -125,14 +125,14 @@ def _listed(paths: list[str]) -> str:
 
 def _run_step(step: str, root: str, preparation: Preparation) -> int:
     """Raises: CheckoutError."""
-    output.message(f"Running {PREPARE_RUN}: {texts.said(step)}")
+    output.message(f"Running {PREPARE_RUN.key}: {texts.said(step)}")
     try:
         status = project_step.run(step, root, preparation.command_env())
     except OSError as error:
-        raise CheckoutError(f"{PREPARE_RUN} cannot be started: {error}") from error
+        raise CheckoutError(f"{PREPARE_RUN.key} cannot be started: {error}") from error
     if status:
         again = f"synapse-git prepare {texts.shell(root)}"
-        output.message(f"synapse-git: {PREPARE_RUN} failed with exit status {status}. To run it again: {again}")
+        output.message(f"synapse-git: {PREPARE_RUN.key} failed with exit status {status}. To run it again: {again}")
     return status
 
 

@@ -32,7 +32,7 @@ from synapse_git.isolation.split import moving, start_point
 from synapse_git.isolation.split.moving import Obstacle
 from synapse_git.isolation.split.new_worktree import NewWorktree
 from synapse_git.repo import checkout
-from synapse_git.repo.guard_settings import PREPARE_RUN
+from synapse_git.repo.settings import PREPARE_RUN
 
 _PATIENCE_S = 600.0
 _CLEAN_UP_PATIENCE_S = 10.0
@@ -153,9 +153,9 @@ def _run_step(root: str, preparation: Preparation) -> Iterator[str]:
         step = project_step.command(root)
         if not step or prepared_state.has_run(root, step):
             return
-        output.message(f"Running {PREPARE_RUN}: {texts.said(step)}")
+        output.message(f"Running {PREPARE_RUN.key}: {texts.said(step)}")
         if status := project_step.run(step, root, preparation.command_env()):
-            yield f"{PREPARE_RUN} failed with exit status {status}. To run it again there: synapse-git prepare"
+            yield f"{PREPARE_RUN.key} failed with exit status {status}. To run it again there: synapse-git prepare"
     except (CheckoutError, OSError) as error:
         yield str(error)
 

@@ -12,10 +12,10 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from synapse_git.base import files, hub_process, repo_paths
+from synapse_git.base import files, repo_paths
 from synapse_git.history.recording.git_objects import GitObjects
 from synapse_git.history.storage.blobs import Blobs
-from synapse_git.repo import checkout, git, refs, uncommitted
+from synapse_git.repo import checkout, git, git_config, refs, uncommitted
 
 if TYPE_CHECKING:
     from synapse_git.history.storage.selection import Selection
@@ -55,17 +55,15 @@ class WorkingTree:
     def selection(self) -> Selection:
         from synapse_git.history.storage.selection import Selection  # `diff` does without it
 
-        home = hub_process.home(os.environ)
-        places = (f"{self.common_dir}/config", f"{home}/.gitconfig", f"{_user_directory()}/config")
-        stamp = [files.written_at(path) for path in places]
-        if self._selection is None or self._selection[0] != stamp:
-            self._selection = stamp, Selection.read(self.root)
+        config = git_config.cached(self.git_dir)
+        if self._selection is None or self._selection[0] is not config:
+            self._selection = config, Selection.of(config)
         return self._selection[1]
 
     def rules_stamp(self) -> tuple[object, ...]:
         """A value that changes with the ignore rules and settings that lie outside the checkout's files."""
         selection = self.selection()
-        users_file = os.path.expanduser(selection.ignore_file) or f"{_user_directory()}/ignore"
+        users_file = os.path.expanduser(selection.ignore_file) or f"{_user_directory(self.git_dir)}/ignore"
         places = (f"{self.common_dir}/info/exclude", os.path.join(self.root, users_file))
         return selection, *map(files.stamp, places)
 
@@ -273,7 +271,7 @@ class WorkingTree:
     def _converts(self, path: str, known: dict[str, bool]) -> bool:
         """Does an attributes file that applies to ``path`` ask for a conversion of any file?"""
         places = [f"{self.full(above)}/.gitattributes" for above in repo_paths.upwards(path.rpartition("/")[0])]
-        places += [f"{self.common_dir}/info/attributes", f"{_user_directory()}/attributes"]
+        places += [f"{self.common_dir}/info/attributes", f"{_user_directory(self.git_dir)}/attributes"]
         for place in places:
             if place not in known:
                 try:
@@ -298,5 +296,5 @@ def git_mode(mode: int) -> int:
     return 0o100755 if stat.S_ISREG(mode) and mode & 0o100 else 0o100644 if stat.S_ISREG(mode) else stat.S_IFMT(mode)
 
 
-def _user_directory() -> str:
-    return (os.environ.get("XDG_CONFIG_HOME") or f"{hub_process.home(os.environ)}/.config") + "/git"
+def _user_directory(git_dir: str) -> str:
+    return git_config.user_directory(git.users_places(git_dir))

@@ -10,8 +10,8 @@ from functools import cache
 from typing import NamedTuple
 
 from synapse_git.base import repo_paths
-from synapse_git.repo import git
-from synapse_git.repo.guard_settings import HISTORY_EXCLUDE, HISTORY_REBUILDABLE
+from synapse_git.repo import git_config
+from synapse_git.repo.settings import HISTORY_EXCLUDE, HISTORY_REBUILDABLE, Setting
 
 # Directories that tools fill. Where Git ignores them, they are neither watched nor recorded.
 _REBUILDABLE = (
@@ -81,15 +81,17 @@ class Selection(NamedTuple):
     @classmethod
     def read(cls, root: str) -> Selection:
         """The settings of the checkout at ``root``. Each may be set several times. Raises: CheckoutError."""
-        listed = git.output(root, "config", "-z", "--get-regexp", r"^(synapse\.|core\.excludesfile$)", ok=(0, 1))
-        settings = [entry.partition("\n") for entry in listed.split("\0")]
+        return cls.of(git_config.read(root, os.environ))
 
-        def values(key: str) -> list[str]:
-            given = [value for name, _, value in settings if name.lower() == key.lower()]
+    @classmethod
+    def of(cls, config: git_config.Config) -> Selection:
+        def values(setting: Setting) -> list[str]:
+            given = config.all_values(setting)
             return [*given, *(word for value in given for word in re.split(r"[\s,]+", value))]
 
         rebuildable = [*_REBUILDABLE.split(), *values(HISTORY_REBUILDABLE)]
-        ignore_file = next((value for name, _, value in reversed(settings) if name == "core.excludesfile"), "")
+        entry = config.last("core.excludesfile")
+        ignore_file = entry.value if entry else ""
         return cls(Patterns.of(values(HISTORY_EXCLUDE)), Patterns.of(rebuildable), ignore_file)
 
     def looks_rebuildable(self, root: str, directory: str) -> bool:

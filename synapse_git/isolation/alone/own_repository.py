@@ -6,13 +6,14 @@ It is written anew for each run, so whatever a command does with Git there has n
 from __future__ import annotations
 
 import os
+import re
 from contextlib import suppress
 
 from synapse_git.changes.plumbing import index
 from synapse_git.history.recording.working_tree import WorkingTree
 from synapse_git.isolation.files import mirror
-from synapse_git.repo import git, refs
-from synapse_git.repo.guard_settings import SETUP_EXCLUDE
+from synapse_git.repo import git, git_config, refs
+from synapse_git.repo.settings import SETUP_EXCLUDE
 
 _SETTINGS = r"^(user\.|filter\.|core\.(autocrlf|eol|filemode|symlinks|ignorecase|precomposeunicode|excludesfile)$)"
 _SHARED_FILES = ("shallow", "info/exclude", "info/attributes")
@@ -48,10 +49,9 @@ def put_index(root: str, index_file: str) -> None:
 
 
 def _configuration(original: WorkingTree) -> str:
-    listed = git.run(
-        ["-C", original.root, "config", "-z", "--get-regexp", _SETTINGS], git.scrubbed(os.environ), ok=(0, 1)
-    )
-    settings = git.parsed(listed) | {SETUP_EXCLUDE: "*"}
+    entries = git_config.read(original.root, os.environ).entries
+    settings = {entry.key: entry.value for entry in entries if re.match(_SETTINGS, entry.key)}
+    settings[SETUP_EXCLUDE.key] = "*"
     if (object_format := index.object_format(original)) != "sha1":
         settings |= {"core.repositoryformatversion": "1", "extensions.objectformat": object_format}
     lines = []

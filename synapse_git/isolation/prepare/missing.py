@@ -14,7 +14,7 @@ from synapse_git.isolation.environment.ignored_files import Environment
 from synapse_git.isolation.prepare import prepared_state, project_step, staging, submodules
 from synapse_git.isolation.toolchains import virtualenvs
 from synapse_git.repo import checkout, refs
-from synapse_git.repo.guard_settings import PREPARE_RUN
+from synapse_git.repo.settings import PREPARE_RUN
 
 
 def original_of(root: str, env: Mapping[str, str]) -> str:
@@ -54,7 +54,7 @@ def in_worktree(root: str, env: Mapping[str, str]) -> list[str]:
     lacking = [repo_paths.show(path) for path in dict.fromkeys(needed) if staging.is_free(root, path)]
     with suppress(CheckoutError):  # `prepare` says why it does not run the step
         if (step := project_step.command(root)) and not prepared_state.has_run(root, step):
-            lacking.append(f"what {PREPARE_RUN} makes")
+            lacking.append(f"what {PREPARE_RUN.key} makes")
     return lacking
 
 

@@ -10,8 +10,8 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.isolation.alone import running
 from synapse_git.isolation.alone.launch import Launch
 from synapse_git.isolation.prepare import prepared_state
-from synapse_git.repo import git
-from synapse_git.repo.guard_settings import PREPARE_RUN
+from synapse_git.repo import git, git_config
+from synapse_git.repo.settings import PREPARE_RUN
 
 
 def command(root: str) -> str:
@@ -19,17 +19,16 @@ def command(root: str) -> str:
 
     Raises: CheckoutError, also if Git's configuration includes it from a tracked file. A branch could change that.
     """
-    listed = git.output(root, "config", "-z", "--show-origin", "--get", PREPARE_RUN, ok=(0, 1))
-    if not listed:
+    entry = git_config.read(root, os.environ).last(PREPARE_RUN.key)
+    if not entry or not entry.value.strip():
         return ""
-    origin, value, _ = listed.split("\0")
-    path = os.path.realpath(os.path.join(root, origin.removeprefix("file:")))
-    if value.strip() and _is_tracked_in_repository_of(root, path):
+    path = os.path.realpath(os.path.join(root, entry.file))
+    if _is_tracked_in_repository_of(root, path):
         raise CheckoutError(
-            f"{PREPARE_RUN} is not run, because it comes from the tracked file {repo_paths.show(path)}. "
-            f"Take it out there, and set it yourself: git config {PREPARE_RUN} COMMAND"
+            f"{PREPARE_RUN.key} is not run, because it comes from the tracked file {repo_paths.show(path)}. "
+            f"Take it out there, and set it yourself: git config {PREPARE_RUN.key} COMMAND"
         )
-    return value.strip()
+    return entry.value.strip()
 
 
 def run(line: str, root: str, env: Mapping[str, str]) -> int:

@@ -9,6 +9,7 @@ import sys
 import time
 from collections.abc import Mapping
 
+from synapse_git.repo import config_places
 from synapse_git.repo.checkout import Checkout
 
 # Minimum time between two attempts in one repository: the other tool may displace them whenever it runs.
@@ -30,6 +31,7 @@ class DisplacedHooks:
             return
         self._tried_at[here.common_dir] = time.time()
         command = [sys.executable, "-I", "-m", "synapse_git", "-C", here.root, "install"]
-        ended = subprocess.run(command, env={**os.environ, **self._env}, capture_output=True, check=False)
+        env = config_places.users_env({**os.environ, **self._env}, here.root)
+        ended = subprocess.run(command, env=env, capture_output=True, check=False)
         output = (ended.stdout or ended.stderr).decode(errors="replace")
         log.warning("%s in %s, put back: %s", problem, here.root, output)

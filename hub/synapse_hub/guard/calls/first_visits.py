@@ -15,7 +15,7 @@ from contextlib import suppress
 from synapse_git.base import layout, repo_paths, texts
 from synapse_git.base.bounded import trim
 from synapse_git.base.errors import SynapseError
-from synapse_git.repo import git, setup_scope
+from synapse_git.repo import config_places, git, setup_scope
 from synapse_git.repo.setup_scope import LeftAlone
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment
 from synapse_hub.guard.rules import table
@@ -23,6 +23,8 @@ from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.shell import programs
 from synapse_hub.guard.shell.new_checkouts import made_checkout
 from synapse_hub.guard.shell.parser import TooComplex, read
+from synapse_hub.guard.transport.hook_call import HookCall
+from synapse_hub.guard.work import git_settings
 
 # Only a command with such a word or path is parsed here, to find where it works and which repositories it makes.
 _GOES_ELSEWHERE = re.compile(r"\b(cd|pushd|clone|init)\b|\s-C\s|\.\./|\$\{?HOME|[\s'\">=](~|/(?!dev/null))")
@@ -45,7 +47,7 @@ class FirstVisits:
         # By session and root. Each pair is decided once.
         self._visited: dict[tuple[str, str], None] = {}
 
-    def protect(self, event: AgentEvent) -> list[str]:
+    def protect(self, event: AgentEvent, hook: HookCall | None = None) -> list[str]:
         """Returns what the person is to be told."""
         if event.moment not in (Moment.START, Moment.PROMPT, Moment.BEFORE) or not setup_scope.is_set_up(self._env):
             return []
@@ -58,6 +60,8 @@ class FirstVisits:
                     continue
                 self._visited[event.session, root] = None
                 trim(self._visited, _MAX_VISITS)
+                if hook:
+                    git_settings.follow_agent(hook, root, also_unguarded=True)
                 lines.append(self._visit(event, root, is_home=root == home))
         return [f"synapse-git: {line}" for line in lines if line]
 
@@ -103,7 +107,8 @@ class FirstVisits:
         """What went wrong, '' if nothing did. An installation that takes too long goes on by itself."""
         command = [sys.executable, "-I", "-m", "synapse_git", "-C", root, "install"]
         quiet = subprocess.DEVNULL
-        process = subprocess.Popen(command, env=self._env, cwd="/", stdin=quiet, stdout=quiet, stderr=subprocess.PIPE)
+        env = config_places.users_env(self._env, root)
+        process = subprocess.Popen(command, env=env, cwd="/", stdin=quiet, stdout=quiet, stderr=subprocess.PIPE)
         try:
             _, error = process.communicate(timeout=git.time_left() * 0.75)
         except subprocess.TimeoutExpired:

@@ -12,8 +12,7 @@ from synapse_git.base.errors import AnotherHub, CheckoutError, SynapseError
 from synapse_git.repo import checkout, checkout_ids, git
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.transport.hook_call import HookCall
-from synapse_hub.guard.work import real_directories
-from synapse_hub.guard.work.git_settings import GitSettings
+from synapse_hub.guard.work import git_settings, real_directories
 from synapse_hub.writer import Hub
 
 
@@ -30,20 +29,22 @@ class Checkouts:
     def __init__(self, hub: Hub) -> None:
         self._hub = hub
         self._git_env = git.scrubbed(os.environ)
-        self._settings = GitSettings()
 
     def of_git_hook(self, call: HookCall) -> Checkout:
         here = checkout.around_hook(call.directory, call.git_env())
         checkout_ids.mend(here.outer.common_dir, here.outer.git_dir)
-        return self.opened(here)
+        return self._with_settings(here, git_settings.for_git_hook(call, here.outer))
 
     def at(self, root: str) -> Checkout:
         return self.opened(checkout.around_hook(root, self._git_env))
 
     def opened(self, here: Checkout) -> Checkout:
         """``here``, if this hub is the one that grants claims there."""
+        return self._with_settings(here, git_settings.of(here.outer))
+
+    def _with_settings(self, here: Checkout, settings: dict[str, str]) -> Checkout:
         outer = here.outer
-        outer.settings = here.settings = self._settings.of(outer)
+        outer.settings = here.settings = settings
         bound = checkout_ids.read(outer.common_dir)
         if bound and bound.hub_id != self._hub.hub_id:
             raise AnotherHub(

@@ -1,59 +1,88 @@
-"""Read the part of Git's configuration that concerns us, and cache it until one of its files changes."""
+"""Decide whose environment tells the hub where Git's configuration is.
+
+The person's does, and so does that of an agent's program, which the person has started. An agent chooses the
+environment of its commands, so that can only make the guard stricter.
+"""
 
 from __future__ import annotations
 
+import logging
 import os
-import re
-import threading
 
-from synapse_git.base import files
-from synapse_git.base.bounded import trim
-from synapse_git.base.libgit2 import pygit2
-from synapse_git.repo import git
+from synapse_git.agents import agent_names
+from synapse_git.base import layout, processes
+from synapse_git.base.errors import CheckoutError
+from synapse_git.repo import config_places, git_config, settings
 from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.config_places import Places
+from synapse_hub.guard.transport.hook_call import HookCall
 
-# Git itself has opened the repository a moment ago, and checked its owner.
-pygit2.option(pygit2.enums.Option.SET_OWNER_VALIDATION, 0)
+_MOVED_BY = {"global": "GIT_CONFIG_GLOBAL", "system": "GIT_CONFIG_SYSTEM"}
 
-_WANTED_KEYS = re.compile(f"{git.KEYS}|include")
-_SHARED_FILES = {
-    pygit2.enums.ConfigLevel.SYSTEM: "gitconfig",
-    pygit2.enums.ConfigLevel.XDG: "config",
-    pygit2.enums.ConfigLevel.GLOBAL: ".gitconfig",
-}
-_MAX_CACHED = 1000
+log = logging.getLogger("synapse_hub")
 
 
-class GitSettings:
-    """Safe for several threads."""
+def follow_agent(hook: HookCall, directory: str, *, also_unguarded: bool = False) -> None:
+    """Remember where the program that sent this hook has Git's configuration, for the repository of ``directory``.
 
-    def __init__(self) -> None:
-        self._shared_files = [
-            f"{directory}/{name}"
-            for level, name in _SHARED_FILES.items()
-            for directory in pygit2.settings.search_path[level].split(os.pathsep)
-        ]
-        self._lock = threading.Lock()
-        self._cached: dict[str, tuple[list[files.Stamp], dict[str, str]]] = {}
+    Raises: SynapseError.
+    """
+    root = layout.root_around(directory)
+    if not root:
+        return
+    places = config_places.with_persons(os.environ, root, config_places.of(hook.env, root))
+    if config_places.is_remembered(os.environ, root, places):
+        return
+    if not (also_unguarded or layout.guarded_root(root)) or _was_started_by_an_agent(hook):
+        return
+    try:
+        config_places.remember_agents(os.environ, root, places)
+    except (CheckoutError, OSError) as error:  # a full disk must not keep the call from being checked
+        log.warning("the place of Git's configuration for %s was not stored: %s", root, error)
 
-    def of(self, here: Checkout) -> dict[str, str]:
-        """The last value of each key, with keys in lower case. Raises: CheckoutError."""
-        own_files = f"{here.common_dir}/config", f"{here.git_dir}/config.worktree"
-        stamps = [*map(files.stamp, (*own_files, *self._shared_files))]
-        cached_stamps, settings = self._cached.get(here.git_dir, ([], {}))
-        if stamps == cached_stamps:
-            return dict(settings)
-        try:
-            config = pygit2.Repository(here.git_dir).config
-            values = {entry.name: entry.value for entry in config if _WANTED_KEYS.match(entry.name)}
-        except (pygit2.GitError, ValueError):  # a format that libgit2 does not know
-            env = git.scrubbed(os.environ) | {"GIT_DIR": here.git_dir}
-            return git.parsed(git.question(env).result(ok=(0, 1)))
-        settings = {name: "true" if value is None else value for name, value in values.items()}
-        includes = [settings.pop(name) for name in values if name.startswith("include")]
-        # An included file can lie anywhere, and can depend on the branch.
-        if not includes:
-            with self._lock:
-                self._cached[here.git_dir] = stamps, settings
-                trim(self._cached, _MAX_CACHED)
-        return dict(settings)
+
+def of(here: Checkout) -> dict[str, str]:
+    """The user's `Checkout.settings` for ``here``. Raises: CheckoutError."""
+    return _read(here, config_places.recall(os.environ, here.git_dir))
+
+
+def for_git_hook(call: HookCall, here: Checkout) -> dict[str, str]:
+    """The `Checkout.settings` by which a Git command in ``here`` is checked. Raises: SynapseError."""
+    users = config_places.recall(os.environ, here.git_dir)
+    own = config_places.of(call.env, here.root)
+    if own == users or _is_persons(call, here):
+        return _read(here, own)
+    values, wanted = _read(here, users), _read(here, own)
+    for setting in settings.POLICIES:
+        key = setting.key.lower()
+        word = setting.parse(wanted[key]) if key in wanted else None
+        is_valid = key not in values or not settings.is_wrong(key, values[key])
+        if word and is_valid and not setting.is_looser(word, than=setting.get(values)):
+            values[key] = word
+    return values
+
+
+def _read(here: Checkout, places: Places) -> dict[str, str]:
+    """Skip the mistakes in moved files. Hubs before 0.6.0 did not read those, and so let commits pass."""
+    config = git_config.cached(here.git_dir, places)
+    moved = [scope for scope, variable in _MOVED_BY.items() if variable in places]
+    if not moved:
+        return dict(config.settings)
+    entries = []
+    for entry in config.entries:
+        if entry.scope not in moved or not settings.refuses_commits(entry.key, entry.value):
+            entries.append(entry)
+    return git_config.Config(entries).settings
+
+
+def _is_persons(call: HookCall, here: Checkout) -> bool:
+    if call.env.get("SYNAPSE_AGENT") or agent_names.default_agent(here.git_dir):
+        return False
+    return not agent_names.within_agent({**os.environ, **call.env}, call.pid)
+
+
+def _was_started_by_an_agent(hook: HookCall) -> bool:
+    program, _ = agent_names.process_of(hook.pid)
+    found = processes.look_up(program) if program else None
+    parent = found[0] if found else 0
+    return bool(parent and agent_names.session_around(os.environ, parent))

@@ -1,0 +1,76 @@
+"""What `doctor` says about the settings."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from functools import partial
+
+from synapse_git.base import hub_process, texts
+from synapse_git.base.errors import CheckoutError
+from synapse_git.cli.admin.finding import Finding
+from synapse_git.cli.common import worktree_setup
+from synapse_git.cli.common.context import Context
+from synapse_git.repo import config_places, git_config, guard_settings, settings
+from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.git_config import Config
+
+
+def find(context: Context) -> Iterator[Finding]:
+    """Outside of a repository, the user's and the system's settings are checked."""
+    here = context.checkout_if_any
+    root = here.outer.root if here else "/"
+    try:
+        config = git_config.read(root, context.env)
+        yield from _mistakes(config, root)
+        if here:
+            yield from _tracked_file(here.outer)
+            yield from _other_files_in_hub(context, here.outer, config)
+    except CheckoutError as error:
+        yield Finding(False, str(error))
+
+
+def _mistakes(config: Config, root: str) -> Iterator[Finding]:
+    """An invalid value that a later one overrides is only a remark."""
+    for entry in dict.fromkeys(config.entries):
+        if not settings.is_wrong(entry.key, entry.value):
+            continue
+        what = guard_settings.describe_mistake(entry.key, entry.value)
+        fix = guard_settings.correction(entry.key, os.path.join(root, entry.file))
+        if entry.name in settings.ALL and entry != config.last(entry.name):
+            yield Finding(None, f"{what} A later value overrides it here.", fix)
+        elif entry.name in settings.ALL or settings.refuses_commits(entry.key, entry.value):
+            yield Finding(False, what, fix)
+        else:
+            yield Finding(None, what, fix)
+
+
+def _tracked_file(here: Checkout) -> Iterator[Finding]:
+    errors: list[str] = []
+    ignored: list[str] = []
+    tracked = guard_settings.read_file(here.root, errors, ignored)
+    for text in errors:
+        yield Finding(False, text)
+    for text in ignored:
+        yield Finding(None, text)
+    for setting in guard_settings.Policy(here.settings, tracked).looser:
+        what = f"{settings.POLICIES[setting]} in {guard_settings.FILE} would weaken the checks, and does not count"
+        yield Finding(None, what, f"take it out, or set it for yourself: git config {setting.key} {tracked[setting]}")
+
+
+def _other_files_in_hub(context: Context, here: Checkout, config: Config) -> Iterator[Finding]:
+    """Name the settings that the hub sees differently, because this shell keeps Git's configuration elsewhere."""
+    if not here.installed() or hub_process.configured(context.env):
+        return
+    # A hub that is started on demand does not inherit Git's variables.
+    hubs_env = {name: value for name, value in context.hub.items() if not name.startswith("GIT_")}
+    hubs = git_config.read(here.root, config_places.users_env(hubs_env, here.root))
+    differing = [row.key for row in settings.ALL.values() if hubs.all_values(row) != config.all_values(row)]
+    if not differing:
+        return
+    what = f"the hub reads other Git configuration files than this shell, and they differ in {texts.few(differing)}"
+    if worktree_setup.is_persons_shell(context):
+        repair = partial(worktree_setup.remember_git_config, context, here)
+        yield Finding(False, what, "synapse-git install", repair)
+    else:
+        yield Finding(None, what)
