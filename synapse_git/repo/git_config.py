@@ -72,6 +72,11 @@ def of_git_dir(git_dir: str, env: Mapping[str, str], *, keeps_config: bool = Fal
     return parse(git.Question(["--git-dir", git_dir, *_LIST], git.scrubbed(env), keeps_config=keeps_config).result())
 
 
+def of_hook(env: Mapping[str, str]) -> Config:
+    """The configuration of the Git command whose hook this process is, with its ``-c``. Raises: CheckoutError."""
+    return parse(git.Question(_LIST, env, keeps_config=True).result())
+
+
 def start(directory: str, env: Mapping[str, str]) -> git.Question:
     """Begin `read`, to run it beside another Git command. `parse` takes the output."""
     return git.Question(["-C", directory, *_LIST], git.scrubbed(env))
@@ -82,8 +87,8 @@ def parse(listed: bytes) -> Config:
     entries = []
     for scope, origin, line in zip(fields[::3], fields[1::3], fields[2::3], strict=False):
         key, has_value, value = line.partition("\n")
-        if origin.startswith("file:"):  # the rest is from our own command line
-            entries.append(Entry(scope, origin.removeprefix("file:"), key, value if has_value else "true"))
+        if (scope, key) != ("command", "core.fsmonitor"):  # we add that to every Git command
+            entries.append(Entry(scope, origin.partition(":")[2], key, value if has_value else "true"))
     return Config(entries)
 
 
