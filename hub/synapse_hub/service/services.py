@@ -17,6 +17,7 @@ from synapse_hub.hub_config import HubFile
 from synapse_hub.journal.sqlite_store import StoreError
 from synapse_hub.service.changes import Changes
 from synapse_hub.service.checkout_memory import CheckoutMemory
+from synapse_hub.service.machine_claims import MachineClaims
 from synapse_hub.service.overview.notifications import Notifications
 from synapse_hub.service.overview.view import Overview
 from synapse_hub.service.roster import Roster
@@ -52,6 +53,7 @@ class Services:
         self.feed = Feed(hub, self.team)
         self.transfers = Transfers(hub, self.team, self.leases, self.feed, self)
         self.forwarder = Forwarder(hub, self.team, self.leases, self.moment, self.transfers.follow)
+        self.claims = MachineClaims(hub, self.team, self.leases, self.forwarder)
         self.reports = Reports(hub, self.team, self.transact, self.forwarder)
         follower = partial(
             Follower, hub, self.team, self.leases, self.forwarder, self.reports, self.transfers, self.moment

@@ -239,6 +239,10 @@ class Membership:
             log.error("clients cannot be told about namespaces: %s", error)
 
     @property
+    def directory(self) -> str:
+        return self._directory
+
+    @property
     def settings(self) -> HubFile:
         """The file, or an empty one."""
         return self.file or HubFile()
