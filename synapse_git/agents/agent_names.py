@@ -18,32 +18,24 @@ from contextlib import contextmanager, suppress
 from typing import Any, NamedTuple
 
 from synapse_git.agents import running_calls, unchecked_calls
+from synapse_git.agents.programs import PROGRAMS, program_of
 from synapse_git.base import files, hub_process, processes
 from synapse_git.base.constants import MAX_NAME_BYTES, MAX_SECRET_CHARACTERS
 from synapse_git.base.errors import HubUnreachable, UsageError
 from synapse_git.repo import checkout_ids
 
 # Variables in which coding agents hand their session's id to the commands they run.
-_SESSIONS = (
-    ("CLAUDE_CODE_SESSION_ID", "claude"),
-    ("CODEX_SESSION_ID", "codex"),
-    ("CODEX_THREAD_ID", "codex"),
-    ("GEMINI_SESSION_ID", "gemini"),
-    ("OPENCODE_SESSION_ID", "opencode"),
-)
+_SESSIONS = {variable: name for name, program in PROGRAMS.items() for variable in program.session_variables}
+_MARKERS = sorted(variable for program in PROGRAMS.values() for variable in program.marker_variables)
 _DEFAULT = "agent"
 _DIGEST_LENGTH = 8
 _LOST = (
     "the name under which this worktree acts cannot be read from {}, so nobody can tell whose work this is. "
     "Say it again: synapse-git install --agent NAME"
 )
-# CLAUDECODE is missing on purpose: Claude Code's IDE extensions set it in the person's terminals too.
-AGENTS = (
-    *("CLAUDE_CODE_CHILD_SESSION", "CODEX_SANDBOX", "COPILOT_CLI", "CURSOR_AGENT", "GEMINI_CLI", "OPENCODE"),
-    *(variable for variable, _ in _SESSIONS),
-)
+AGENTS = (*_MARKERS, *_SESSIONS)
 """Any of these says that a coding agent runs the command; the shims know them too."""
-HARNESSES = ("claude", "codex", "gemini", "cursor", "copilot", "opencode", "mcp")
+HARNESSES = (*PROGRAMS, "mcp")
 """The coding agents whose sessions have names; ``mcp`` for any that has no hooks and uses our tools."""
 PROOF = "synapse-git-doctor-"
 """What names of agents and tasks begin with that only take part in what `doctor` tries."""
@@ -73,7 +65,7 @@ def _session_of(env: Mapping[str, str], pid: int) -> str:
     started_by = session_around(env, pid)
     # An agent that runs another one hands its own variables on to it.
     nearest = started_by.partition("-")[0]
-    said = {harness: found for variable, harness in _SESSIONS if (found := env.get(variable, "").strip())}
+    said = {harness: found for variable, harness in _SESSIONS.items() if (found := env.get(variable, "").strip())}
     if said and (nearest in said or not started_by):
         harness = nearest if started_by else next(iter(said))
         return of_agent(harness, said[harness], env)
@@ -83,14 +75,16 @@ def _session_of(env: Mapping[str, str], pid: int) -> str:
 def _caller(session: str, env: Mapping[str, str], pid: int) -> str:
     """Who in ``session`` runs ``pid``: itself, one of its subagents, or '' for the person."""
     calls = running_calls.of(env, session)
-    if not session.startswith("claude-") and all(call.agent == session for call in calls):
+    program = program_of(session)
+    is_shared_shell = program.is_shared_shell if program else None
+    if not is_shared_shell and all(call.agent == session for call in calls):
         return session
     known = _read(_folder(env), session) or AgentSession(session)
     lines, is_below = running_calls.command_lines(pid or os.getpid(), known.pid)
     if call := running_calls.best_match(calls, lines):
         return call.agent
     # A call that no hub could check is not among the running ones.
-    if is_below and lines and running_calls.is_claudes_shell(lines[-1]) and not _unchecked_lately(known, env):
+    if is_below and lines and is_shared_shell and is_shared_shell(lines[-1]) and not _unchecked_lately(known, env):
         return ""
     foreground = {call.agent for call in calls if not call.background}
     return foreground.pop() if len(foreground) == 1 else session
@@ -115,7 +109,7 @@ def of_session(
     """
     if chosen := env.get("SYNAPSE_AGENT"):
         return checked(chosen, "SYNAPSE_AGENT", env)
-    given = [session, *(env.get(variable, "") for variable, name in _SESSIONS if name == harness)]
+    given = [session, *(env.get(variable, "") for variable, name in _SESSIONS.items() if name == harness)]
     known = next((one.strip() for one in given if one.strip()), "")
     if not known:
         return git_dir and default_agent(git_dir)
@@ -127,8 +121,13 @@ def by_agent(env: Mapping[str, str], pid: int = 0) -> bool:
     """Is it a coding agent that runs this, or ``pid``, as far as its surroundings tell, and no person?"""
     if not within_agent(env, pid):
         return False
-    session = session_around(env, pid) if env.get("CLAUDE_CODE_SESSION_ID") and not env.get("SYNAPSE_AGENT") else ""
+    session = session_around(env, pid) if _in_shared_shell(env) and not env.get("SYNAPSE_AGENT") else ""
     return not session or bool(_caller(session, env, pid))
+
+
+def _in_shared_shell(env: Mapping[str, str]) -> bool:
+    """Is ``env`` that of an agent's shell into which the person can type commands too?"""
+    return any(env.get(variable) and PROGRAMS[name].is_shared_shell for variable, name in _SESSIONS.items())
 
 
 def within_agent(env: Mapping[str, str], pid: int = 0) -> bool:

@@ -11,18 +11,11 @@ from typing import NamedTuple
 from synapse_git.agents import agent_names, agent_tasks, comments, waiting_hooks
 from synapse_git.agents.agent_names import AgentSession
 from synapse_git.agents.comments import Comment, Unread
+from synapse_git.agents.programs import PROGRAMS, program_of
 from synapse_git.base import texts, trusted_programs
 from synapse_git.base.errors import CheckoutError, Refused
 
 _QUEUE_TIMEOUT_S = 10.0
-_RESUME = {
-    "claude": "claude --resume {session} {prompt}",
-    "codex": "codex resume {session} {prompt}",
-    "gemini": "gemini --resume {session} --prompt-interactive {prompt}",
-    "cursor": "cursor-agent --resume {session} {prompt}",
-    "copilot": "copilot --resume {session} --interactive {prompt}",
-    "opencode": "opencode --session {session} --prompt {prompt}",
-}
 
 
 class Recipient(NamedTuple):
@@ -55,7 +48,8 @@ class Delivery(NamedTuple):
             case How.WOKEN:
                 return f"Woke {agent} with {what}."
             case How.QUEUED:
-                return f"Queued {what} in Codex, as the next prompt of {agent}."
+                title = PROGRAMS[self.agent.partition("-")[0]].title
+                return f"Queued {what} in {title}, as the next prompt of {agent}."
             case How.NEXT_CALL:
                 return f"{agent} is working, and reads {what} after its next edit or command, or at its next prompt."
             case How.NEXT_PROMPT:
@@ -111,18 +105,23 @@ def _alert(
     task = agent_tasks.of(env, name)
     if (task and task.working) or waiting_hooks.has_woken(unread):
         return How.NEXT_CALL
-    if session and name.startswith("codex-") and _queue_in_codex(env, session, sent):
+    if session and _queue(env, session, sent):
         unread.drop(lambda comment: comment in sent)
         return How.QUEUED
     return How.NEXT_PROMPT
 
 
-def _queue_in_codex(env: Mapping[str, str], session: AgentSession, sent: Sequence[Comment]) -> bool:
-    """False if Codex is missing, too old for ``queue``, or does not know the session."""
-    program = trusted_programs.find("codex", env)
-    if not program:
+def _queue(env: Mapping[str, str], session: AgentSession, sent: Sequence[Comment]) -> bool:
+    """Make the comments the session's next prompt. False if its program has no queue, is missing, or fails."""
+    program = program_of(session.name)
+    if not program or not program.queue:
         return False
-    command = [program, "queue", f"--thread={session.id}", f"--message={comments.as_prompt(sent)}"]
+    executable = trusted_programs.find(program.name, env)
+    if not executable:
+        return False
+    command = [executable]
+    for argument in program.queue:
+        command.append(argument.format(session=session.id, prompt=comments.as_prompt(sent)))
     null = subprocess.DEVNULL
     try:
         ended = subprocess.run(
@@ -135,9 +134,9 @@ def _queue_in_codex(env: Mapping[str, str], session: AgentSession, sent: Sequenc
 
 def _resume_command(session: AgentSession, sent: Sequence[Comment]) -> str:
     """Agents look for a session in the directory where it began."""
-    template = _RESUME.get(session.name.partition("-")[0])
-    if not template or not session.id:
+    program = program_of(session.name)
+    if not program or not program.resume or not session.id:
         return ""
     directory = next(filter(os.path.isdir, session.places), sent[0].root)
-    resume = template.format(session=texts.shell(session.id), prompt=texts.shell(comments.as_prompt(sent)))
+    resume = program.resume.format(session=texts.shell(session.id), prompt=texts.shell(comments.as_prompt(sent)))
     return f"cd {texts.shell(directory)} && {resume}"

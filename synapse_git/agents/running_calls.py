@@ -100,11 +100,6 @@ def best_match(calls: Sequence[RunningCall], lines: Sequence[Sequence[str]]) -> 
     return min(partly, key=lambda pair: (len(pair[0]), -pair[1].began))[1] if partly else None
 
 
-def is_claudes_shell(line: Sequence[str]) -> bool:
-    """Claude Code wraps both the Bash tool's commands and the person's in ``eval``, but not those of hooks."""
-    return "-c" in line and any("pwd -P" in word and "eval " in word for word in line)
-
-
 def _words(text: str) -> list[str]:
     """Without punctuation, which quoting changes."""
     return re.findall(r"[^\W_]+", text[:_MAX_COMMAND_LINE])

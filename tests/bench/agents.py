@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import sys
 
-from synapse_hooks.agents import coding_agents
+from synapse_hooks.agents import hook_commands
 from tests.bench.measure import Row, medians, process
 from tests.box import Box
 
@@ -20,7 +20,7 @@ def rows(box: Box) -> list[Row]:
     box.done("synapse-git", "agents", "install", "claude", cwd=root)
     box.done("synapse-git", "claim", "-t", "held", "docs", cwd=root, agent="ben")
     files = {"an edit, claimed": root / "src/a.py", "an edit, refused": root / "docs/a", "elsewhere": box.home / "x"}
-    command = ["sh", "-c", coding_agents.command("claude", "PreToolUse")]
+    command = ["sh", "-c", hook_commands.command("claude", "PreToolUse")]
     actions = {"floor": process([sys.executable, "-I", "-S", "-c", "pass"], box.env, root)}
     for name, file in files.items():
         payload = {"session_id": "s1", "cwd": str(root), "tool_name": "Edit", "tool_input": {"file_path": str(file)}}

@@ -16,7 +16,7 @@ from pathlib import Path
 
 import psutil
 
-from synapse_hooks.agents import coding_agents
+from synapse_hooks.agents import hook_commands
 from tests.bench.measure import Row, Stopwatch, hub_processor_s, medians, process, report
 from tests.box import Box, Result
 from tests.simulated_agent.agent import SimulatedAgent
@@ -44,7 +44,7 @@ class _TimedHooks(Route):
 
     def fire(self, event: str, raw: bytes, tool: str, env: dict[str, str]) -> list[Result]:
         given = self._box.write("payload.json", raw.decode(), cwd=self._box.home)
-        hook = process(["sh", "-c", coding_agents.command("claude", event)], self._box.env, self._cwd, stdin=given)
+        hook = process(["sh", "-c", hook_commands.command("claude", event)], self._box.env, self._cwd, stdin=given)
         _stopwatch.timing(hook)()
         return []
 

@@ -14,9 +14,9 @@ from pathlib import Path
 from typing import Any
 
 from synapse_git import __version__
+from synapse_git.agents.programs import PROGRAMS
 from synapse_git.client import hook_protocol
 from synapse_git.client.hub_client import Line
-from synapse_hooks.agents.coding_agents import CODING_AGENTS
 from tests.box import Box, Result
 from tests.simulated_agent.programs import NODE, installed_as
 
@@ -47,7 +47,7 @@ class Route(ABC):
 
     def _configuration(self) -> Path:
         """The one in the agent's directory, else in the box's, else the user's."""
-        known = CODING_AGENTS[installed_as(self._program)]
+        known = PROGRAMS[installed_as(self._program)]
         names = [name for name in (known.untracked, known.project) if name]
         files = [place / name for place in (self._cwd, self._box.cwd) for name in names]
         return next(filter(Path.exists, files), Path(known.users(self._box.env)))

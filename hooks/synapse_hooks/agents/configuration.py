@@ -9,10 +9,11 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import Any
 
+from synapse_git.agents.programs import PROGRAMS
 from synapse_git.base import files, hub_process
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.versioned_files import Format
-from synapse_hooks.agents.coding_agents import CODING_AGENTS, LAUNCHER
+from synapse_hooks.agents.hook_commands import LAUNCHER
 from synapse_hooks.agents.json_hooks import JsonHooks
 from synapse_hooks.git import hook_files
 
@@ -24,7 +25,7 @@ _MODE = 0o644
 
 def content(harness: str) -> JsonHooks | Script:
     """What is ours in the configuration of ``harness``."""
-    script = CODING_AGENTS[harness].script
+    script = PROGRAMS[harness].script
     return Script(script) if script else JsonHooks(harness)
 
 

@@ -9,12 +9,13 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from synapse_git import __version__
+from synapse_git.agents.agent_program import AgentProgram
+from synapse_git.agents.programs import PROGRAMS, claude
 from synapse_git.base import files, layout, repo_paths
 from synapse_git.base.errors import CheckoutError
 from synapse_git.repo import checkout, git
 from synapse_git.repo.checkout import Directories
 from synapse_hooks.agents import agent_settings
-from synapse_hooks.agents.coding_agents import CODING_AGENTS
 from synapse_hooks.agents.configuration import (
     RECORD,
     Configuration,
@@ -53,7 +54,7 @@ def act(verb: str, names: Sequence[str], scope: str, cwd: str, env: Mapping[str,
         if scope != USER:
             raise
         here = None
-    return [_one(verb, name, scope, here, env) for name in names or CODING_AGENTS]
+    return [_one(verb, name, scope, here, env) for name in names or PROGRAMS]
 
 
 def uninstall_everywhere(roots: Sequence[str], env: Mapping[str, str]) -> tuple[list[dict[str, Any]], list[str]]:
@@ -63,7 +64,7 @@ def uninstall_everywhere(roots: Sequence[str], env: Mapping[str, str]) -> tuple[
     """
     reports, errors = [], []
     for root, scope in [("/", USER), *((root, CHECKOUT) for root in dict.fromkeys([*roots, *_recorded_roots(env)]))]:
-        for name in CODING_AGENTS:
+        for name in PROGRAMS:
             try:
                 (status,) = act("status", [name], scope, root, env)
                 is_ours = status["state"] != "missing" and (scope == USER or not _is_tracked(status["file"]))
@@ -83,13 +84,16 @@ def _uninstall_recorded(path: str, env: Mapping[str, str]) -> list[dict[str, Any
     """A record does not say whose settings the file holds, so the hooks in it decide. Raises: CheckoutError."""
     if _is_projects_own(path):
         return []
-    configurations = {name: Configuration(name, path, env) for name in CODING_AGENTS}
+    configurations = {name: Configuration(name, path, env) for name in PROGRAMS}
     states = {name: configuration.state() for name, configuration in configurations.items()}
     names = [name for name, (state, _) in states.items() if state in _THERE]
-    if not names and os.path.exists(path) and _mentions_us(path) and states["claude"][0] == "broken":
-        raise CheckoutError(states["claude"][1])
     if not names:
-        configurations["claude"].forget()
+        # Any agent with a JSON file can tell whether the file is broken.
+        reader = next(name for name, program in PROGRAMS.items() if not program.script)
+        state, detail = states[reader]
+        if state == "broken" and os.path.exists(path) and _mentions_us(path):
+            raise CheckoutError(detail)
+        configurations[reader].forget()
     reports = []
     for name in names:
         changed = configurations[name].uninstall()
@@ -102,13 +106,13 @@ def _uninstall_recorded(path: str, env: Mapping[str, str]) -> list[dict[str, Any
 def _is_projects_own(path: str) -> bool:
     """Is it an agent's configuration in a project, and tracked there?"""
     root = next(layout.projects_around(os.path.dirname(path)), "")
-    names = {name for agent in CODING_AGENTS.values() for name in (agent.project, agent.untracked)}
+    names = {name for agent in PROGRAMS.values() for name in (agent.project, agent.untracked)}
     return bool(root) and os.path.exists(path) and os.path.relpath(path, root) in names and _is_tracked(path)
 
 
 def leaves_plugin(env: Mapping[str, str]) -> bool:
     """May Claude Code have our plugin? Only Claude Code can remove that."""
-    return os.path.isdir(f"{folder(env)}/claude-plugin") or bool(agent_settings.enables_claude_plugin("", env))
+    return os.path.isdir(f"{folder(env)}/claude-plugin") or bool(agent_settings.enables_plugin(claude.PROGRAM, "", env))
 
 
 def _recorded_files(env: Mapping[str, str]) -> list[str]:
@@ -135,12 +139,12 @@ def _mentions_us(path: str) -> bool:
 
 
 def is_on_path(name: str, env: Mapping[str, str]) -> bool:
-    return shutil.which(CODING_AGENTS[name].program, path=env.get("PATH")) is not None
+    return shutil.which(name, path=env.get("PATH")) is not None
 
 
 def is_present(name: str, env: Mapping[str, str]) -> bool:
     """Is it on this machine? One that runs inside an editor has settings, but no program on PATH."""
-    return is_on_path(name, env) or os.path.isdir(CODING_AGENTS[name].directory(env))
+    return is_on_path(name, env) or os.path.isdir(PROGRAMS[name].directory(env))
 
 
 def _one(verb: str, name: str, scope: str, here: Directories | None, env: Mapping[str, str]) -> dict[str, Any]:
@@ -157,13 +161,13 @@ def _one(verb: str, name: str, scope: str, here: Directories | None, env: Mappin
     changed = verb == "install" and configuration.install()
     state, detail = configuration.state()
     root = here.root if here else ""
-    enabling = _enabling_plugin(scope, root, env) if name == "claude" and state == "missing" else ""
+    enabling = _enabling_plugin(PROGRAMS[name], scope, root, env) if state == "missing" else ""
     if enabling:
         about["file"] = enabling
         state, detail = "installed", "as a plugin"
         if not launcher_works(env):
             state, detail = "outdated", f"{launcher(env)} is missing or of another installation"
-    if state == "installed" and (why := agent_settings.why_off(name, about["file"], root, env)):
+    if state == "installed" and (why := agent_settings.why_off(PROGRAMS[name], about["file"], root, env)):
         state, detail = "off", why
     if verb == "status":
         return about | {"state": state, "detail": detail, "found": is_on_path(name, env), "plugin": bool(enabling)}
@@ -172,21 +176,21 @@ def _one(verb: str, name: str, scope: str, here: Directories | None, env: Mappin
     return about | {
         "changed": changed,
         "copy": configuration.copy,
-        "note": "\n  ".join(filter(None, [detail, CODING_AGENTS[name].note])),
+        "note": "\n  ".join(filter(None, [detail, PROGRAMS[name].note])),
     }
 
 
-def _enabling_plugin(scope: str, root: str, env: Mapping[str, str]) -> str:
-    """The file of ``scope`` that enables our plugin for Claude Code; '' if none does, or the plugin was never made."""
-    if not os.path.isdir(f"{folder(env)}/claude-plugin"):
+def _enabling_plugin(program: AgentProgram, scope: str, root: str, env: Mapping[str, str]) -> str:
+    """The file of ``scope`` that enables our plugin; '' if none does, or the plugin was never made."""
+    if not program.takes_plugin or not os.path.isdir(f"{folder(env)}/claude-plugin"):
         return ""
-    file = agent_settings.enables_claude_plugin(root, env)
-    in_project = bool(root) and file.startswith(f"{root}/.claude/")
+    file = agent_settings.enables_plugin(program, root, env)
+    in_project = bool(root) and file.removeprefix(f"{root}/") in program.project_settings
     return file if in_project == (scope != USER) else ""
 
 
 def _file(name: str, scope: str, here: Directories | None, env: Mapping[str, str]) -> str:
-    agent = CODING_AGENTS[name]
+    agent = PROGRAMS[name]
     if not here or scope == USER:
         return agent.users(env)
     tracked, untracked = f"{here.root}/{agent.project}", f"{here.root}/{agent.untracked}"
@@ -258,7 +262,7 @@ def plugin_path(env: Mapping[str, str]) -> str:
     contents = {
         ".claude-plugin/plugin.json": json.dumps(plugin, indent=2) + "\n",
         ".claude-plugin/marketplace.json": json.dumps(marketplace, indent=2) + "\n",
-        "hooks/hooks.json": JsonHooks("claude").text(),
+        "hooks/hooks.json": JsonHooks(claude.PROGRAM.name).text(),
         "skills/working-beside-others/SKILL.md": _SKILL,
     }
     for name, text in contents.items():

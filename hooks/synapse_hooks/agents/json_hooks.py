@@ -10,8 +10,10 @@ import re
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
+from synapse_git.agents.agent_program import BYTE_ORDER_MARK, COMMENTS, TRAILING_COMMAS
+from synapse_git.agents.programs import PROGRAMS
 from synapse_git.base.errors import CheckoutError
-from synapse_hooks.agents.coding_agents import BYTE_ORDER_MARK, CODING_AGENTS, COMMENTS, TRAILING_COMMAS, is_ours
+from synapse_hooks.agents import hook_commands
 
 HOOKS = "hooks"
 _STRING = r'"(?:\\.|[^"\\])*"'
@@ -27,8 +29,8 @@ class JsonHooks:
 
     def __init__(self, harness: str) -> None:
         self._harness = harness
-        self._root_members = CODING_AGENTS[harness].root
-        self._wanted = CODING_AGENTS[harness].entries(harness)
+        self._root_members = PROGRAMS[harness].root
+        self._wanted = hook_commands.entries(PROGRAMS[harness])
 
     def text(self) -> str:
         """A configuration that says nothing else."""
@@ -92,7 +94,9 @@ class JsonHooks:
         """Is this an entry of ours, of whatever version?"""
         if isinstance(entry, dict):
             return any(map(self.owns, entry.values()))
-        return self.owns(entry[0]) if isinstance(entry, list) and len(entry) == 1 else is_ours(entry, self._harness)
+        if isinstance(entry, list) and len(entry) == 1:
+            return self.owns(entry[0])
+        return hook_commands.is_ours(entry, self._harness)
 
     def _listed(self, text: str) -> dict[str, Any]:
         try:

@@ -7,10 +7,10 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Any
 
+from synapse_git.agents.programs import PROGRAMS
 from synapse_git.cli.admin.finding import Finding
 from synapse_git.cli.common.agent_setup import title
 from synapse_git.repo import setup_scope
-from synapse_hooks.agents.coding_agents import CODING_AGENTS
 from synapse_hooks.agents.configuration import Configuration
 from synapse_hooks.agents.install import CHECKOUT, USER, act, is_present, plugin_path
 from synapse_hooks.git import hook_config
@@ -24,7 +24,7 @@ def find(root: str, env: Mapping[str, str]) -> Iterator[Finding]:
     scopes = (CHECKOUT, USER) if root else (USER,)
     directory = root or "/"
     statuses = [status for scope in scopes for status in act("status", (), scope, directory, env)]
-    for name in CODING_AGENTS:
+    for name in PROGRAMS:
         own = [status for status in statuses if status["name"] == name]
         existing = [status for status in own if status["state"] != "missing"]
         for status in existing:
@@ -37,13 +37,12 @@ def _of_hooks(status: Status, directory: str, env: Mapping[str, str]) -> Iterato
     name = status["name"]
     if status["state"] == "installed":
         yield Finding(True, f"{title(name)}: hooks installed ({status['file']})")
-        if name == "gemini" and not hook_config.git_reads_hooks(env):
-            what = "Gemini CLI has Git run no hooks: its commits are checked, its merges, picks and rebases not"
+        if PROGRAMS[name].disables_git_hooks and not hook_config.git_reads_hooks(env):
+            what = f"{title(name)} has Git run no hooks: its commits are checked, its merges, picks and rebases not"
             yield Finding(None, what, "install Git 2.54 or newer, which runs them there as well")
     elif status["state"] == "off":
         what = f"{title(name)}: the hooks do not run ({status['file']}): {status['detail']}"
-        is_unused = name == "codex" and not _uses_codex(status, env)
-        yield Finding(None if is_unused else False, what)
+        yield Finding(None if _awaits_first_use(status, env) else False, what)
     else:
         what = f"the hooks of {name} have to be installed again: {status['file']}: {status['detail']}"
         if status["plugin"]:
@@ -62,7 +61,7 @@ def _without_hooks(name: str, statuses: Sequence[Status], directory: str, env: M
             fix = "synapse-git setup" if is_set_up else _install_command(status)
             return Finding(False, what, fix, _installer(status, directory, env))
     if is_set_up:
-        what = f"{title(name)} would not be stopped: it reads {CODING_AGENTS[name].users(env)}, which has no hooks"
+        what = f"{title(name)} would not be stopped: it reads {PROGRAMS[name].users(env)}, which has no hooks"
         leave_out = f"To leave it out: synapse-git agents uninstall {name} --user"
         return Finding(False, what, f"synapse-git setup    {leave_out}")
     if statuses[0]["found"]:
@@ -80,6 +79,9 @@ def _installer(status: Status, directory: str, env: Mapping[str, str]) -> Callab
     return partial(act, "install", (status["name"],), status["scope"], directory, env)
 
 
-def _uses_codex(status: Status, env: Mapping[str, str]) -> bool:
-    """Without the program or its settings nobody can have trusted the hooks, and nothing edits unchecked."""
-    return bool(status["found"]) or os.path.exists(f"{CODING_AGENTS['codex'].directory(env)}/config.toml")
+def _awaits_first_use(status: Status, env: Mapping[str, str]) -> bool:
+    """Does the agent need the user's trust, and has never run here? Then nothing edits unchecked."""
+    program = PROGRAMS[status["name"]]
+    if not program.trust_file or status["found"]:
+        return False
+    return not os.path.exists(f"{program.directory(env)}/{program.trust_file}")

@@ -4,17 +4,17 @@ from __future__ import annotations
 
 import click
 
+from synapse_git.agents.programs import PROGRAMS
 from synapse_git.cli.admin.install import check_it_stays
 from synapse_git.cli.common import output
 from synapse_git.cli.common.agent_setup import title
 from synapse_git.cli.common.command import Group
 from synapse_git.cli.common.context import Context
 from synapse_git.repo import setup_scope
-from synapse_hooks.agents.coding_agents import CODING_AGENTS
 from synapse_hooks.agents.install import INSTRUCTIONS, act
 from synapse_hooks.agents.install import plugin_path as make_plugin
 
-NAMES = tuple(CODING_AGENTS)
+NAMES = tuple(PROGRAMS)
 """The coding agents that can have hooks."""
 
 agents = Group("agents", "Have coding agents ask before they edit.")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import click
 
+from synapse_git.agents.programs import PROGRAMS
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, UsageError
 from synapse_git.cli.admin.install import check_it_stays
@@ -12,7 +13,6 @@ from synapse_git.cli.common.command import command
 from synapse_git.cli.common.context import Context
 from synapse_git.repo import setup_scope
 from synapse_git.repo.guard_settings import SETUP_EXCLUDE
-from synapse_hooks.agents.coding_agents import CODING_AGENTS
 from synapse_hooks.agents.install import USER, act, is_present
 
 
@@ -32,13 +32,13 @@ def setup(context: Context, yes: bool) -> int:
     """
     check_it_stays(context.env)
     env = context.env
-    names = [name for name in CODING_AGENTS if is_present(name, env)]
+    names = [name for name in PROGRAMS if is_present(name, env)]
     if not names:
         raise UsageError(
-            f"no coding agent was found, neither on PATH nor by its settings ({', '.join(CODING_AGENTS)}). "
+            f"no coding agent was found, neither on PATH nor by its settings ({', '.join(PROGRAMS)}). "
             "Install one, or start it once, and run this again"
         )
-    plan = [f"  add hooks for {name} to {repo_paths.show(CODING_AGENTS[name].users(env))}" for name in names]
+    plan = [f"  add hooks for {name} to {repo_paths.show(PROGRAMS[name].users(env))}" for name in names]
     plan.append("  install Git hooks in each repository when an agent first works there. No tracked file changes")
     if not context.json:
         output.result("\n".join(["This will:", *plan]))

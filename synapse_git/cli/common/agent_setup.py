@@ -4,22 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from synapse_hooks.agents.coding_agents import CODING_AGENTS
+from synapse_git.agents.programs import PROGRAMS
 from synapse_hooks.agents.install import act, is_on_path
-
-_TITLES = {
-    "claude": "Claude Code",
-    "codex": "Codex",
-    "copilot": "Copilot CLI",
-    "cursor": "Cursor",
-    "gemini": "Gemini CLI",
-    "opencode": "OpenCode",
-}
 
 
 def title(name: str) -> str:
     """What its makers call a coding agent."""
-    return _TITLES.get(name, name)
+    return PROGRAMS[name].title if name in PROGRAMS else name
 
 
 def asking(root: str, env: Mapping[str, str]) -> list[str]:
@@ -34,12 +25,12 @@ def next_step(root: str, env: Mapping[str, str]) -> str:
         return f"start {' or '.join(names)} as usual: agents claim files by editing them"
     if stuck := sorted({name for name, state in states if state in ("off", "outdated")}):
         return f"the hooks of {' and '.join(stuck)} need attention: synapse-git agents status"
-    found = [name for name in CODING_AGENTS if is_on_path(name, env)]
+    found = [name for name in PROGRAMS if is_on_path(name, env)]
     return f"next, add hooks to your coding agents: synapse-git agents install {' '.join(found) or 'NAME'} --user"
 
 
 def _asking(states: set[tuple[str, str]]) -> list[str]:
-    return [name for name in CODING_AGENTS if (name, "installed") in states and (name, "off") not in states]
+    return [name for name in PROGRAMS if (name, "installed") in states and (name, "off") not in states]
 
 
 def _states(root: str, env: Mapping[str, str]) -> set[tuple[str, str]]:

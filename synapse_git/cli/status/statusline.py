@@ -12,6 +12,7 @@ from typing import Any
 import click
 
 from synapse_git.agents import agent_names
+from synapse_git.agents.programs import PROGRAMS
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import SynapseError
 from synapse_git.cli.common.command import command
@@ -20,10 +21,11 @@ from synapse_git.client import hub_client
 from synapse_git.repo.checkout import Checkout
 
 _PATIENCE_S = 1.0
+_PLACES = [name for name, program in PROGRAMS.items() if program.has_status_bar] + ["prompt"]
 
 
 @command()
-@click.argument("place", metavar="[claude|prompt]", type=click.Choice(["claude", "prompt"]), default="prompt")
+@click.argument("place", metavar=f"[{'|'.join(_PLACES)}]", type=click.Choice(_PLACES), default="prompt")
 def statusline(context: Context, place: str) -> None:
     """Print a few words for a status bar: who is at work here, and how much needs you.
 
@@ -33,14 +35,14 @@ def statusline(context: Context, place: str) -> None:
       synapse-git statusline claude  # "claude-2 · 3 files · ben waits"
       synapse-git statusline prompt  # "claude-1, claude-2 at work · 2 need you"
     """
-    told = _told_by_claude() if place == "claude" else {}
+    told = _told_by_agent() if place in PROGRAMS else {}
     context.directory_option = str((told.get("workspace") or {}).get("current_dir") or context.directory_option)
     me, worktrees, needs = "", list[dict[str, Any]](), list[dict[str, Any]]()
     with suppress(SynapseError):
         here = context.checkout_if_any
         git_dir = here.outer.git_dir if here else ""
         session = str(told.get("session_id", ""))
-        me = agent_names.of_session("claude", session, "", context.env, git_dir) if told else context.agent
+        me = agent_names.of_session(place, session, "", context.env, git_dir) if told else context.agent
         if here:
             worktrees, needs = _overview(context, here)
     agents = [agent for worktree in worktrees for agent in worktree["agents"]]
@@ -58,7 +60,7 @@ def statusline(context: Context, place: str) -> None:
     context.answer({"agent": me, "text": shown, "needs_you": len(needs)}, shown and repo_paths.show(shown))
 
 
-def _told_by_claude() -> dict[str, Any]:
+def _told_by_agent() -> dict[str, Any]:
     try:
         found = json.load(sys.stdin)
     except ValueError:

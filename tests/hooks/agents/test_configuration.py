@@ -11,8 +11,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from synapse_git.agents.programs import PROGRAMS as CODING_AGENTS
 from synapse_git.base.errors import CheckoutError
-from synapse_hooks.agents.coding_agents import CODING_AGENTS
 from synapse_hooks.agents.configuration import Configuration
 from synapse_hooks.agents.json_hooks import JsonHooks, read
 from tests.box import PROGRAMS, Box

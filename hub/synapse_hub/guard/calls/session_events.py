@@ -15,6 +15,7 @@ from synapse_hub.guard.calls.open_calls import OpenCalls
 from synapse_hub.guard.calls.questions import Questions
 from synapse_hub.guard.calls.turn_ends import TurnEnds
 from synapse_hub.guard.claims.claim_ends import ClaimEnds
+from synapse_hub.guard.dialects import DIALECTS
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment
 from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.sessions.registry import Sessions, top
@@ -98,7 +99,7 @@ class SessionEvents:
                 self._begin_turn(run)
             case Moment.TURN_END:
                 self._turn_ends.end_turn(run)
-                if event.harness == "opencode" and (session := self._sessions.get(agent)):
+                if DIALECTS[event.harness].silent_at_exit and (session := self._sessions.get(agent)):
                     in_thread(self._await_exit, session)
             case Moment.INTERRUPT:
                 self._turn_ends.interrupt(agent, run.home)
@@ -128,7 +129,7 @@ class SessionEvents:
 
     def _begin_turn(self, run: HookRun) -> None:
         event, agent = run.event, run.agent
-        if event.prompt and event.harness == "claude":
+        if event.prompt and DIALECTS[event.harness].silent_at_interrupt:
             self._turn_ends.catch_up(agent, run.home)
         self._turn_ends.works(run)
         self._turns.prompted(agent, event, run.home)
@@ -151,7 +152,7 @@ class SessionEvents:
         return None
 
     def _await_exit(self, session: AgentSession) -> None:
-        """``opencode run`` exits after its turn without another hook. Whoever started it wants its files at once."""
+        """End the session if its process exits after this turn. Whoever started it wants its files at once."""
         deadline = time.monotonic() + _EXIT_WAIT_S
         while time.monotonic() < deadline:
             if agent_names.is_over(session):

@@ -16,14 +16,13 @@ from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.open_calls import OpenCalls
 from synapse_hub.guard.calls.records import transcripts
 from synapse_hub.guard.claims.claim_ends import ClaimEnds
-from synapse_hub.guard.dialects.agent_event import BackgroundTask, TaskKind
+from synapse_hub.guard.dialects import DIALECTS
+from synapse_hub.guard.dialects.agent_event import BackgroundTask, Dialect, TaskKind
 from synapse_hub.guard.sessions.registry import Sessions, top
 from synapse_hub.guard.work.agent_turns import AgentTurns
 from synapse_hub.guard.work.succession import Succession
 
 _MAX_AGENTS = 1000
-# OpenCode reports an interrupted command just after the end of the turn.
-_LATE_HOOK_S = 0.7
 
 
 class _Activity(NamedTuple):
@@ -32,6 +31,7 @@ class _Activity(NamedTuple):
     at: float
     subagent: str
     transcript: str
+    dialect: Dialect
     home: Checkout | None
 
 
@@ -61,7 +61,7 @@ class TurnEnds:
             transcript = ""
         if agent != top(agent) and agent not in self._working:
             self._set_subagent_state(agent, working=True)
-        self._working[agent] = _Activity(time.time(), event.subagent, transcript, run.home)
+        self._working[agent] = _Activity(time.time(), event.subagent, transcript, DIALECTS[event.harness], run.home)
         trim(self._working, _MAX_AGENTS)
 
     def end_turn(self, run: HookRun) -> None:
@@ -129,12 +129,15 @@ class TurnEnds:
 
     def _notice_interrupt(self, agent: str) -> None:
         activity = self._working.get(agent)
-        if activity and activity.transcript and (at := transcripts.interrupted_at(activity.transcript)) > activity.at:
-            self.interrupt(agent, activity.home, at=at, error=transcripts.error_at(activity.transcript, at))
+        if not activity or not activity.transcript:
+            return
+        interrupt = transcripts.last_interrupt(activity.dialect, activity.transcript)
+        if interrupt and interrupt.at > activity.at:
+            self.interrupt(agent, activity.home, at=interrupt.at, error=interrupt.error)
 
     def _close_turn(self, run: HookRun) -> None:
-        if run.event.harness == "opencode":
-            self._calls.await_commands(run.agent, _LATE_HOOK_S)
+        if late_hook_s := DIALECTS[run.event.harness].late_hook_s:
+            self._calls.await_commands(run.agent, late_hook_s)
         self._calls.abandon(run.agent)
         if run.event.left_running is not None:
             self._background[top(run.agent)] = run.event.left_running
@@ -156,7 +159,8 @@ class TurnEnds:
         activity = self._working.get(subagent)
         if not activity or not os.path.isfile(activity.transcript):
             return False
-        return transcripts.interrupted_at(activity.transcript) < activity.at
+        interrupt = transcripts.last_interrupt(activity.dialect, activity.transcript)
+        return not interrupt or interrupt.at < activity.at
 
     def _finish(self, subagents: Collection[str], home: Checkout | None) -> None:
         for name in subagents:

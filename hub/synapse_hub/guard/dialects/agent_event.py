@@ -12,6 +12,8 @@ from typing import Any, ClassVar, NamedTuple
 
 import msgspec
 
+from synapse_git.agents.agent_program import AgentProgram
+
 _PATCHED = ("*** Add File: ", "*** Update File: ", "*** Delete File: ", "*** Move to: ")
 PATCH = "*** Begin Patch"
 # Arguments by which an edit tool quotes the text that it replaces.
@@ -114,15 +116,14 @@ class Dialect:
     """What several agents share: one object on standard input, one on standard output.
 
     ``moments``: its events; ``edits``: its tools that change a file, and which arguments may name it; ``shells``: its
-    tools that run a command; ``hookless``: Git runs no hooks there; ``told``: the member of an answer that holds what
-    the agent should know, where that is all.
+    tools that run a command; ``told``: the member of an answer that holds what the agent should know, where that is
+    all.
     """
 
-    name: ClassVar[str]
+    program: ClassVar[AgentProgram]
     moments: ClassVar[Mapping[str, Moment]]
     edits: ClassVar[Mapping[str, str]]
     shells: tuple[str, ...]
-    hookless: ClassVar[bool] = False
     told: ClassVar[str] = ""
     # Does the agent read a note in the answer before a tool? All of them do after it.
     tells_before: ClassVar[bool] = False
@@ -132,6 +133,32 @@ class Dialect:
     leaves_commands: ClassVar[bool] = False
     # The member of an answer that the agent's program shows to the person, '' if there is none.
     shown: ClassVar[str] = ""
+    # Can a command run in another directory than the one that its hooks are told?
+    hides_directory: ClassVar[bool] = False
+    # Can the next prompt be the first sign that the person has interrupted a turn?
+    silent_at_interrupt: ClassVar[bool] = False
+    # Does it begin a new chat, or exit after a turn, without reporting the end of the session?
+    silent_at_new_chat: ClassVar[bool] = False
+    silent_at_exit: ClassVar[bool] = False
+    # How long after the end of a turn it may still report an interrupted command.
+    late_hook_s: ClassVar[float] = 0.0
+    # May it skip the hook for prompts? They are then read from its transcript, with `logged_prompt`.
+    may_skip_prompt_hook: ClassVar[bool] = False
+    # Only the lines of its transcript with one of these texts are given to `logged_interrupt`.
+    interrupt_marks: ClassVar[tuple[str, ...]] = ()
+
+    @property
+    def name(self) -> str:
+        return self.program.name
+
+    @property
+    def hookless(self) -> bool:
+        """Does Git run no hooks in the agent's shell?"""
+        return self.program.disables_git_hooks
+
+    def variant_for(self, _installed_for: Dialect, _payload: Mapping[str, Any]) -> Dialect | None:
+        """The dialect for a payload that this agent has sent in another agent's form; None for any other payload."""
+        return None
 
     def read(self, payload: Mapping[str, Any], event: str) -> AgentEvent:
         """Raises: Malformed."""
@@ -170,6 +197,18 @@ class Dialect:
             background = tool == "Monitor" or any(given.get(name) is True for name in _IN_BACKGROUND)
             return found._replace(directory=directory, command=text(given, "command"), background=background)
         return _with_other_tool(found, tool, given)
+
+    def transcript_of(self, event: AgentEvent) -> str:
+        """The path of the transcript of the session or subagent that has sent ``event``."""
+        return event.transcript
+
+    def logged_interrupt(self, _entry: Mapping[str, Any]) -> str | None:
+        """The error with which a transcript's entry cuts a turn short: '' for the person's Esc, None if it does not."""
+        return None
+
+    def logged_prompt(self, _entry: Mapping[str, Any]) -> str | None:
+        """The person's message in a transcript's entry, if it has one."""
+        return None
 
     def deny(self, reason: str) -> dict[str, Any]:
         """The answer that stops the tool."""

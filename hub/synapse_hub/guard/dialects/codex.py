@@ -5,17 +5,18 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, ClassVar
 
+from synapse_git.agents.programs.codex import PROGRAM
 from synapse_hub.guard.dialects.agent_event import PATCH, AgentEvent, Moment, patched
-from synapse_hub.guard.dialects.claude import Claude
+from synapse_hub.guard.dialects.claude import ClaudeShaped
 
 # Its name for the approval policy "never". A payload without a mode counts as that too.
 _NEVER_ASKS = "bypassPermissions"
 
 
-class Codex(Claude):
+class Codex(ClaudeShaped):
     """An answer with a member that it does not know makes the tool run, so there is none but what its schema has."""
 
-    name = "codex"
+    program = PROGRAM
     moments: ClassVar[Mapping[str, Moment]] = {
         "PreToolUse": Moment.BEFORE,
         "PostToolUse": Moment.AFTER,
@@ -28,8 +29,11 @@ class Codex(Claude):
     }
     edits: ClassVar[Mapping[str, str]] = {"Edit": "file_path", "Write": "file_path"}
     shells: tuple[str, ...] = ("Bash",)
-    tells_before = False
     leaves_commands = True
+    hides_directory = True
+    silent_at_new_chat = True
+    may_skip_prompt_hook = True  # until its user has trusted that hook
+    interrupt_marks = ("turn_aborted", "task_complete")
 
     def read(self, payload: Mapping[str, Any], event: str) -> AgentEvent:
         hook_event = super().read(payload, event)
@@ -43,3 +47,26 @@ class Codex(Claude):
         if isinstance(command, str) and PATCH in command and tool in ("apply_patch", *self.shells):
             found = found._replace(edits=patched(command), exact=True)  # a command line may do more than patch
         return super().with_tool(found, tool, {**given, "command": command})
+
+    def logged_interrupt(self, entry: Mapping[str, Any]) -> str | None:
+        if entry.get("type") != "event_msg":
+            return None
+        match entry.get("payload"):
+            case {"type": "task_complete", "error": {"message": str(message)} | str(message)} if message:
+                return message
+            case {"type": "task_complete", "error": error} if error:
+                return ""
+            case {"type": "turn_aborted"}:
+                return ""
+        return None
+
+    def logged_prompt(self, entry: Mapping[str, Any]) -> str | None:
+        match entry.get("payload"):
+            case {"type": "user_message", "message": str(prompt)}:
+                return prompt
+            case {"item": {"type": "UserMessage", "content": [{"text": str(prompt)}, *_]}}:
+                return prompt
+        return None
+
+
+DIALECT = Codex()

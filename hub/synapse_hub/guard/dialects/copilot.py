@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, ClassVar
 
+from synapse_git.agents.programs.copilot import PROGRAM
 from synapse_hub.guard.dialects.agent_event import PATCH, AgentEvent, Dialect, Moment, patched, table, text
 from synapse_hub.guard.dialects.claude import Claude
 
@@ -16,7 +17,7 @@ _SEVERAL = {"multi_replace_string_in_file": "replacements", "editfiles": "files"
 
 
 class Copilot(Dialect):
-    name = "copilot"
+    program = PROGRAM
     moments: ClassVar[Mapping[str, Moment]] = {
         "preToolUse": Moment.BEFORE,
         "postToolUse": Moment.AFTER,
@@ -37,6 +38,15 @@ class Copilot(Dialect):
     )
     shells = ("bash", "run_in_terminal", "runterminalcommand")
     told = "additionalContext"
+    silent_at_new_chat = True
+
+    def variant_for(self, installed_for: Dialect, payload: Mapping[str, Any]) -> Dialect | None:
+        if not isinstance(installed_for, Claude | Copilot) or "cursor_version" in payload:
+            return None
+        # Claude Code itself sends no timestamp.
+        if "timestamp" in payload and ("hook_event_name" in payload or "hookEventName" in payload):
+            return CopilotLikeClaude()
+        return None
 
     def read(self, payload: Mapping[str, Any], event: str) -> AgentEvent:
         session, agent = text(payload, "sessionId", "session_id"), text(payload, "agentId", "agent_id")
@@ -84,3 +94,6 @@ class CopilotLikeClaude(Copilot):
 
     def deny(self, reason: str) -> dict[str, Any]:
         return Claude().deny(reason)
+
+
+DIALECT = Copilot()

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, ClassVar
 
+from synapse_git.agents.programs.cursor import PROGRAM
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect, Malformed, Moment, text
 from synapse_hub.guard.dialects.claude import Claude
 
@@ -12,7 +13,7 @@ _PATH = "file_path path target_file target_notebook"
 
 
 class Cursor(Dialect):
-    name = "cursor"
+    program = PROGRAM
     moments: ClassVar[Mapping[str, Moment]] = {
         "preToolUse": Moment.BEFORE,
         "postToolUse": Moment.AFTER,
@@ -27,6 +28,11 @@ class Cursor(Dialect):
     )
     shells: tuple[str, ...] = ("Shell",)
     told = "additional_context"
+
+    def variant_for(self, installed_for: Dialect, payload: Mapping[str, Any]) -> Dialect | None:
+        if isinstance(installed_for, Claude) and "cursor_version" in payload:
+            return CursorLikeClaude()
+        return None
 
     def read(self, payload: Mapping[str, Any], event: str) -> AgentEvent:
         roots = payload.get("workspace_roots") or [""]
@@ -51,3 +57,6 @@ class CursorLikeClaude(Cursor):
 
     moments = Claude.moments
     shells = ("Shell", "Bash")
+
+
+DIALECT = Cursor()

@@ -6,15 +6,17 @@ import re
 from collections.abc import Mapping
 from typing import Any, ClassVar
 
+from synapse_git.agents.programs.gemini import PROGRAM
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect, Moment
 
 # What hooks have answered at the session's start, ours included, stands before the first prompt.
 _HOOK_CONTEXT = re.compile(r"\A\s*<hook_context>.*?</hook_context>\s*", re.DOTALL)
+_INTERRUPTED = "Request cancelled."
 _CANCELLED = "Command cancelled by user."
 
 
 class Gemini(Dialect):
-    name = "gemini"
+    program = PROGRAM
     shown = "systemMessage"
     moments: ClassVar[Mapping[str, Moment]] = {
         "BeforeTool": Moment.BEFORE,
@@ -27,7 +29,7 @@ class Gemini(Dialect):
     reads_at_prompt = True
     edits: ClassVar[Mapping[str, str]] = {"write_file": "file_path", "replace": "file_path"}
     shells = ("run_shell_command",)
-    hookless = True  # its shell sets core.hooksPath to nothing
+    interrupt_marks = (_INTERRUPTED,)
 
     def read(self, payload: Mapping[str, Any], event: str) -> AgentEvent:
         found = super().read(payload, event)
@@ -36,3 +38,11 @@ class Gemini(Dialect):
         # An edit whose old text is not in the file ends with the same event as one that was made.
         failed = bool(found.edits) and isinstance(response, dict) and bool(response.get("error"))
         return found._replace(prompt=_HOOK_CONTEXT.sub("", found.prompt), interrupted=interrupted, failed=failed)
+
+    def logged_interrupt(self, entry: Mapping[str, Any]) -> str | None:
+        if entry.get("type") == "info" and entry.get("content") == _INTERRUPTED:
+            return ""
+        return None
+
+
+DIALECT = Gemini()

@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, ClassVar
 
+from synapse_git.agents.programs.opencode import PROGRAM
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect, Moment, patched, text
 
 
 class OpenCode(Dialect):
-    name = "opencode"
+    program = PROGRAM
     moments: ClassVar[Mapping[str, Moment]] = {
         "tool.execute.before": Moment.BEFORE,
         "tool.execute.after": Moment.AFTER,
@@ -21,6 +22,9 @@ class OpenCode(Dialect):
     edits: ClassVar[Mapping[str, str]] = dict.fromkeys(("edit", "multiedit", "write"), "filePath path")
     shells = ("bash", "shell")
     told = "context"
+    silent_at_new_chat = True
+    silent_at_exit = True  # under `opencode run`
+    late_hook_s = 0.7
 
     def read(self, payload: Mapping[str, Any], event: str) -> AgentEvent:
         found = super().read(payload, event)
@@ -36,3 +40,6 @@ class OpenCode(Dialect):
 
     def deny(self, reason: str) -> dict[str, Any]:
         return {"reason": reason}
+
+
+DIALECT = OpenCode()

@@ -9,6 +9,7 @@ from typing import Literal
 
 import psutil
 
+from synapse_git.agents.programs import PROGRAMS
 from synapse_git.base import files, process_table, repo_paths
 from synapse_git.repo import checkout, refs
 from synapse_git.repo.checkout import Checkout
@@ -20,14 +21,7 @@ from synapse_hub.guard.work.named_paths import resolved
 from synapse_hub.watch.other_processes import START_PRECISION_S
 
 # Where agents find our hooks in a checkout. Git ignores these files, so it cleans them away.
-_AGENT_HOOKS = (
-    ".claude/settings.local.json",
-    ".codex/hooks.json",
-    ".gemini/settings.json",
-    ".cursor/hooks.json",
-    ".github/hooks/synapse-git.json",
-    ".opencode/plugins/synapse-git.js",
-)
+_AGENT_HOOKS = tuple(program.untracked or program.project for program in PROGRAMS.values())
 _VITAL = ("objects", "refs", "reftable", "packed-refs", "logs", "HEAD", "index", "commondir", "gitdir", "synapse")
 _OPERATION_STATE = ("rebase-merge", "rebase-apply", "BISECT_")
 _MAX_READ_BYTES = 1 << 20

@@ -16,7 +16,8 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.history.storage import turn_ends, turns
 from synapse_git.repo import guard_settings
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.dialects.agent_event import AgentEvent
+from synapse_hub.guard.dialects import DIALECTS
+from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect
 from synapse_hub.watch.histories import Histories
 
 _MAX_TRANSCRIPT_BYTES = 1 << 20
@@ -37,13 +38,13 @@ class AgentTurns:
         """Where no hook reports prompts, the first tool call after a stop begins the turn."""
         known = agent_tasks.of(self._env, agent)
         if not known or not known.working:
-            # Codex skips the hook for prompts until its user has trusted it.
-            prompt = _last_prompt(event.transcript) if event.harness == "codex" else event.prompt
+            dialect = DIALECTS[event.harness]
+            prompt = _last_prompt(dialect, event.transcript) if dialect.may_skip_prompt_hook else event.prompt
             self._work(agent, event, prompt, home, is_turn=True)
 
     def answered(self, agent: str, event: AgentEvent, home: Checkout | None) -> None:
-        """The turn ends. One in which Codex has called no tool becomes known only now."""
-        if event.harness == "codex":
+        """The turn ends. Without a hook for prompts, one that has called no tool becomes known only now."""
+        if DIALECTS[event.harness].may_skip_prompt_hook:
             self.calls_tool(agent, event, home)
         is_shown = home is not None and guard_settings.read(home).policy.show_task
         self.stopped(agent, home, answer=event.answer if is_shown else "", error=event.error)
@@ -93,17 +94,15 @@ class AgentTurns:
                         checkout.named.pop(path, None)
 
 
-def _last_prompt(transcript: str) -> str:
-    """The person's last message in a transcript of Codex; '' if there is none that can be read."""
+def _last_prompt(dialect: Dialect, transcript: str) -> str:
+    """The person's last message in a transcript; '' if there is none that can be read."""
     lines: list[bytes] = []
     with suppress(OSError), files.open_file(transcript) as file:
         file.seek(max(0, os.fstat(file.fileno()).st_size - _MAX_TRANSCRIPT_BYTES))
         lines = file.read(_MAX_TRANSCRIPT_BYTES).splitlines()
     for line in reversed(lines):
-        with suppress(ValueError, LookupError, TypeError, RecursionError):
-            match json.loads(line)["payload"]:
-                case {"type": "user_message", "message": str(text)}:
-                    return text
-                case {"item": {"type": "UserMessage", "content": [{"text": str(text)}, *_]}}:
-                    return text
+        with suppress(ValueError, RecursionError):
+            entry = json.loads(line)
+            if isinstance(entry, dict) and (prompt := dialect.logged_prompt(entry)) is not None:
+                return prompt
     return ""

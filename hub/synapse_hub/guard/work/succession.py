@@ -16,14 +16,14 @@ from synapse_git.history.recording import handover
 from synapse_git.history.recording.relabel import Relabel
 from synapse_git.history.storage.store import Store
 from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.dialects import DIALECTS
 from synapse_hub.guard.dialects.agent_event import AgentEvent
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.sessions.session_ends import SessionEnds
 from synapse_hub.watch.histories import Histories
 from synapse_hub.watch.watched_checkout import WatchedCheckout
 
-# These programs report no end of a chat at ``/new``. In a terminal they show one chat at a time, unless they serve.
-_SILENT_AT_NEW_CHAT = ("codex", "copilot", "opencode")
+# In a terminal an agent shows one chat at a time, unless one of these arguments makes it a server.
 _SERVING = frozenset({"serve", "web", "acp", "app-server", "mcp-server", "--acp", "--server", "--headless"})
 
 log = logging.getLogger("synapse_hub")
@@ -80,7 +80,7 @@ class Succession:
 
         Otherwise the new chat would be locked out of the files. One that goes on later still has its work.
         """
-        if event.harness not in _SILENT_AT_NEW_CHAT:
+        if not DIALECTS[event.harness].silent_at_new_chat:
             return
         process, _ = agent_names.process_of(pid)
         others = [one for one in self._sessions.known() if process and one.pid == process and one.id]

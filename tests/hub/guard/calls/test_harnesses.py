@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from synapse_git.agents.programs import PROGRAMS as CODING_AGENTS
 from synapse_git.cli.common.agent_setup import asking
-from synapse_hooks.agents.coding_agents import CODING_AGENTS
 from tests.box import PROGRAMS, Box
 from tests.faults.scale import variants
 from tests.hooking import claim, refused

@@ -14,6 +14,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.calls.intent.call_scopes import Surroundings
 from synapse_hub.guard.calls.intent.call_steps import steps_of
+from synapse_hub.guard.dialects import DIALECTS
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment
 from synapse_hub.guard.work import real_directories
 from synapse_hub.guard.work.named_paths import relative, resolved
@@ -50,7 +51,7 @@ class HistoryRecord:
             worktrees,
             reached=_worktrees_of([here.root for here in places], worktrees),
             usual=_worktrees_of([event.directory, *usual], worktrees),
-            hides_directory=event.harness == "codex",
+            hides_directory=DIALECTS[event.harness].hides_directory,
         )
         steps = steps_of(intent, event.arguments, around) if places else None
         call = Call(

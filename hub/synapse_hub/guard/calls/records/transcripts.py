@@ -13,13 +13,10 @@ from contextlib import suppress
 from datetime import datetime
 from typing import Any, NamedTuple
 
-from synapse_hub.guard.dialects.agent_event import AgentEvent
+from synapse_hub.guard.dialects import DIALECTS, claude
+from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect
 
 _TAIL_BYTES = 256 << 10
-_CLAUDE_INTERRUPT = "[Request interrupted"
-_CODEX_INTERRUPT = "turn_aborted"
-_CODEX_TURN_END = "task_complete"
-_GEMINI_INTERRUPT = "Request cancelled."
 
 
 class Cancelled(NamedTuple):
@@ -28,11 +25,16 @@ class Cancelled(NamedTuple):
     ran_since: float | None
 
 
+class Interrupt(NamedTuple):
+    """A turn was cut short ``at`` that Unix time, by ``error`` or else by the person."""
+
+    at: float
+    error: str
+
+
 def of(event: AgentEvent) -> str:
-    """The path of the transcript. Claude Code gives a subagent's hooks that of the session."""
-    if event.harness == "claude" and event.subagent and event.transcript:
-        return f"{event.transcript.removesuffix('.jsonl')}/subagents/agent-{event.subagent}.jsonl"
-    return event.transcript
+    """The path of the transcript."""
+    return DIALECTS[event.harness].transcript_of(event)
 
 
 def cancelled(transcript: str, call_id: str) -> Cancelled | None:
@@ -43,35 +45,19 @@ def cancelled(transcript: str, call_id: str) -> Cancelled | None:
             case {"type": "call-started", "toolUseId": logged_id} if logged_id == call_id:
                 started = _time(entry)
             case {"message": {"content": [{"tool_use_id": logged_id, "is_error": True, "content": str(text)}, *_]}}:
-                if logged_id == call_id and text.startswith(("The user doesn't want", _CLAUDE_INTERRUPT)):
+                if logged_id == call_id and text.startswith(("The user doesn't want", claude.INTERRUPTED)):
                     return Cancelled(started if entry.get("toolCallEnded") == "stopped_during_run" else None)
     return None
 
 
-def interrupted_at(transcript: str) -> float:
-    """The Unix time at which the person or an error last cut a turn short; 0 if there is none."""
-    entries = _entries(transcript, _CLAUDE_INTERRUPT, _CODEX_INTERRUPT, _CODEX_TURN_END, _GEMINI_INTERRUPT)
-    return max((_time(entry) for entry in entries if _is_interrupt(entry)), default=0.0)
-
-
-def error_at(transcript: str, at: float) -> str:
-    """The error with which Codex ended a turn at that Unix time; '' if it was none."""
-    for entry in _entries(transcript, _CODEX_TURN_END):
-        match entry:
-            case {"payload": {"error": {"message": str(message)} | str(message)}} if _time(entry) == at:
-                return message
-    return ""
-
-
-def _is_interrupt(entry: dict[str, Any]) -> bool:
-    match entry:
-        case {"type": "user", "message": {"content": [{"type": "text", "text": str(text)}]}}:
-            return text.startswith(_CLAUDE_INTERRUPT)
-        case {"type": "event_msg", "payload": {"type": str(kind), **details}}:
-            return kind == _CODEX_INTERRUPT or (kind == _CODEX_TURN_END and bool(details.get("error")))
-        case {"type": "info", "content": str(text)}:
-            return text == _GEMINI_INTERRUPT
-    return False
+def last_interrupt(dialect: Dialect, transcript: str) -> Interrupt | None:
+    """When the person or an error last cut a turn short."""
+    interrupts = []
+    for entry in _entries(transcript, *dialect.interrupt_marks):
+        error = dialect.logged_interrupt(entry)
+        if error is not None:
+            interrupts.append(Interrupt(_time(entry), error))
+    return max(interrupts, default=None)
 
 
 def _time(entry: dict[str, Any]) -> float:

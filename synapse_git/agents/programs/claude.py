@@ -1,0 +1,63 @@
+"""Claude Code."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Sequence
+
+from synapse_git.agents.agent_program import BYTE_ORDER_MARK, AgentProgram, Settings
+
+_TOOLS = "Edit|MultiEdit|Write|NotebookEdit|Bash|Monitor|PowerShell|ExitWorktree|mcp__.*"
+_MANAGED = "/Library/Application Support/ClaudeCode" if sys.platform == "darwin" else "/etc/claude-code"
+
+
+def _why_off(settings: Settings, _path: str) -> str:
+    file, only_managed = settings.effective(settings.managed_files, "allowManagedHooksOnly")
+    if only_managed:
+        return f"allowManagedHooksOnly is true in {file}. Ask its administrator to add the hooks"
+    return ""
+
+
+def _is_shared_shell(line: Sequence[str]) -> bool:
+    """Recognise the ``eval`` around the Bash tool's commands and the person's. Hooks run without it."""
+    return "-c" in line and any("pwd -P" in word and "eval " in word for word in line)
+
+
+PROGRAM = AgentProgram(
+    name="claude",
+    title="Claude Code",
+    home=".claude",
+    file="settings.json",
+    project=".claude/settings.json",
+    untracked=".claude/settings.local.json",
+    home_variables={"CLAUDE_CONFIG_DIR": ""},
+    events={
+        "PreToolUse": _TOOLS,
+        "PostToolUse": _TOOLS,
+        "PostToolUseFailure": _TOOLS,
+        "PostToolBatch": "",
+        "SessionStart": "",
+        "UserPromptSubmit": "",
+        "Stop": "",
+        "SessionEnd": "",
+        "SubagentStop": "",
+        "StopFailure": "",
+        "Notification": "",
+    },
+    waits_after=("Stop", "StopFailure"),
+    takes_plugin=True,
+    tolerates=(BYTE_ORDER_MARK,),
+    settings=("settings.json",),
+    project_settings=(".claude/settings.json", ".claude/settings.local.json"),
+    managed_settings=(f"{_MANAGED}/managed-settings.json", f"{_MANAGED}/managed-settings.d/*.json"),
+    switches={"disableAllHooks": True},
+    off_variables=("CLAUDE_CODE_SIMPLE", "CLAUDE_CODE_SAFE_MODE"),
+    why_off=_why_off,
+    session_variables=("CLAUDE_CODE_SESSION_ID",),
+    # CLAUDECODE is missing on purpose: the IDE extensions set it in the person's terminals too.
+    marker_variables=("CLAUDE_CODE_CHILD_SESSION",),
+    is_shared_shell=_is_shared_shell,
+    resume="claude --resume {session} {prompt}",
+    has_status_bar=True,
+    rank=1,
+)

@@ -1,0 +1,20 @@
+"""OpenCode. It has plugins instead of hooks."""
+
+from __future__ import annotations
+
+from synapse_git.agents.agent_program import AgentProgram
+
+PROGRAM = AgentProgram(
+    name="opencode",
+    title="OpenCode",
+    home=".config/opencode",
+    file="plugins/synapse-git.js",
+    project=".opencode/plugins/synapse-git.js",
+    home_variables={"OPENCODE_CONFIG_DIR": "", "XDG_CONFIG_HOME": "/opencode"},
+    script="opencode_plugin.js",
+    off_variables=("OPENCODE_PURE",),
+    session_variables=("OPENCODE_SESSION_ID",),
+    marker_variables=("OPENCODE",),
+    resume="opencode --session {session} --prompt {prompt}",
+    rank=6,
+)
