@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from functools import partial
+
+from starlette.background import BackgroundTask
 from starlette.requests import Request
 from starlette.responses import PlainTextResponse, Response
 
@@ -18,5 +21,11 @@ async def ask(host: Host, _: Services, request: Request) -> Response:
     async for chunk in request.stream():
         if len(raw) < hook_protocol.MAX_REQUEST_BYTES:
             raw += chunk
-    told = await in_own_thread(host.hooks.answer, bytes(raw))
-    return PlainTextResponse(told.encode("utf-8", "surrogateescape"), headers=responses.HEADERS)
+    told, receipt = await in_own_thread(host.hooks.answer, bytes(raw))
+    after_sending = None
+    if receipt.has_actions() and not await request.is_disconnected():
+        after_sending = BackgroundTask(in_own_thread, partial(receipt.close, delivered=True))
+    else:
+        receipt.cancel()
+    body = told.encode("utf-8", "surrogateescape")
+    return PlainTextResponse(body, headers=responses.HEADERS, background=after_sending)

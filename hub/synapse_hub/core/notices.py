@@ -120,12 +120,20 @@ def _words(state: State, events: Sequence[Event]) -> Iterator[Word]:
 
 def _called(state: State, name: str, to: str, namespace: str) -> str:
     """The agent ``name`` as ``to`` knows it: on another host, agents of this one have its name before their own."""
-    peer, known = peer_of(state.principal_of(to)), state.team.governed.get(namespace)
-    if not peer or known is None:
+    peer, known = _hub_of(state, to), state.team.governed.get(namespace)
+    if not name or not peer or known is None:
         return name
     if name.startswith(f"{peer}/"):
         return name.removeprefix(f"{peer}/")
-    return name if peer_of(state.principal_of(name)) else f"{known.owner}/{name}"
+    return name if _hub_of(state, name) else f"{known.owner}/{name}"
+
+
+def _hub_of(state: State, name: str) -> str:
+    """The hub of the agent ``name``, '' for this one."""
+    if principal := state.principal_of(name):
+        return peer_of(principal)
+    # Only a grant records a principal. Before a slash stands a hub, or else the session of a subagent.
+    return "" if agent_names.is_session(name) else peer_of(name)
 
 
 def _conflict(state: State, event: ClaimDenied | GuardDenied) -> Iterator[Word]:

@@ -53,11 +53,12 @@ from synapse_hub.guard.git.git_hooks import GitHooks
 from synapse_hub.guard.rules.scene import Guard
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.sessions.session_ends import SessionEnds
-from synapse_hub.guard.transport import hook_call
+from synapse_hub.guard.transport import hook_call, receipts
 from synapse_hub.guard.transport.event_loop import EventLoop
-from synapse_hub.guard.transport.first_answers import FirstAnswers
+from synapse_hub.guard.transport.first_answers import Answering, FirstAnswers
 from synapse_hub.guard.transport.hook_call import HookCall, Malformed
 from synapse_hub.guard.transport.hook_pipes import HookPipes
+from synapse_hub.guard.transport.receipts import Receipt
 from synapse_hub.guard.work import adoption
 from synapse_hub.guard.work.authorship import Authorship
 from synapse_hub.guard.work.checkouts import Checkouts
@@ -176,21 +177,35 @@ class Hooks:
         """With its settings read. Raises: SynapseError."""
         return self._checkouts.opened(checkout.find(root, os.environ))
 
-    def answer(self, raw: bytes) -> str:
+    def answer(self, raw: bytes) -> tuple[str, Receipt]:
         """The answer to a request on the socket, '' where another hub is to be asked. Not for the event loop.
 
         A hook that has given up on the pipes gets the answer that is being computed for it there. Hooks wait only
         briefly at the pipes, so the deadline of an agent's check is enforced here alone.
+        The caller closes the receipt once it has sent the answer.
         """
-        began, future = self._first_answers.take(raw) or (time.monotonic(), in_thread(self._compute, raw))
+        began, future, receipt = self._first_answers.take(raw) or self._begin_answer(raw)
         is_agents = hook_protocol.sender(raw)[0] == hook_protocol.AGENT_HOOK
         try:
             told = future.result(began + AGENT_CHECK_DEADLINE_SECONDS - time.monotonic() if is_agents else None)
         except TimeoutError:
             log.warning("a call of an agent was not checked: %s", unchecked.TOO_SLOW)
-            return _cannot_check(hook_call.parse_loosely(raw), unchecked.TOO_SLOW)
+            receipt.cancel()
+            return _cannot_check(hook_call.parse_loosely(raw), unchecked.TOO_SLOW), receipt
         # A bare refusal repeats an earlier one, which a hook that timed out has not shown.
-        return told if told != "no" else f"no\nsynapse-git: {self._git_hooks.refused[1]}"
+        if told == "no":
+            told = f"no\nsynapse-git: {self._git_hooks.refused[1]}"
+        receipt.check_hook()
+        return told, receipt
+
+    def _begin_answer(self, raw: bytes) -> Answering:
+        receipt = Receipt()
+
+        def compute() -> str:
+            with receipts.using(receipt):
+                return self._compute(raw)
+
+        return Answering(time.monotonic(), in_thread(compute), receipt)
 
     def _follow_changes(self, here: Checkout, recorder: Recorder, changes: Sequence[Change]) -> None:
         discarded_work.end_claims(self._claim_ends, here, recorder, changes)
@@ -227,6 +242,7 @@ class Hooks:
 
 def _cannot_check(call: HookCall, why: str) -> str:
     """Git is stopped. An agent's call is denied if it may discard work."""
+    receipts.current().cancel()
     if call.name == hook_protocol.AGENT_HOOK:
         return unchecked.answer(call.arguments, call.given, call.directory, why)
     return f"no\nsynapse-git: {why}"

@@ -27,6 +27,7 @@ from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect, Malforme
 from synapse_hub.guard.objection import Objection
 from synapse_hub.guard.rules.scene import Guard
 from synapse_hub.guard.shell.parser import TooComplex
+from synapse_hub.guard.transport import receipts
 from synapse_hub.guard.transport.hook_call import HookCall
 from synapse_hub.guard.work import real_directories
 from synapse_hub.guard.work.checkouts import CheckoutLookup
@@ -61,9 +62,12 @@ class AgentHooks:
 
         ``hook.arguments``: whose hook it is, and its event. A disk that hangs can keep this past the deadline.
         """
+        receipt = receipts.current()
+        receipt.watch(hook.hook_pid)
         try:
             return self._checked(hook)
         except AnotherHub:
+            receipt.cancel()
             return ""
         except TimeoutError:
             why = unchecked.TOO_SLOW
@@ -74,6 +78,7 @@ class AgentHooks:
         except Exception as error:
             log.exception("a bug in the answer to an agent's hook")
             why = f"a bug in synapse-git ({type(error).__name__}), see the hub's log"
+        receipt.cancel()
         log.warning("a call of %s was not checked: %s", " ".join(hook.arguments), why)
         return unchecked.answer(hook.arguments, hook.given, hook.directory, why)
 
@@ -111,6 +116,7 @@ class AgentHooks:
         if dialect.name != "claude" or hook.env.get(ATTENDED) != "1" or event.subagent:
             return ""
         agent = self._sessions.known_agent(event, hook)
+        self._notices.await_previous_answer(agent)
         return self._comments.begin_wait(agent) if agent and self._is_live(agent) else ""
 
     def _follow_comments(self, run: HookRun) -> HookRun:
@@ -127,7 +133,10 @@ class AgentHooks:
         event = run.event
         if event.moment is Moment.BEFORE:
             return self._before_tool(run, dialect)
+        if event.interrupted:
+            receipts.current().cancel()
         if event.moment is Moment.AFTER:
+            self._notices.await_previous_answer(run.agent)
             self._calls.end(run)
             self._sessions.after_tool(run)
         news = self._news.collect(run, reads_at_prompt=dialect.reads_at_prompt)

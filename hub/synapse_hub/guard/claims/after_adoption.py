@@ -5,7 +5,6 @@ from __future__ import annotations
 import time
 from collections.abc import Sequence
 
-from synapse_git.base import repo_paths, texts
 from synapse_git.changes.work.adoption import Request
 from synapse_git.history import sharing
 from synapse_git.history.lines.writers import names
@@ -16,6 +15,7 @@ from synapse_hub.guard.claims.checks import ClaimChecks
 from synapse_hub.guard.claims.claim_ends import ClaimEnds
 from synapse_hub.guard.claims.finished import Ending, Occasion
 from synapse_hub.guard.claims.presence import Presence
+from synapse_hub.guard.sessions.notice_kinds import Adopted
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.work.work_owners import WorkOwners
 
@@ -46,12 +46,4 @@ class AfterAdoption:
             if not self._claims.judge_edit(receiver, here, free, claims=True, tells_holder=False):
                 self._presence.wrote(receiver, here, free)  # or the claim would wait for an edit that never comes
         if not request.actor:
-            self._tell(here, receiver, paths)
-
-    def _tell(self, here: Checkout, receiver: str, paths: Sequence[str]) -> None:
-        def notice() -> str:
-            owners = {path: state.ownership.owners for path, state in self._work.states(here, paths).items()}
-            still = [repo_paths.show(path) for path in owners if receiver in names(owners[path])]
-            return f"synapse-git: The user has made the changes in {texts.few(still)} yours." if still else ""
-
-        self._sessions.notices.add_checked(receiver, notice)
+            self._sessions.notices.post(receiver, Adopted(here.root, receiver, tuple(paths)))

@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-import os
-
-from synapse_git.base import texts
 from synapse_git.changes.undo.request import Outcome, Request
-from synapse_git.repo import checkout
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.claims.after_undo import AfterUndo
+from synapse_hub.guard.sessions.notice_kinds import SplitOff
 from synapse_hub.guard.sessions.registry import Sessions
 
 
@@ -22,10 +19,4 @@ class AfterSplit:
         # As the writer's own undo, of which it is not told.
         self._after_undo.follow(here, Request(request.writer, request.writer), outcome, began)
         if outcome.done and request.actor != request.writer and self._sessions.is_live(request.writer):
-            text = (
-                f"synapse-git: {request.actor or 'The user'} has moved your uncommitted changes to a new worktree, on "
-                f"the branch {texts.said(checkout.branch(there.git_dir))}. Do not redo them here. "
-                f"Go on there:  cd {texts.shell(there.root)}"
-            )
-            listener = self._sessions.listener(request.writer)
-            self._sessions.notices.add_checked(listener, lambda: text if os.path.isdir(there.root) else "")
+            self._sessions.notices.post(self._sessions.listener(request.writer), SplitOff(there.root, request.actor))

@@ -1,72 +1,43 @@
-"""What agents read of a loss. Each notice names only the files in which it still holds when it is read."""
+"""Queue the notices of a loss for the agents that it concerns."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 
-from synapse_git.history.recovery import losses
 from synapse_git.history.recovery.losses import Loss
-from synapse_git.history.storage.store import Store
+from synapse_hub.guard.sessions.notice_kinds import LinesLost, LossView
 from synapse_hub.guard.sessions.registry import Sessions
-
-_PUT_BACK = "It was put back at once"
-
-
-def rejection(files: str) -> str:
-    return (
-        f"Your uncommitted changes in {files} are gone: the user has probably rejected them. "
-        "Do not redo them unless you are asked to."
-    )
+from synapse_hub.watch.repository_history import RepositoryHistory
 
 
 class LossNotices:
-    """For one ``loss`` in the history ``store``. ``listeners``: the live agents whose work it was."""
+    """For a loss in ``history``. ``listeners``: the live agents whose work it was."""
 
-    def __init__(self, sessions: Sessions, store: Store, loss: Loss, listeners: Sequence[str]) -> None:
+    def __init__(self, sessions: Sessions, history: RepositoryHistory, listeners: Sequence[str]) -> None:
         self._sessions = sessions
-        self._store = store
-        self._loss = loss
+        self._history = history
         self._listeners = listeners
-        self._by = " or ".join(loss.writer.agents) or "Somebody"
 
-    def stashed(self) -> None:
-        def text(loss: Loss) -> str:
-            return f"{self._by} has put your uncommitted work in {loss.files()} into the stash. Wait until it is back."
+    def post(self, loss: Loss, view: LossView, *, restored: bool = False) -> None:
+        """``restored``: the hub has put it all back, so this replaces the first notice. Raises: CheckoutError."""
+        notices = self._sessions.notices
+        readers = loss.writer.agents if view == "caused" else self._listeners
+        for agent in map(self._sessions.listener, readers):
+            notices.post(agent, self._notice(loss, view, restored=restored))
+            notices.cover(agent, "loss", self._history.store, loss.root, loss.paths)
+            if restored:
+                notices.withdraw(agent, [self._notice(loss, view, restored=False)])
 
-        self._tell(self._listeners, text)
-
-    def rejected(self) -> None:
-        self._tell(self._listeners, lambda loss: rejection(loss.files()))
-
-    def taken(self, *, restored: bool) -> None:
-        """``restored``: the hub has put it all back."""
-
-        def text(loss: Loss) -> str:
-            how = f" ({loss.reason})" if loss.reason else ""
-            way = _PUT_BACK if restored else loss.way_back()
-            return f"{self._by} has taken away your uncommitted work in {loss.files()}{how}. {way}"
-
-        self._tell(self._listeners, text, is_final=restored)
-
-    def caused(self, *, restored: bool) -> None:
-        def text(loss: Loss) -> str:
-            remedy = "undo that" if loss.kept else "tell the user"
-            way = _PUT_BACK if restored else f"Unless you were asked to discard it, {remedy}. {loss.way_back()}"
-            return f"This call took away uncommitted work of {self._whose()}: {loss.files()}. {way}"
-
-        self._tell(self._loss.writer.agents, text, is_final=restored)
-
-    def _whose(self) -> str:
-        owners = (name if name in self._listeners else "the user" for name in self._loss.victims)
-        return " and ".join(dict.fromkeys(owners))
-
-    def _tell(self, agents: Sequence[str], text: Callable[[Loss], str], *, is_final: bool = False) -> None:
-        """``is_final``: the text does not depend on the loss being open."""
-
-        def notice() -> str:
-            loss = self._loss if is_final else losses.still_open(self._store, self._loss)
-            return f"synapse-git: {text(loss)}" if loss.entries else ""
-
-        for agent in map(self._sessions.listener, agents):
-            self._sessions.notices.mark_loss_reported(agent, self._loss.paths)
-            self._sessions.notices.add_checked(agent, notice)
+    def _notice(self, loss: Loss, view: LossView, *, restored: bool) -> LinesLost:
+        # What an ended session has left is the person's.
+        owners = dict.fromkeys(name if name in self._listeners else "" for name in loss.victims)
+        return LinesLost(
+            root=loss.root,
+            common_dir=self._history.common_dir,
+            history=self._history.store.folder,
+            entries=tuple(stored.id for stored in loss.entries),
+            writer=loss.writer,
+            owners=tuple(owners),
+            view=view,
+            restored=restored,
+        )

@@ -23,6 +23,7 @@ from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.events import WorkLost
 from synapse_hub.guard.claims import rejections
 from synapse_hub.guard.claims.loss_notices import LossNotices
+from synapse_hub.guard.sessions.notice_kinds import LossView
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.work.checkouts import Checkouts
 from synapse_hub.watch import other_processes
@@ -88,23 +89,30 @@ class LossReports:
         return [one for one in gone if not losses.drop_if_carried_over(history.store, one)]
 
     def _report(self, history: RepositoryHistory, one: WatchedCheckout | None, loss: Loss) -> None:
-        store = history.store
+        """Each notice is stored before its entries are marked, so that a crash in between loses none."""
         listeners = [name for name in loss.victims if name and self._sessions.is_live(name)]
-        store.set_status([stored.id for stored in loss.entries], Status.OPEN)
+        notices = LossNotices(self._sessions, history, listeners)
         if not loss.entries[0].entry.victims:
-            LossNotices(self._sessions, store, loss, listeners).stashed()
+            notices.post(loss, "stashed")
+            _mark(history, loss.entries, Status.OPEN)
             return
         if rejected := rejections.rejected(history, self._sessions, loss, listeners):
-            LossNotices(self._sessions, store, loss._replace(entries=rejected), listeners).rejected()
+            notices.post(loss._replace(entries=rejected), "rejected")
+            _mark(history, rejected, Status.OPEN)
             loss = loss._replace(entries=[stored for stored in loss.entries if stored not in rejected])
         if not loss.entries or not (listeners or self._hurts_the_person(loss)):
+            _mark(history, loss.entries, Status.OPEN)
             return
-        store.set_status([stored.id for stored in loss.entries], Status.REPORTED)
-        restored = one is not None and bool(listeners) and self._restore(history, one, loss)
-        notices = LossNotices(self._sessions, store, loss, listeners)
-        notices.taken(restored=restored)
+        views: list[LossView] = ["taken"]
         if loss.reason != REWIND and (listeners or not self._had_yes(loss.writer.agents, loss.at)):
-            notices.caused(restored=restored)
+            views.append("caused")
+        for view in views:
+            notices.post(loss, view)
+        _mark(history, loss.entries, Status.REPORTED)
+        restored = one is not None and bool(listeners) and self._restore(history, one, loss)
+        if restored:
+            for view in views:
+                notices.post(loss, view, restored=True)
         self._log(loss, restored=restored)
 
     def _hurts_the_person(self, loss: Loss) -> bool:
@@ -149,3 +157,7 @@ class LossReports:
             entry=loss.entries[0].id,
         )
         self._hub.transact(RecordEvent(event))
+
+
+def _mark(history: RepositoryHistory, entries: Collection[Stored], status: Status) -> None:
+    history.store.set_status([stored.id for stored in entries], status)

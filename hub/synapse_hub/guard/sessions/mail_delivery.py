@@ -3,19 +3,17 @@
 from __future__ import annotations
 
 import re
-import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from synapse_git.agents import agent_names
 from synapse_git.base import texts
-from synapse_git.base.constants import AUTOMATIC, LANDING
-from synapse_git.base.repo_paths import from_wire
-from synapse_hub.core import notices
+from synapse_git.base.constants import LANDING
 from synapse_hub.core.commands import Acknowledge
 from synapse_hub.core.messages import Message
 from synapse_hub.guard.sessions import tokens
 from synapse_hub.guard.sessions.notices import Notices
+from synapse_hub.guard.transport import receipts
 from synapse_hub.service.services import Services
 
 # How `land` begins a report. Anybody can send one, so only these fixed words are shown as ours.
@@ -28,28 +26,25 @@ _MAX_MESSAGE_TOKENS = 1600
 _LAST_LINE_TOKENS = 15
 
 
-IsAsLeft = Callable[[str, str], bool]
-"""For a worktree's id and a path in it: is that file as the agent has left it?"""
-
-
 class _Shown(NamedTuple):
     text: str
     is_whole: bool
 
 
-def deliver(services: Services, told: Notices, agent: str, room: int, is_as_left: IsAsLeft) -> list[str]:
+def fitting(
+    services: Services, told: Notices, agent: str, room: int, is_needless: Callable[[Message], bool]
+) -> list[str]:
     """The lines for ``agent`` that fit into ``room`` tokens, each message once.
 
-    A message that was shown whole counts as read. So does a notice that is left out, because it is out of date or
-    repeats what the agent was ``told``.
+    Once this hook's answer is delivered, a message that it shows whole counts as read, and so does a needless one.
     """
     mail = services.hub.state.mail
     # What was sent to everyone goes to the session, not to each of its subagents.
     waiting = list(mail.box(agent)) if agent_names.SUBAGENT in agent else mail.waiting(agent, services.hub.now())
-    new = [one for one in waiting if one.seq > services.mentioned.get(agent, 0)]
+    new = _not_shown(services, told, agent, waiting)
     if not new:
         return []
-    useful = [one for one in new if not _is_needless(services, told, one, is_as_left)]
+    useful = [one for one in new if not is_needless(one)]
     shown = [*map(_in_words, useful[:_MAX_MESSAGES])]
     while shown and tokens.count(*(message.text for message in shown)) > room - _LAST_LINE_TOKENS:
         shown.pop()
@@ -57,34 +52,38 @@ def deliver(services: Services, told: Notices, agent: str, room: int, is_as_left
     if later and not shown:
         return []
     last = useful[len(shown) - 1] if later else new[-1]
-    if not services.mention(agent, last.seq):
-        return []
-    # The watermark cannot pass a message that is still to be read in the inbox.
-    if waiting[0] is new[0] and all(message.is_whole for message in shown):
-        services.hub.transact(Acknowledge(agent=agent, seq=last.seq))
+
+    def mark_shown() -> None:
+        services.mention(agent, last.seq)
+        # The watermark cannot pass a message that is still to be read in the inbox.
+        if waiting[0] is new[0] and all(message.is_whole for message in shown):
+            services.hub.transact(Acknowledge(agent=agent, seq=last.seq))
+        else:
+            told.remember(agent, [_key(last)])
+
+    if shown:
+        receipts.current().on_delivery(mark_shown)
+    else:
+        mark_shown()
     lines = [message.text for message in shown]
     if more := len(later):
         lines.append(f"{more} more {'messages wait' if more > 1 else 'message waits'} for you: synapse-git inbox")
     return lines
 
 
-def _is_needless(services: Services, told: Notices, message: Message, is_as_left: IsAsLeft) -> bool:
-    state, now, sent = services.hub.state, services.hub.now(), message.sent
-    if not message.notice or sent.origin or not sent.to:
-        return False
-    if edit := notices.foreign_edit_of(state, sent):
-        paths, at = [from_wire(path) for path in edit.paths], edit.at + time.time() - now
-        tasks = [holder.task_id for holder in edit.holders if holder.owner == sent.to]
-        is_held_by_edits = bool(tasks) and all(task.startswith(AUTOMATIC) for task in tasks)
-        is_known = is_held_by_edits and told.has_reported_change(sent.to, paths, at)
-        is_over = (
-            bool(tasks) and len(paths) == edit.paths_total and all(is_as_left(edit.worktree, path) for path in paths)
-        )
-        return is_known or is_over or told.has_reported_loss(sent.to, paths, at)
-    if notices.is_about_a_move(sent):
-        claims = [claim for claim in state.owned(sent.to, now) if notices.is_about(sent, claim)]
-        return all(is_as_left(claim.worktree, path) for claim in claims for path in claim.scope())
-    return notices.is_outdated(state, sent, now)
+def _not_shown(services: Services, told: Notices, agent: str, waiting: Sequence[Message]) -> list[Message]:
+    """The messages after the last one that a hook or `inbox` has shown."""
+    new = []
+    for message in reversed(waiting):
+        if message.seq <= services.mentioned.get(agent, 0) or told.has_told(agent, _key(message)):
+            break
+        new.append(message)
+    return new[::-1]
+
+
+def _key(message: Message) -> str:
+    """The time is part of the key, since a journal that is restored from a backup gives out its numbers again."""
+    return f"message {message.seq} {message.sent.at}"
 
 
 def _is_report(message: Message) -> bool:
@@ -103,7 +102,10 @@ def _in_words(message: Message) -> _Shown:
         body, is_short = texts.said(sent.body, most=_MAX_CHARACTERS), len(sent.body) <= _MAX_CHARACTERS
     is_whole = is_short and tokens.count(body) <= _MAX_MESSAGE_TOKENS
     body = tokens.cut(body, _MAX_MESSAGE_TOKENS) + ("" if is_whole else "\nThe whole message: synapse-git inbox")
-    if message.notice and not sent.origin:
+    if message.notice and sent.origin:
+        hub = texts.said(sent.origin.partition(" ")[0])
+        return _Shown(f"synapse-git: Your team's hub {hub} reports:\n> {body}", is_whole)
+    if message.notice:
         return _Shown(f"synapse-git: {body}", is_whole)
     sender = texts.said(sent.sender)
     if _is_report(message):

@@ -1,138 +1,251 @@
-"""What the guard has to tell each agent in the answer to its next hook. Kept in memory only.
+"""What the guard has to tell each agent, and what each has heard. Both survive a restart of the hub.
 
-A notice is a fact about now. One that can stop being true is a function, which is called when the agent reads it.
+`post` queues a value, which waits until a hook delivers it. `say` is for a text that every hook works out afresh.
+Putting either into an answer changes nothing here: that happens once the hook's `Receipt` confirms the delivery.
 """
 
 from __future__ import annotations
 
+import copy
 import logging
 import threading
-import time
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterator, Mapping
+from contextlib import contextmanager
+from functools import partial
+from typing import Literal, NamedTuple
+from weakref import WeakKeyDictionary
 
+from synapse_git.agents import agent_names
 from synapse_git.base.bounded import trim
 from synapse_git.base.errors import SynapseError
+from synapse_git.history.storage.store import Store
 from synapse_hub.guard.sessions import tokens
+from synapse_hub.guard.sessions.notice_files import MAX_AGENTS, Bookmark, NoticeFiles, Record
+from synapse_hub.guard.sessions.notice_kinds import Notice, Remark
+from synapse_hub.guard.transport import receipts
+from synapse_hub.guard.transport.receipts import Receipt
 
-_MAX_AGENTS = 1000
-_MAX_NOTICES = 10
-_MAX_REMEMBERED = 10_000
+MAX_WAITING = 50
+_MAX_KEYS = 10_000
+_MAX_COVERED = 2000
+_MAX_BOOKMARKS = 100
 _MAX_NOTICE_TOKENS = tokens.MAX_PER_ANSWER // 2
-# Our own report and the hub's notice of the same change are at most this far apart.
-_SAME_CHANGE_S = 60.0
+# How long a hook waits for the agent's previous answer. After that, a notice may be in both.
+_PREVIOUS_ANSWER_S = 1.5
 
-Notice = Callable[[], str]
-"""Returns the text as it holds now, or '' if there is nothing to say any more."""
+Topic = Literal["change", "loss"]
 
 log = logging.getLogger("synapse_hub")
 
 
+class Worded(NamedTuple):
+    """A text, '' if there is nothing to say, and the keys that count as told once it is delivered."""
+
+    text: str
+    keys: Collection[str] = ()
+
+
 class Notices:
-    """By agent, oldest first. Safe for several threads."""
+    """``env`` leads to the hub's state directory. Safe for several threads. A file is read only once."""
 
-    def __init__(self) -> None:
-        self._lock = threading.Lock()
-        self._waiting: dict[str, dict[object, Notice]] = {}
-        self._said: dict[str, dict[str, None]] = {}
-        # By agent: when a loss in each path was reported, in Unix seconds.
-        self._losses: dict[str, dict[str, float]] = {}
-        # By agent: when the last change of each path was made that needs no further notice.
-        self._changes: dict[str, dict[str, float]] = {}
+    def __init__(self, env: Mapping[str, str]) -> None:
+        self._files = NoticeFiles(env)
+        self._lock = threading.RLock()
+        self._records: dict[str, Record] = {}
+        self._last_answers: dict[str, Receipt] = {}
+        self._said: WeakKeyDictionary[Receipt, dict[str, list[Worded]]] = WeakKeyDictionary()
 
-    def first(self, agent: str, about: str) -> bool:
-        """Is ``agent`` told of that for the first time?"""
-        with self._lock:
-            said = self._said.setdefault(agent, {})
-            is_first = about not in said
-            said[about] = None
-            trim(said, _MAX_REMEMBERED)
-            trim(self._said, _MAX_AGENTS)
-            return is_first
+    # ---- notices that wait ----
 
-    def say(self, agent: str, text: str, keys: Collection[str]) -> None:
-        """Put ``text`` into the answer to this very hook. Its ``keys`` then count as told."""
-        for key in keys:
-            self.first(agent, key)
-        self.add(agent, text)
-
-    def has_told(self, agent: str, key: str) -> bool:
-        with self._lock:
-            return key in self._said.get(agent, {})
-
-    def told_keys(self, agent: str, prefix: str) -> list[str]:
-        with self._lock:
-            return [key for key in self._said.get(agent, {}) if key.startswith(prefix)]
-
-    def forget_key(self, agent: str, key: str) -> None:
-        with self._lock:
-            self._said.get(agent, {}).pop(key, None)
+    def post(self, agent: str, notice: Notice) -> None:
+        """Queue ``notice``, unless an equal one waits."""
+        with self._changing(agent) as record:
+            if notice not in record.waiting:
+                record.waiting.append(notice)
+                del record.waiting[:-MAX_WAITING]
 
     def add(self, agent: str, text: str) -> None:
-        """For a text that stays true, or that the agent reads in the answer to this very hook."""
-        self.add_checked(agent, lambda: text, about=text)
+        """Queue a text that stays true."""
+        self.post(agent, Remark(text))
 
-    def add_checked(self, agent: str, notice: Notice, *, about: str = "") -> None:
-        """If a notice ``about`` the same thing waits already, that one stays: it will say how things are by then."""
+    def waiting(self, agent: str) -> list[Notice]:
         with self._lock:
-            waiting = self._waiting.setdefault(agent, {})
-            waiting.setdefault(about or notice, notice)
-            trim(waiting, _MAX_NOTICES)
-            trim(self._waiting, _MAX_AGENTS)
+            return list(self._record(agent).waiting)
 
-    def withdraw(self, agent: str, about: str) -> None:
-        with self._lock:
-            self._waiting.get(agent, {}).pop(about, None)
+    def withdraw(self, agent: str, notices: Collection[Notice]) -> None:
+        if notices:
+            with self._changing(agent) as record:
+                record.waiting = [notice for notice in record.waiting if notice not in notices]
 
-    def take(self, agent: str, room: int) -> list[str]:
-        """The oldest notices that still hold and fit into ``room`` tokens. The later ones go on waiting."""
+    # ---- the answer to the current hook ----
+
+    def await_previous_answer(self, agent: str) -> None:
+        """Wait until it is known what the agent's previous answer has told it."""
+        if previous := self._last_answers.get(agent):
+            previous.wait(_PREVIOUS_ANSWER_S)
+
+    def begin_answer(self, agent: str) -> None:
+        """Take turns with the agent's parallel hooks, so that no two of them tell the same."""
         with self._lock:
-            waiting = self._waiting.pop(agent, {})
-        taken: list[str] = []
-        for about, notice in list(waiting.items()):
+            previous = self._last_answers.pop(agent, None)
+            self._last_answers[agent] = receipts.current()
+            trim(self._last_answers, MAX_AGENTS)
+        if previous:
+            previous.wait(_PREVIOUS_ANSWER_S)
+
+    def say(self, agent: str, text: str, keys: Collection[str]) -> None:
+        """Put ``text`` into the answer to this very hook. Its ``keys`` count as told once it is delivered.
+
+        If it does not fit or is not delivered, it is dropped, and the caller says it again at a later hook.
+        """
+        with self._lock:
+            self._said_now(agent).append(Worded(text, tuple(keys)))
+
+    def fitting(self, agent: str, room: int, word: Callable[[Notice], Worded]) -> list[str]:
+        """The texts for this hook's answer, oldest first, as many as fit into ``room`` tokens."""
+        shown: list[str] = []
+        notices: list[Notice] = []
+        keys: list[str] = []
+        for notice, worded in self._due(agent, word):
+            text = tokens.cut(worded.text, _MAX_NOTICE_TOKENS)
+            if text and text not in shown:
+                if tokens.count(*shown, text) > room:
+                    break
+                shown.append(text)
+            keys += worded.keys
+            if notice:
+                notices.append(notice)
+        if notices or keys:
+            receipts.current().on_delivery(partial(self._delivered, agent, notices, keys))
+        return shown
+
+    def _due(self, agent: str, word: Callable[[Notice], Worded]) -> Iterator[tuple[Notice | None, Worded]]:
+        """The waiting notices that still hold, then what this hook has said. Outdated notices are withdrawn."""
+        for notice in self.waiting(agent):
             try:
-                text = tokens.cut(notice(), _MAX_NOTICE_TOKENS)
+                worded = word(notice)
             except (SynapseError, OSError) as error:
                 log.warning("a notice for %s cannot be checked, and waits: %s", agent, error)
                 continue
-            if tokens.count(*taken, text) > room:
-                break
-            del waiting[about]
-            if text and text not in taken:
-                taken.append(text)
-        if waiting:
+            except Exception:  # it is stored, so it would fail every later hook too
+                log.exception("a notice for %s is damaged, and is dropped", agent)
+                worded = Worded("")
+            if worded.text:
+                yield notice, worded
+            else:
+                self.withdraw(agent, [notice])
+        with self._lock:
+            said, told = self._said_now(agent), self._record(agent).told
+        for worded in said:
+            # A parallel hook may have delivered it meanwhile.
+            if not worded.keys or any(key not in told for key in worded.keys):
+                yield None, worded
+
+    def _delivered(self, agent: str, notices: Collection[Notice], keys: Collection[str]) -> None:
+        with self._lock:
+            self.remember(agent, keys)
+            self.withdraw(agent, notices)
+
+    def _said_now(self, agent: str) -> list[Worded]:
+        return self._said.setdefault(receipts.current(), {}).setdefault(agent, [])
+
+    # ---- what an agent has heard ----
+
+    def has_told(self, agent: str, key: str) -> bool:
+        """Has ``agent`` heard of ``key``, or has this hook just said it?"""
+        with self._lock:
+            return key in self._record(agent).told or any(key in said.keys for said in self._said_now(agent))
+
+    def told_keys(self, agent: str, prefix: str) -> list[str]:
+        """The keys with this prefix for which `has_told` holds."""
+        with self._lock:
+            keys = list(self._record(agent).told)
+            for said in self._said_now(agent):
+                keys += said.keys
+        return list(dict.fromkeys(key for key in keys if key.startswith(prefix)))
+
+    def remember(self, agent: str, keys: Collection[str]) -> None:
+        """Count ``keys`` as told: their text was delivered, or waits in the queue."""
+        if keys:
+            with self._changing(agent) as record:
+                record.told.update(dict.fromkeys(keys))
+                trim(record.told, _MAX_KEYS)
+
+    def first(self, agent: str, key: str) -> bool:
+        """`remember` the key of a notice that is about to be queued. Is it a new one?"""
+        with self._lock:
+            if self.has_told(agent, key):
+                return False
+            self.remember(agent, [key])
+            return True
+
+    def forget_key(self, agent: str, *keys: str) -> None:
+        """What was told under these keys is news again."""
+        with self._lock:
+            if known := self._record(agent).told.keys() & keys:
+                with self._changing(agent) as record:
+                    for key in known:
+                        del record.told[key]
+
+    def cover(self, agent: str, topic: Topic, store: Store, root: str, paths: Collection[str]) -> None:
+        """Note that a notice tells ``agent`` of these files as ``store`` has them now. Raises: CheckoutError."""
+        if paths:
+            entry = store.newest_entry_id()
+            with self._changing(agent) as record:
+                for path in paths:
+                    record.covered[f"{topic} {root}/{path}"] = entry
+                trim(record.covered, _MAX_COVERED)
+
+    def covered(self, agent: str, topic: Topic, root: str, path: str) -> int:
+        """The history's newest entry at the last `cover` of this file, 0 if there was none."""
+        with self._lock:
+            return self._record(agent).covered.get(f"{topic} {root}/{path}", 0)
+
+    def bookmark(self, agent: str, root: str) -> Bookmark | None:
+        """A copy of the agent's bookmark in this checkout."""
+        with self._lock:
+            return copy.copy(self._record(agent).bookmarks.get(root))
+
+    def move_bookmark(self, agent: str, root: str, bookmark: Bookmark, *, passes_news: bool) -> None:
+        """Move it once this hook's answer is delivered. Past entries without news it moves at once, in memory only."""
+
+        def store() -> None:
+            with self._changing(agent) as record:
+                record.bookmarks[root] = bookmark
+                trim(record.bookmarks, _MAX_BOOKMARKS)
+
+        if passes_news:
+            receipts.current().on_delivery(store)
+        else:
             with self._lock:
-                self._waiting[agent] = self._waiting.get(agent, {}) | waiting
-        return taken
+                self._record(agent).bookmarks[root] = bookmark
 
-    def mark_change_reported(self, agent: str, path: str, at: float) -> None:
-        """``agent`` knows enough of the changes of ``path`` up to the Unix time ``at``."""
+    def forget_bookmarks(self, agent: str) -> None:
+        """``agent`` starts with a new context, in which it has heard of nobody."""
         with self._lock:
-            changes = self._changes.setdefault(agent, {})
-            changes[path] = at
-            trim(changes, _MAX_REMEMBERED)
-            trim(self._changes, _MAX_AGENTS)
+            if self._record(agent).bookmarks:
+                with self._changing(agent) as record:
+                    record.bookmarks.clear()
 
-    def has_reported_change(self, agent: str, paths: Collection[str], at: float) -> bool:
-        """Does ``agent`` know enough of each of these files, which changed at the Unix time ``at``?"""
+    def forget(self, session: str) -> None:
+        """The name goes to another session, to which all this means nothing. So do the names of its subagents."""
         with self._lock:
-            changes = self._changes.get(agent, {})
-            return all(at < changes.get(path, 0.0) + _SAME_CHANGE_S for path in paths)
+            for agent in list(self._records):
+                if agent == session or agent_names.acts_for(session, agent):
+                    del self._records[agent]
+                    if unsent := self._last_answers.pop(agent, None):
+                        unsent.cancel()
+            self._files.remove(session)
 
-    def mark_loss_reported(self, agent: str, paths: Collection[str]) -> None:
-        with self._lock:
-            losses = self._losses.setdefault(agent, {})
-            losses.update(dict.fromkeys(paths, time.time()))
-            trim(losses, _MAX_REMEMBERED)
-            trim(self._losses, _MAX_AGENTS)
+    def _record(self, agent: str) -> Record:
+        if agent not in self._records:
+            self._records[agent] = self._files.read(agent)
+            trim(self._records, MAX_AGENTS)
+        return self._records[agent]
 
-    def has_reported_loss(self, agent: str, paths: Collection[str], at: float) -> bool:
-        """Did ``agent`` get a loss report for each of these files, which changed at the Unix time ``at``?"""
+    @contextmanager
+    def _changing(self, agent: str) -> Iterator[Record]:
         with self._lock:
-            losses = self._losses.get(agent, {})
-            return all(abs(losses.get(path, 0.0) - at) < _SAME_CHANGE_S for path in paths)
-
-    def forget(self, agent: str) -> None:
-        """The name goes to another session, to which all this means nothing."""
-        with self._lock:
-            for by_agent in (self._waiting, self._said, self._losses, self._changes):
-                by_agent.pop(agent, None)
+            record = self._record(agent)
+            yield record
+            self._files.write(agent, record)

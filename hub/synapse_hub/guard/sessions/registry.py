@@ -34,7 +34,7 @@ class Sessions:
         # By agent: the checkout in which its last hook ran.
         self._whereabouts: dict[str, str] = {}
         self._ended: dict[str, None] = {}
-        self.notices = Notices()
+        self.notices = Notices(env)
         self.comments = UnreadComments(env)
         self.commands = CommandTimes()
         agent_names.pinned_host(self.env)
@@ -173,14 +173,16 @@ class Sessions:
                 self._whereabouts.pop(name, None)
             self._ended[agent] = None
             trim(self._ended, _MAX_ENDED)
+            if not agent_names.is_session(agent):  # a chosen name is never freed, and its next session knows nothing
+                self.notices.forget_key(agent, *self.notices.told_keys(agent, ""))
         return session
 
     def forget(self, name: str) -> None:
         """The name of an ended session is free for another."""
+        self.notices.forget(name)  # first, so that no crash leaves them to the next session
         with suppress(OSError):
             agent_names.forget_session(name, self.env)
         agent_tasks.forget(self.env, name)
-        self.notices.forget(name)
         self.comments.forget(name)
         self.commands.forget(name)
         self._known.pop(name, None)

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 
 from synapse_git.agents import comments, waiting_hooks
-from synapse_git.agents.comments import Unread
+from synapse_git.agents.comments import Comment, Unread
 from synapse_git.base.versioned_files import NewerFormat
 from synapse_hub.guard.sessions import tokens
+from synapse_hub.guard.transport import receipts
 
 _FAILURES = (OSError, NewerFormat)
 
@@ -21,20 +23,27 @@ class UnreadComments:
     def __init__(self, env: Mapping[str, str]) -> None:
         self._env = env
 
-    def take(self, agent: str, room: int) -> list[str]:
-        """The oldest that fit into ``room`` tokens, each only once. The later ones go on waiting."""
+    def fitting(self, agent: str, room: int) -> list[str]:
+        """The oldest that fit into ``room`` tokens. They count as read once this hook's answer is delivered."""
         unread = Unread(self._env, agent)
         if not unread.exists():
             return []
         try:
             with unread.locked():
-                waiting = unread.read()
-                told = comments.fitting(waiting, tokens.in_bytes(room))
-                unread.write(waiting[len(told) :])
+                told = comments.fitting(unread.read(), tokens.in_bytes(room))
         except _FAILURES as error:
             _log(agent, error)
             return []
-        return [comments.as_notice(told)] if told else []
+        if not told:
+            return []
+        receipts.current().on_delivery(partial(self._mark_read, agent, told))
+        return [comments.as_notice(told)]
+
+    def _mark_read(self, agent: str, told: Sequence[Comment]) -> None:
+        try:
+            Unread(self._env, agent).drop(lambda comment: comment in told)
+        except _FAILURES as error:
+            _log(agent, error)
 
     def drop_those_in(self, agent: str, prompt: str) -> None:
         """The command that resumes a session has the comments in its prompt."""

@@ -35,7 +35,7 @@ class Malformed(ValueError):
 class HookCall(NamedTuple):
     """``name``: Git's name for the hook, or ``agent-hook``; ``pid``: the process that started it; ``given``: its input.
 
-    ``release``: the version that wrote the script, '' before 0.3.0.
+    ``release``: the version that wrote the script, '' before 0.3.0. ``hook_pid``: the script's own, 0 if unknown.
     """
 
     name: str
@@ -45,6 +45,7 @@ class HookCall(NamedTuple):
     env: dict[str, str]
     given: bytes
     release: str = ""
+    hook_pid: int = 0
 
     @property
     def lines(self) -> str:
@@ -69,12 +70,12 @@ def parse(raw: bytes) -> HookCall:
         protocol, name, pid, directory, count, *rest = raw.split(b"\0")
         arguments, rest = rest[: int(count)], rest[int(count) :]
         if protocol == hook_protocol.PROTOCOL.encode():
-            release, _, *rest = rest
+            release, own_pid, *rest = rest
             end = rest.index(b"")
             pairs = (os.fsdecode(field).split("=", 1) for field in rest[:end])
             env = {variable: value for variable, value in pairs if variable in VARIABLES}
         elif protocol == _EXPORT_PROTOCOL and rest:
-            release, end = b"", 0
+            release, own_pid, end = b"", b"", 0
             env = environment(rest[0])
         else:
             raise ValueError("unknown protocol")
@@ -82,7 +83,10 @@ def parse(raw: bytes) -> HookCall:
             raise ValueError("the request is incomplete")
         words = tuple(map(os.fsdecode, arguments))
         given = b"\0".join(rest[end + 1 :])
-        return HookCall(name.decode("ascii"), words, int(pid), os.fsdecode(directory), env, given, os.fsdecode(release))
+        hook_pid = int(own_pid) if own_pid.isdigit() else 0
+        return HookCall(
+            name.decode("ascii"), words, int(pid), os.fsdecode(directory), env, given, os.fsdecode(release), hook_pid
+        )
     except ValueError as error:
         raise Malformed(str(error)) from error
 

@@ -18,6 +18,8 @@ from contextlib import suppress
 
 from synapse_git.base import files, hub_process
 from synapse_git.client import hook_protocol
+from synapse_hub.guard.transport import receipts
+from synapse_hub.guard.transport.receipts import Receipt
 
 log = logging.getLogger("synapse_hub")
 
@@ -109,20 +111,23 @@ class HookPipes:
             self._busy.append(place)
             if len(self._busy) >= len(self._listeners):  # the disk that this one is about may never answer
                 self._add_listener(ring)
+            receipt = Receipt()
             try:
-                self._exchange(place)
+                with receipts.using(receipt):
+                    self._exchange(place, receipt)
             except FileNotFoundError:
                 pass  # the directory was taken away
             except Exception:
                 log.exception("a bug in the answer to a hook")
             finally:
+                receipt.close(delivered=False)
                 self._busy.remove(place)
 
     def _add_listener(self, ring: int) -> None:
         self._listeners.append(thread := threading.Thread(target=self._listen, args=(ring,), daemon=True))
         thread.start()
 
-    def _exchange(self, place: str) -> None:
+    def _exchange(self, place: str, receipt: Receipt) -> None:
         self._answering[place] = thread = threading.get_ident()
         answer = None
         # While this hub was stopped, the hook may have given up. Then nothing is to be judged.
@@ -131,7 +136,8 @@ class HookPipes:
                 question = file.read(min(os.fstat(file.fileno()).st_size, hook_protocol.MAX_REQUEST_BYTES))
             answer = "" if self._closed else self._answer(question)
         if self._take_back(place, thread):
-            _deliver(place + "/answer", answer)
+            receipt.check_hook()
+            receipt.close(delivered=_deliver(place + "/answer", answer))
             _renew(place)
 
 

@@ -56,8 +56,8 @@ class Briefing:
         if problem := self._work.checkout(here).recorder.problem:
             problems.append(f"work that is lost now cannot be recovered: {problem}")
         for problem in problems:
-            if self._notices.first(agent, problem):
-                self._notices.add(agent, f"synapse-git: {problem}")
+            if not self._notices.has_told(agent, problem):
+                self._notices.say(agent, f"synapse-git: {problem}", [problem])
 
     def others_at_work(self, agent: str, home: Checkout, introduced: Collection[str]) -> list[str]:
         """A session begins: what others have claimed there, except by the edits of agents that were ``introduced``."""
@@ -77,17 +77,20 @@ class Briefing:
 
     def _environment(self, agent: str, here: Checkout) -> None:
         """The hub only looks. It copies and runs nothing, since it is outside the agent's sandbox."""
-        if here.git_dir == here.common_dir or not self._notices.first(agent, f"environment {here.root}"):
+        key = f"environment {here.root}"
+        if here.git_dir == here.common_dir or self._notices.has_told(agent, key):
             return
+        lines = []
         with suppress(CheckoutError, OSError):  # a broken main checkout is no reason to fail this worktree's hook
             if lacking := missing.in_worktree(here.root, os.environ):
                 command = f"synapse-git prepare {texts.shell(here.root)}"
                 text = f"synapse-git: This worktree lacks {texts.few(lacking)}. Before you build or test, get that "
-                self._notices.add(agent, f"{text}from the main checkout, without an install:  {command}")
+                lines.append(f"{text}from the main checkout, without an install:  {command}")
             if servers.has_server(here.root):
                 ports.port_of(here.git_dir, "", os.environ)  # a sandbox can read a port, but cannot record a new one
                 text = "synapse-git: Other worktrees may run this project's server too. If you start it, use the "
-                self._notices.add(agent, f"{text}port of this worktree, which this prints:  synapse-git port")
+                lines.append(f"{text}port of this worktree, which this prints:  synapse-git port")
+        self._notices.say(agent, "\n".join(lines), [key])
 
     def _uncopied(self, agent: str, here: Checkout, paths: Sequence[str]) -> None:
         recorder = self._work.checkout(here).recorder

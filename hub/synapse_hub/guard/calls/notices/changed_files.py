@@ -13,6 +13,7 @@ from synapse_git.history.lines.writers import Writer, Writers, names
 from synapse_git.history.recording.recorder import Recorder
 from synapse_git.history.storage.records import Entry
 from synapse_git.history.storage.store import Stored
+from synapse_hub.guard.sessions.notice_files import Bookmark
 from synapse_hub.guard.sessions.registry import Sessions
 
 # In one period an agent hears of each file once, and of this many files.
@@ -22,29 +23,33 @@ _MAX_FILES = 4
 class ChangedFiles:
     """For one agent in one checkout. A period ends with the agent's turn, or after `NOTICE_COALESCE_SECONDS`."""
 
-    def __init__(self, agent: str, sessions: Sessions) -> None:
+    def __init__(self, agent: str, sessions: Sessions, bookmark: Bookmark) -> None:
         self._agent = agent
         self._sessions = sessions
-        self._period_began = 0.0
-        self._told: set[str] = set()
+        self._bookmark = bookmark
 
-    def news(self, recorder: Recorder, entries: Iterable[Stored]) -> list[str]:
-        """The notice on ``entries``, oldest first, if there is one. Raises: CheckoutError."""
+    def among(self, entries: Iterable[Stored]) -> dict[str, list[Entry]]:
+        """By path, those of ``entries`` that concern the agent."""
         by_path: dict[str, list[Entry]] = {}
         for stored in entries:
             if self._concerns_agent(stored.entry):
                 by_path.setdefault(stored.path, []).append(stored.entry)
+        return by_path
+
+    def news(self, recorder: Recorder, by_path: dict[str, list[Entry]]) -> list[str]:
+        """The notice on these changes, if there is one. The bookmark gets its files. Raises: CheckoutError."""
         if not by_path:
             return []
         self._begin_period_if_due()
-        is_first, clauses = not self._told, []
+        bookmark = self._bookmark
+        is_first, clauses = not bookmark.changed_files, []
         for path, changes in by_path.items():
-            has_room = path not in self._told and len(self._told) < _MAX_FILES
+            has_room = path not in bookmark.changed_files and len(bookmark.changed_files) < _MAX_FILES
             if has_room and (clause := _describe(recorder, path, changes)):
                 clauses.append(clause)
-                self._told.add(path)
-            if path in self._told:
-                self._sessions.notices.mark_change_reported(self._agent, path, changes[-1].at)
+                bookmark.changed_files |= {path}
+        known = bookmark.changed_files.intersection(by_path)
+        self._sessions.notices.cover(self._agent, "change", recorder.store, recorder.tree.root, known)
         advice = " You work there too: read it again before you edit it." if is_first else ""
         return [f"synapse-git: {'; '.join(clauses)}.{advice}"] if clauses else []
 
@@ -61,8 +66,9 @@ class ChangedFiles:
 
     def _begin_period_if_due(self) -> None:
         task, now = agent_tasks.of(self._sessions.env, self._agent), time.time()
-        if self._period_began < max(task.since if task else 0.0, now - NOTICE_COALESCE_SECONDS):
-            self._period_began, self._told = now, set()
+        if self._bookmark.period_began < max(task.since if task else 0.0, now - NOTICE_COALESCE_SECONDS):
+            self._bookmark.period_began = now
+            self._bookmark.changed_files = frozenset()
 
 
 def _describe(recorder: Recorder, path: str, changes: Sequence[Entry]) -> str:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+
 from synapse_git.base import repo_paths, texts
 from synapse_git.repo.checkout import Checkout
 from synapse_git.views import lost_commits
@@ -9,16 +11,15 @@ from synapse_git.views.lost_commits import LostCommits
 from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.events import WorkLost
 from synapse_hub.guard.rules.scene import Guard
+from synapse_hub.guard.sessions.notice_kinds import CommitsDropped
 
 
 def report(guard: Guard, here: Checkout, loss: LostCommits, *, since: float) -> None:
     """``since``: when the call began, in Unix seconds. Raises: CheckoutError."""
     if not lost_commits.record(guard.work.histories.of(here).store, loss, since=since):
         return
-    # A deleted branch can be made again from any worktree.
-    way = loss.way_back() if loss.target else loss.way_back(loss.root)
     if not loss.approved:
-        _tell_agents(guard, loss, way)
+        _tell_agents(guard, loss)
     event = WorkLost(
         at=0.0,
         agent=loss.agent,
@@ -29,7 +30,7 @@ def report(guard: Guard, here: Checkout, loss: LostCommits, *, since: float) -> 
         paths_total=1,
         owners=loss.owners,
         reason_text="",
-        fix=texts.said(way, most=None),
+        fix=texts.said(_way_back(loss), most=None),
         entry=0,
     )
     guard.services.hub.transact(RecordEvent(event))
@@ -43,24 +44,32 @@ def report_unchecked(guard: Guard, agent: str, branch: str, tip: str) -> None:
     )
 
 
-def _tell_agents(guard: Guard, loss: LostCommits, way: str) -> None:
+def word(notice: CommitsDropped) -> str:
+    """The text of ``notice``, '' if the commits are back. Raises: CheckoutError."""
+    loss = notice.loss
+    if not os.path.isdir(loss.raw_repository) or not loss.is_open():
+        return ""
     if loss.target:
         what = f"The branch {texts.said(loss.branch)} was moved"
     else:
         what = f"The branch {texts.said(loss.branch)} was deleted"
+    if not notice.by_reader:
+        return f"synapse-git: {what} during a call of {loss.agent}, which dropped commits of yours. {loss.way_back()}"
     names = {"": "somebody else", loss.agent: "yours"}
     whose = " and ".join(names.get(name) or texts.said(name) for name in loss.owners)
-    notices = guard.sessions.notices
-    notices.add(
-        loss.agent,
+    return (
         f"synapse-git: {what} during this call. That dropped work of {whose} which is on no other branch: "
-        f"{loss.summary()}. If this call did that and you were not asked to, undo it. {way}",
+        f"{loss.summary()}. If this call did that and you were not asked to, undo it. {_way_back(loss)}"
     )
 
-    def for_owner() -> str:
-        if not loss.is_open():
-            return ""
-        return f"synapse-git: {what} during a call of {loss.agent}, which dropped commits of yours. {loss.way_back()}"
 
+def _way_back(loss: LostCommits) -> str:
+    # A deleted branch can be made again from any worktree.
+    return loss.way_back() if loss.target else loss.way_back(loss.root)
+
+
+def _tell_agents(guard: Guard, loss: LostCommits) -> None:
+    sessions = guard.sessions
+    sessions.notices.post(loss.agent, CommitsDropped(loss, by_reader=True))
     for name in set(loss.owners) - {"", loss.agent}:
-        notices.add_checked(guard.sessions.listener(name), for_owner)
+        sessions.notices.post(sessions.listener(name), CommitsDropped(loss, by_reader=False))

@@ -24,7 +24,7 @@ def explanations(guard: Guard, run: HookRun) -> Iterator[str]:
                 writer, age_s = stored.entry.writer, time.time() - stored.entry.at
                 if writer.may_be(run.agent) or age_s > _RECENT_S:
                     continue
-                guard.sessions.notices.mark_change_reported(run.agent, path, stored.entry.at)
+                guard.sessions.notices.cover(run.agent, "change", watched.recorder.store, watched.root, [path])
                 who = texts.said(" or ".join(writer.agents)) or "The user"
                 yield (
                     f"synapse-git: {who} changed {repo_paths.show(path)} {texts.span(age_s)} ago. "

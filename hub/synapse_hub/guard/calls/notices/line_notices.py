@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import os
+import zlib
 from collections import defaultdict
 from collections.abc import Collection, Sequence
-from functools import partial
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.history import sharing
@@ -22,11 +22,13 @@ from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.events import ForeignEditSeen, Holder
 from synapse_hub.guard.calls.checks.shared_files import other_live_agents
 from synapse_hub.guard.rules.scene import Guard
+from synapse_hub.guard.sessions.notice_kinds import Rewritten, TouchedUp
+
+ONLY_TOGETHER = "The changes of both of you in that file can only be committed together."
 
 _MAX_RECENT_ENTRIES = 1000
 # A refactoring in many calls is one piece of news. After so many notices about one agent's touch-ups there are no more.
 _MAX_TOUCH_UP_NOTICES = 2
-_MAX_NAMED_SWAPS = 3
 _MAX_NAME_CHARACTERS = 40
 
 
@@ -57,7 +59,7 @@ class LineNotices:
             if rewritten and sharing.read(here).of(here, path) is not Shared.NOTHING:
                 self._tell_rewritten(agent, here, path, rewritten, by_edit=entries[0].reason == EDIT)
         for owner, by_path in touched_up.items():
-            self._tell_touched_up(recorder, agent, owner, by_path)
+            self._tell_touched_up(here, agent, owner, by_path)
 
     def _writes_beside_others(self, agent: str, recorder: Recorder, since: float) -> dict[str, list[Entry]]:
         """By path, newest first: what ``agent`` has written into files that had other live agents' lines."""
@@ -69,39 +71,38 @@ class LineNotices:
                 writes[stored.path].append(entry)
         return writes
 
-    def _tell_touched_up(self, recorder: Recorder, agent: str, owner: str, by_path: dict[str, list[Swap]]) -> None:
+    def _tell_touched_up(self, here: Checkout, agent: str, owner: str, by_path: dict[str, list[Swap]]) -> None:
         swaps = dict.fromkeys(swap for in_file in by_path.values() for swap in in_file)
         changes = [*map(_shown, swaps)] or ["layout"]
-        new = [change for change in changes if self._notices.first(owner, f"{agent} touched up {change}")]
+        prefix = f"{agent} touched up "
+        new = [change for change in changes if not self._notices.has_told(owner, prefix + change)]
+        self._notices.remember(owner, [prefix + change for change in new])
         turns = (f"touch-up {number} of {agent}" for number in range(_MAX_TOUCH_UP_NOTICES))
         if new and any(self._notices.first(owner, turn) for turn in turns):
-            files = texts.few([*map(repo_paths.show, by_path)])
-            text = f"{agent} touched up your lines in {files} ({texts.few(new, _MAX_NAMED_SWAPS)}). They stay yours."
-            notice = partial(_while_it_has_lines, recorder, owner, [*by_path], f"synapse-git: {text}")
-            self._notices.add_checked(self._sessions.listener(owner), notice)
+            notice = TouchedUp(here.root, owner, tuple(by_path), agent, tuple(new))
+            self._notices.post(self._sessions.listener(owner), notice)
 
     def _tell_rewritten(self, agent: str, here: Checkout, path: str, lines: Sequence[Line], *, by_edit: bool) -> None:
         """An edit tool has got that far only if the owner is idle. A script is not checked beforehand."""
         shown = repo_paths.show(path)
         for owner in other_live_agents(self._sessions, agent, (owner for line in lines for owner in line.added_by)):
             own = [line for line in lines if any(writer.may_be(owner) for writer in line.added_by)]
-            marks = (f"{agent} rewrote {path} {hash(line)}" for line in own)
-            if not sum(self._notices.first(owner, mark) for mark in marks):
+            keys = [f"{agent} rewrote {path} {zlib.crc32(line.text):x}" for line in own]
+            if all(self._notices.has_told(owner, key) for key in keys):
                 continue
+            self._notices.remember(owner, keys)
             self._log(agent, owner, here, path)
             if by_edit and not self._notices.first(owner, f"{agent} built on {path}"):
                 continue
             # A writer that is only a guess takes over no line, so the two can still commit separately.
             is_joined = any(line.removed_by for line in own)
-            together = "The changes of both of you in that file can only be committed together." if is_joined else ""
-            to_owner = f"synapse-git: {agent} has rewritten uncommitted lines of yours in {shown}. "
-            to_agent = f"synapse-git: done. This call rewrote uncommitted lines of {owner} in {shown}. "
+            self._notices.post(self._sessions.listener(owner), Rewritten(here.root, owner, path, agent, is_joined))
+            sentences = [f"synapse-git: done. This call rewrote uncommitted lines of {owner} in {shown}."]
             if not by_edit:
-                to_agent += "Unless the task needs that, put them back as they were. "
-            to_owner = f"{to_owner}Read it again. {together}".rstrip()
-            notice = partial(_while_it_has_lines, self._work.checkout(here).recorder, owner, [path], to_owner)
-            self._notices.add_checked(self._sessions.listener(owner), notice)
-            self._notices.add(agent, f"{to_agent}{together}".rstrip())
+                sentences.append("Unless the task needs that, put them back as they were.")
+            if is_joined:
+                sentences.append(ONLY_TOGETHER)
+            self._notices.add(agent, " ".join(sentences))
 
     def _log(self, agent: str, owner: str, here: Checkout, path: str) -> None:
         """For the person. The holder has no task, since this is about lines and not about a claim."""
@@ -115,15 +116,6 @@ class LineNotices:
             holders=(Holder(here.namespace(), "", owner),),
         )
         self._hub.transact(RecordEvent(event))
-
-
-def _while_it_has_lines(recorder: Recorder, owner: str, paths: Sequence[str], text: str) -> str:
-    """``text``, which is about uncommitted lines of ``owner``, unless these files have none any more."""
-    for path in paths:
-        state = recorder.store.file(recorder.id, path)
-        if state and any(writer.may_be(owner) for writer in state.ownership.owners):
-            return text
-    return ""
 
 
 def _replaced_by(agent: str, lines: Sequence[Line]) -> list[Line]:

@@ -2,28 +2,27 @@
 
 from __future__ import annotations
 
-import threading
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
-from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from synapse_git.agents import agent_names, agent_tasks
 from synapse_git.base import repo_paths, texts
-from synapse_git.base.bounded import trim
 from synapse_git.history.lines.writers import PERSON, Writer, names
 from synapse_git.history.recording.recorder import Recorder
 from synapse_git.history.storage.store import FileSet, Stored
 from synapse_git.repo import guard_settings
 from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.calls.notices import loss_wording
 from synapse_hub.guard.calls.notices.changed_files import ChangedFiles
-from synapse_hub.guard.claims import loss_notices, rejections
+from synapse_hub.guard.claims import rejections
 from synapse_hub.guard.rules.scene import Guard
+from synapse_hub.guard.sessions.notice_files import Bookmark
 from synapse_hub.guard.sessions.registry import top
 from synapse_hub.guard.work.work_owners import changed_lately
 
 # Of a larger burst of changes, only the latest are read.
 _MAX_ENTRIES = 200
-_MAX_READERS = 1000
 # An agent hears of this many others by name.
 _MAX_NAMED = 3
 # Maximum number of files named for each of them.
@@ -37,64 +36,47 @@ mix everybody's changes. Never separate them by hand, stash, or copy the reposit
   synapse-git commit -m MESSAGE  # commits only your lines, even in shared files"""
 
 
-@dataclass
-class _Reader:
-    """How far one agent has read the history of one checkout, and whom it has heard of.
+class NeighbourNews(NamedTuple):
+    """``introduced``: the agents of whose files the reader has heard, with these lines or earlier."""
 
-    ``unsettled``: entries up to ``last_entry`` whose writer could still change, because a call was open.
-    ``introduced``: the agents that it has heard of; ``with_files``: those of whose files it has heard too.
-    """
-
-    changed_files: ChangedFiles
-    last_entry: int = 0
-    unsettled: set[int] = field(default_factory=set)
-    introduced: set[str] = field(default_factory=set)
-    with_files: set[str] = field(default_factory=set)
-    is_new: bool = True
-    lock: threading.Lock = field(default_factory=threading.Lock)
-
-    def unread(self, recorder: Recorder) -> list[Stored]:
-        """The new entries and those that were unsettled, oldest first."""
-        newest = recorder.store.newest_entry_id()
-        behind = newest + 1 - min(self.unsettled, default=self.last_entry + 1)
-        latest = recorder.store.latest_entries(recorder.id, min(behind, _MAX_ENTRIES)) if behind > 0 else []
-        unread = [stored for stored in latest[::-1] if stored.id > self.last_entry or stored.id in self.unsettled]
-        self.unsettled = {stored.id for stored in unread if stored.entry.writer.seen}
-        self.last_entry = max([newest, *(stored.id for stored in unread)])
-        return unread
+    lines: list[str]
+    introduced: Collection[str]
 
 
 class Neighbours:
-    """Safe for several threads. The cost of a look depends on the changes since the last one."""
+    """The cost of `news` depends on the changes since the agent's bookmark."""
 
     def __init__(self, guard: Guard) -> None:
         self._sessions = guard.sessions
         self._work = guard.work
-        self._lock = threading.Lock()
-        self._readers: dict[tuple[str, str], _Reader] = {}
 
-    def news(self, agent: str, here: Checkout) -> list[str]:
+    def news(self, agent: str, here: Checkout) -> NeighbourNews:
         """What ``agent`` has not heard yet of the others in ``here``. Raises: CheckoutError."""
-        recorder, reader = self._work.checkout(here).recorder, self._reader(agent, here)
-        with reader.lock:
-            unread = reader.unread(recorder)
-            if reader.is_new:
-                # What ended sessions have left from before is not news.
-                files = _files_of_others(agent, recorder)
-                newcomers = {other: paths for other, paths in files.items() if self._sessions.is_live(other)}
-                unread, reader.is_new = [], False
-            else:
-                writers = (stored.entry.writer for stored in unread if not (stored.entry.ignored or stored.entry.clean))
-                first_writers = set(_others(agent, writers)) - reader.with_files
-                files = _files_of_others(agent, recorder) if first_writers else {}
-                newcomers = {other: files[other] for other in first_writers & files.keys()}
-            for other in self._prompted(agent, here, besides=reader.introduced):
-                newcomers.setdefault(other, [])
-            introduction = self._introduce(agent, reader, recorder, newcomers)
-            lines = [*introduction, *reader.changed_files.news(recorder, unread)]
-            if rewound := rejections.rewound(here.root, agent, unread):
-                lines.append(f"synapse-git: {loss_notices.rejection(_few(rewound))}")
-            return lines
+        recorder, notices = self._work.checkout(here).recorder, self._sessions.notices
+        bookmark = notices.bookmark(agent, here.root)
+        is_new = bookmark is None
+        bookmark = bookmark or Bookmark()
+        unread = _advance(bookmark, recorder)
+        if is_new:
+            # What ended sessions have left from before is not news.
+            files = _files_of_others(agent, recorder)
+            newcomers = {other: paths for other, paths in files.items() if self._sessions.is_live(other)}
+            unread = []
+        else:
+            writers = (stored.entry.writer for stored in unread if not (stored.entry.ignored or stored.entry.clean))
+            first_writers = set(_others(agent, writers)) - bookmark.with_files
+            files = _files_of_others(agent, recorder) if first_writers else {}
+            newcomers = {other: files[other] for other in first_writers & files.keys()}
+        for other in self._prompted(agent, here, besides=bookmark.introduced):
+            newcomers.setdefault(other, [])
+        lines = self._introduce(agent, bookmark, recorder, newcomers)
+        changed_files = ChangedFiles(agent, self._sessions, bookmark)
+        changes = changed_files.among(unread)
+        lines += changed_files.news(recorder, changes)
+        if rewound := rejections.rewound(here.root, agent, unread):
+            lines.append(f"synapse-git: {loss_wording.rejection(_few(rewound))}")
+        notices.move_bookmark(agent, here.root, bookmark, passes_news=bool(is_new or lines or newcomers or changes))
+        return NeighbourNews(lines, bookmark.with_files)
 
     def _prompted(self, agent: str, here: Checkout, besides: Collection[str]) -> Iterator[str]:
         """The other sessions in ``here`` that are working on a prompt, and so may write at any moment."""
@@ -105,29 +87,14 @@ class Neighbours:
             if task and task.working and (task.task or not guard_settings.read(here).policy.show_task):
                 yield other
 
-    def introduced(self, agent: str, here: Checkout) -> Collection[str]:
-        return frozenset(self._reader(agent, here).with_files)
-
-    def forget(self, agent: str) -> None:
-        """``agent`` starts with a new context, in which it has heard nothing."""
-        with self._lock:
-            self._readers = {key: reader for key, reader in self._readers.items() if key[0] != agent}
-
-    def _reader(self, agent: str, here: Checkout) -> _Reader:
-        with self._lock:
-            if (agent, here.root) not in self._readers:
-                trim(self._readers, _MAX_READERS)
-                self._readers[agent, here.root] = _Reader(ChangedFiles(agent, self._sessions))
-            return self._readers[agent, here.root]
-
-    def _introduce(self, agent: str, reader: _Reader, recorder: Recorder, files: dict[str, list[str]]) -> list[str]:
+    def _introduce(self, agent: str, bookmark: Bookmark, recorder: Recorder, files: dict[str, list[str]]) -> list[str]:
         """``files``: those of each newcomer; none if it has not written yet."""
-        is_first = not reader.introduced
-        unknown = sorted(files.keys() - reader.introduced)
-        named = [*sorted(files.keys() & reader.introduced), *unknown[: max(_MAX_NAMED - len(reader.introduced), 0)]]
-        known = set(reader.introduced)
-        reader.introduced.update(files)
-        reader.with_files.update(other for other, paths in files.items() if paths)
+        is_first = not bookmark.introduced
+        unknown = sorted(files.keys() - bookmark.introduced)
+        named = [*sorted(files.keys() & bookmark.introduced), *unknown[: max(_MAX_NAMED - len(bookmark.introduced), 0)]]
+        known = bookmark.introduced
+        bookmark.introduced = known.union(files)
+        bookmark.with_files |= {other for other, paths in files.items() if paths}
         rows = [self._describe(agent, other, files[other], is_known=other in known) for other in named[:_MAX_NAMED]]
         if not (rows and is_first):
             return [f"synapse-git: {row}" for row in rows]
@@ -146,6 +113,17 @@ class Neighbours:
         if paths and top(other) != top(agent) and not self._sessions.is_live(top(other)):
             state = f"has ended, and left uncommitted changes in {_few(paths)}"
         return f"{texts.said(other)}{task} {state}"
+
+
+def _advance(bookmark: Bookmark, recorder: Recorder) -> list[Stored]:
+    """Move ``bookmark`` to the end. Returns the new entries and those that were unsettled, oldest first."""
+    newest = recorder.store.newest_entry_id()
+    behind = newest + 1 - min(bookmark.unsettled, default=bookmark.last_entry + 1)
+    latest = recorder.store.latest_entries(recorder.id, min(behind, _MAX_ENTRIES)) if behind > 0 else []
+    unread = [stored for stored in latest[::-1] if stored.id > bookmark.last_entry or stored.id in bookmark.unsettled]
+    bookmark.unsettled = frozenset(stored.id for stored in unread if stored.entry.writer.seen)
+    bookmark.last_entry = max([newest, *(stored.id for stored in unread)])
+    return unread
 
 
 def _few(paths: Sequence[str]) -> str:

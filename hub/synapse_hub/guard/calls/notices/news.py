@@ -8,18 +8,19 @@ from functools import partial
 from synapse_git.agents import agent_names
 from synapse_git.base.errors import CheckoutError
 from synapse_hub.guard.calls.hook_run import HookRun
-from synapse_hub.guard.calls.notices import failed_edits
+from synapse_hub.guard.calls.notices import failed_edits, wording
 from synapse_hub.guard.calls.notices.briefing import Briefing
+from synapse_hub.guard.calls.notices.claim_notices import ClaimNotices
 from synapse_hub.guard.calls.notices.neighbours import Neighbours
 from synapse_hub.guard.claims.loss_reports import LossReports
 from synapse_hub.guard.claims.publishing import Publisher
 from synapse_hub.guard.dialects.agent_event import Moment
 from synapse_hub.guard.rules.scene import Guard
 from synapse_hub.guard.sessions import mail_delivery, tokens
+from synapse_hub.guard.transport import receipts
 from synapse_hub.guard.work import sync_points
 
 _EDIT_WAS_MADE = "Your edit was made."
-_MAX_ENTRIES = 50
 
 
 class News:
@@ -44,23 +45,26 @@ class News:
         ``reads_at_prompt``: the agent program passes the answer to its prompt hook on to the model.
         """
         if run.event.moment is Moment.PROMPT and reads_at_prompt and run.home:
-            with suppress(CheckoutError):  # the next call reports a broken history
+            try:
                 return self._collect(run)
+            except CheckoutError:  # the next call reports a broken history
+                receipts.current().cancel()
         return self._collect(run) if run.event.moment in (Moment.START, Moment.AFTER, Moment.BATCH_END) else []
 
     def _collect(self, run: HookRun) -> list[str]:
-        event = run.event
+        event, notices = run.event, self._guard.sessions.notices
+        notices.begin_answer(run.agent)
         lines = self._at_start(run) if event.moment is Moment.START else []
         self._look_around(run)
         if event.failed and event.edits:
             lines += failed_edits.explanations(self._guard, run)
         if run.home and event.moment is not Moment.START:
-            lines += self._neighbours.news(run.agent, run.home)
+            lines += self._neighbours.news(run.agent, run.home).lines
         room = tokens.MAX_PER_ANSWER - tokens.count(_EDIT_WAS_MADE)
         # A session that is resumed may have the comments in its prompt, so they wait until that is known.
         if event.moment is not Moment.START and not event.subagent:
-            lines += self._guard.sessions.comments.take(run.agent, room - tokens.count(*lines))
-        lines += self._guard.sessions.notices.take(run.agent, room - tokens.count(*lines))
+            lines += self._guard.sessions.comments.fitting(run.agent, room - tokens.count(*lines))
+        lines += notices.fitting(run.agent, room - tokens.count(*lines), partial(wording.word, self._guard, run.agent))
         lines += self._messages(run, room - tokens.count(*lines))
         # Otherwise a model takes the notice for a refusal, and repeats the edit.
         was_edit = event.edits and not (event.command or event.failed)
@@ -68,12 +72,11 @@ class News:
 
     def _at_start(self, run: HookRun) -> list[str]:
         """Also after the context was cleared or compacted."""
-        self._neighbours.forget(run.agent)
+        self._guard.sessions.notices.forget_bookmarks(run.agent)
         if not run.home:
             return []
         self._guard.presence.enter(run.agent, run.home)
-        introduction = self._neighbours.news(run.agent, run.home)
-        introduced = self._neighbours.introduced(run.agent, run.home)
+        introduction, introduced = self._neighbours.news(run.agent, run.home)
         return [*self._briefing.others_at_work(run.agent, run.home, introduced), *introduction]
 
     def _look_around(self, run: HookRun) -> None:
@@ -91,20 +94,10 @@ class News:
     def _messages(self, run: HookRun, room: int) -> list[str]:
         """A session also gets the answers that come too late for its subagents. ``room``: in tokens."""
         services, sessions, agent = self._guard.services, self._guard.sessions, run.agent
-        is_as_left = partial(self._is_as_left, run)
+        is_needless = ClaimNotices(self._guard, run).is_needless
         boxes = services.hub.state.mail.boxes
         finished = [name for name in boxes if agent_names.acts_for(agent, name) and not sessions.get(name)]
         lines: list[str] = []
         for name in (agent, *finished):
-            lines += mail_delivery.deliver(services, sessions.notices, name, room - tokens.count(*lines), is_as_left)
+            lines += mail_delivery.fitting(services, sessions.notices, name, room - tokens.count(*lines), is_needless)
         return lines
-
-    def _is_as_left(self, run: HookRun, worktree: str, path: str) -> bool:
-        """Does the file have the content that the agent last gave it, whatever has happened in between?"""
-        if not run.home or run.home.tree() != worktree:
-            return False
-        recorder = self._guard.work.checkout(run.home).recorder
-        state = recorder.store.file(recorder.id, path)
-        entries = (stored.entry for stored in recorder.store.latest_entries_of(recorder.id, path, _MAX_ENTRIES))
-        last_own = next((entry for entry in entries if entry.writer.may_be(run.agent)), None)
-        return bool(state and last_own and state.copy.blob and last_own.after.blob == state.copy.blob)

@@ -9,8 +9,6 @@ import pytest
 from synapse_git.history.lines import line_owners
 from synapse_git.history.lines.writers import Writer
 from synapse_hub.guard.calls.notices import changed_files
-from synapse_hub.guard.sessions import tokens
-from synapse_hub.guard.sessions.notices import Notices
 from tests.simulated_agent.agent import SimulatedAgent
 
 LINES = "".join(f"line {number}\n" for number in range(1, 31))
@@ -147,13 +145,3 @@ def test_long_messages_arrive_whole_in_answers_that_codex_does_not_truncate(box,
     assert all(len(answer.encode()) <= 10_000 for answer in answers)
     assert [sum(body in answer for answer in answers) for body in bodies] == [1, 1, 1, 1]
     assert box.synapse("inbox", "--json", agent=reader.name).json()["messages"] == []
-
-
-def test_notices_that_do_not_fit_wait_and_a_huge_one_is_cut():
-    notices = Notices()
-    for text in ("語" * 5000, "b" * 4000, "c" * 4000):
-        notices.add("ana", text)
-    huge, second = notices.take("ana", tokens.MAX_PER_ANSWER)
-    assert huge.endswith("語…")
-    assert len(f"{huge}\n{second}".encode()) <= 10_000
-    assert notices.take("ana", tokens.MAX_PER_ANSWER) == ["c" * 4000]

@@ -1,0 +1,90 @@
+"""Check the journal's notices about claims against the present, before a hook shows them."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from synapse_git.base.constants import AUTOMATIC
+from synapse_git.base.errors import CheckoutError
+from synapse_git.base.repo_paths import from_wire
+from synapse_git.history.recording.recorder import Recorder
+from synapse_hub.core import notices
+from synapse_hub.core.events import ForeignEditSeen
+from synapse_hub.core.messages import Message
+from synapse_hub.guard.calls.hook_run import HookRun
+from synapse_hub.guard.rules.scene import Guard
+
+_MAX_ENTRIES = 50
+
+
+class ClaimNotices:
+    """For the answer to one hook."""
+
+    def __init__(self, guard: Guard, run: HookRun) -> None:
+        self._guard = guard
+        self._run = run
+
+    def is_needless(self, message: Message) -> bool:
+        """Is it a notice of this hub that is out of date, or repeats one of the guard's? Raises: CheckoutError."""
+        hub, sent = self._guard.services.hub, message.sent
+        if not message.notice or sent.origin or not sent.to:
+            return False
+        if edit := notices.foreign_edit_of(hub.state, sent):
+            return self._is_old_edit(edit, sent.to)
+        if notices.is_about_a_move(sent):
+            claims = [claim for claim in hub.state.owned(sent.to, hub.now()) if notices.is_about(sent, claim)]
+            return all(self._is_as_left(claim.worktree, path) for claim in claims for path in claim.scope())
+        return notices.is_outdated(hub.state, sent, hub.now())
+
+    def _is_old_edit(self, edit: ForeignEditSeen, recipient: str) -> bool:
+        paths = list(map(from_wire, edit.paths))
+        tasks = [holder.task_id for holder in edit.holders if holder.owner == recipient]
+        if tasks and len(paths) == edit.paths_total and all(self._is_as_left(edit.worktree, path) for path in paths):
+            return True
+        recorder = self._recorder(edit.worktree)
+        if recorder is None:
+            return False
+        told, root = self._guard.sessions.notices, recorder.tree.root
+        # The holder of a typed claim hears that it was breached, also if it knows which lines have changed.
+        is_held_by_edits = bool(tasks) and all(task.startswith(AUTOMATIC) for task in tasks)
+        for path in paths:
+            covered = told.covered(recipient, "loss", root, path)
+            if is_held_by_edits:
+                covered = max(covered, told.covered(recipient, "change", root, path))
+            if not covered or _has_edited(recorder, path, edit.agent, after=covered):
+                return False
+        return True
+
+    def _recorder(self, worktree: str) -> Recorder | None:
+        home, work = self._run.home, self._guard.work
+        if home and home.tree() == worktree:
+            return work.checkout(home).recorder
+        if known := self._guard.services.hub.state.worktrees.get(worktree):
+            with suppress(CheckoutError):
+                if there := self._run.checkouts.around(from_wire(known.root)):
+                    return work.checkout(there).recorder
+        return None
+
+    def _is_as_left(self, worktree: str, path: str) -> bool:
+        """Does the file have the content that the agent last gave it, whatever has happened in between?"""
+        run = self._run
+        if not run.home or run.home.tree() != worktree:
+            return False
+        recorder = self._guard.work.checkout(run.home).recorder
+        state = recorder.store.file(recorder.id, path)
+        entries = (stored.entry for stored in recorder.store.latest_entries_of(recorder.id, path, _MAX_ENTRIES))
+        last_own = next((entry for entry in entries if entry.writer.may_be(run.agent)), None)
+        return bool(state and last_own and state.copy.blob and last_own.after.blob == state.copy.blob)
+
+
+def _has_edited(recorder: Recorder, path: str, agent: str, *, after: int) -> bool:
+    """Has ``agent`` edited the file since the entry ``after``? '' stands for the person, or one of several agents."""
+    for stored in recorder.store.latest_entries_of(recorder.id, path, _MAX_ENTRIES):
+        entry, writer = stored.entry, stored.entry.writer
+        if stored.id <= after:
+            break
+        if entry.restored or entry.undone or entry.was_by_git or writer.seen or writer.how == "git":
+            continue
+        if writer.agents == (agent,) or (not agent and len(writer.agents) != 1):
+            return True
+    return False

@@ -1,0 +1,123 @@
+"""What agents read of a loss. A notice names only the files in which it still holds."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from contextlib import closing, contextmanager, suppress
+from typing import assert_never
+
+from synapse_git.base.errors import CheckoutError
+from synapse_git.history.recording.git_objects import GitObjects
+from synapse_git.history.recovery import losses
+from synapse_git.history.recovery.losses import Loss
+from synapse_git.history.recovery.recover import Archive
+from synapse_git.history.recovery.reversal import Reversals
+from synapse_git.history.storage import location
+from synapse_git.history.storage.store import Store
+from synapse_hub.guard.rules.scene import Guard
+from synapse_hub.guard.sessions.notice_kinds import LinesLost
+
+_PUT_BACK = "It was put back at once"
+# The limits of the trial merges. For more files the command names a directory, which must not be forced.
+_MAX_TRIED_FILES = 10
+_MAX_TRIED_BYTES = 200_000
+
+
+def rejection(files: str) -> str:
+    return (
+        f"Your uncommitted changes in {files} are gone: the user has probably rejected them. "
+        "Do not redo them unless you are asked to."
+    )
+
+
+def word(guard: Guard, reader: str, notice: LinesLost) -> str:
+    """The text of ``notice``, '' if all of the work is back. Raises: CheckoutError."""
+    if not location.exists(notice.history):
+        return ""
+    with _opened(guard, notice.history) as store:
+        loss = _as_it_stands(store, notice)
+        if not loss.entries:
+            return ""
+        guard.sessions.notices.cover(reader, "loss", store, loss.root, loss.paths)
+        return f"synapse-git: {_text(store, notice, loss)}"
+
+
+@contextmanager
+def _opened(guard: Guard, folder: str) -> Iterator[Store]:
+    for history in guard.work.histories.running():
+        if history.store.folder == folder:
+            yield history.store
+            return
+    with closing(Store(folder)) as store:
+        yield store
+
+
+def _as_it_stands(store: Store, notice: LinesLost) -> Loss:
+    entries = list(filter(None, map(store.entry, notice.entries)))
+    loss = Loss(notice.root, notice.writer, notice.owners, entries)
+    if notice.restored:
+        return loss
+    # Stashed work has no victims. It gets some, and a notice of its own, when the stash is dropped.
+    was_lost = notice.view != "stashed"
+    loss = loss._replace(entries=[stored for stored in entries if bool(stored.entry.victims) == was_lost])
+    return losses.still_open(store, loss) if loss.entries else loss
+
+
+def _text(store: Store, notice: LinesLost, loss: Loss) -> str:
+    who = " or ".join(loss.writer.agents) or "Somebody"
+    match notice.view:
+        case "stashed":
+            return f"{who} has put your uncommitted work in {loss.files()} into the stash. Wait until it is back."
+        case "rejected":
+            return rejection(loss.files())
+        case "taken":
+            how = f" ({loss.reason})" if loss.reason else ""
+            way = _PUT_BACK if notice.restored else _way_back(store, notice.common_dir, loss)
+            return f"{who} has taken away your uncommitted work in {loss.files()}{how}. {way}"
+        case "caused":
+            whose = " and ".join(name or "the user" for name in notice.owners)
+            what = f"This call took away uncommitted work of {whose}: {loss.files()}."
+            if notice.restored:
+                return f"{what} {_PUT_BACK}"
+            remedy = "undo that" if loss.kept else "tell the user"
+            return f"{what} Unless you were asked to discard it, {remedy}. {_way_back(store, notice.common_dir, loss)}"
+        case _:
+            assert_never(notice.view)
+
+
+def _way_back(store: Store, common_dir: str, loss: Loss) -> str:
+    """The commands that bring it back, with ``--force`` for only those files that need it."""
+    blocked = _unmergeable(store, common_dir, loss)
+    plain = loss._replace(entries=[stored for stored in loss.entries if stored.path not in blocked])
+    forced = loss._replace(entries=[stored for stored in loss.entries if stored.path in blocked])
+    ways = []
+    if plain.entries:
+        ways.append(plain.way_back())
+    if forced.entries:
+        ways.append(
+            f"The lost lines cannot be merged into {forced.files()}, so --force replaces all that is there now, "
+            f"and keeps a copy of it. {forced.way_back()} --force"
+        )
+    return "\n".join(ways)
+
+
+def _unmergeable(store: Store, common_dir: str, loss: Loss) -> set[str]:
+    """The files for which a plain `recover` would refuse now. In doubt a file is left out."""
+    blocked: set[str] = set()
+    kept = loss.kept
+    if len(kept) > _MAX_TRIED_FILES or not os.path.isdir(common_dir):
+        return blocked
+    tried = {path for path in kept if _is_small_file(f"{loss.root}/{path}") and kept[path].size <= _MAX_TRIED_BYTES}
+    if not tried:
+        return blocked
+    with suppress(CheckoutError), closing(GitObjects(common_dir)) as objects:
+        reversals = Reversals(store, objects)
+        for version in Archive(store, common_dir).lost(lambda one: one.root == loss.root and one.path in tried):
+            if reversals.of(version) is None:
+                blocked.add(version.path)
+    return blocked
+
+
+def _is_small_file(path: str) -> bool:
+    return os.path.isfile(path) and os.path.getsize(path) <= _MAX_TRIED_BYTES

@@ -1,0 +1,81 @@
+"""Find out whether an answer has reached its hook, and only then record what it said."""
+
+from __future__ import annotations
+
+import logging
+import os
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+
+from synapse_git.base import processes
+
+log = logging.getLogger("synapse_hub")
+
+
+class Receipt:
+    """The actions that follow once one answer is delivered. If it never is, there is nothing to roll back."""
+
+    def __init__(self) -> None:
+        self._actions: list[Callable[[], object]] = []
+        self._hook_pid = 0
+        self._is_cancelled = False
+        self._lock = threading.Lock()
+        self._closed = threading.Event()
+
+    def watch(self, hook_pid: int) -> None:
+        """Note the hook's process. If it is killed, its children keep the pipe or the socket open."""
+        try:
+            os.kill(hook_pid, 0)
+        except (OSError, OverflowError):
+            return  # it may be in another PID namespace
+        self._hook_pid = hook_pid
+
+    def on_delivery(self, action: Callable[[], object]) -> None:
+        self._actions.append(action)
+
+    def cancel(self) -> None:
+        """The agent may never read this answer, even if it is sent."""
+        self._is_cancelled = True
+        self._closed.set()
+
+    def has_actions(self) -> bool:
+        return bool(self._actions) and not self._is_cancelled
+
+    def check_hook(self) -> None:
+        """Cancel if the hook has died. Call it just before the answer is sent, since a hook exits once it has that."""
+        if self.has_actions() and self._hook_pid and not processes.is_running(self._hook_pid, ""):
+            self.cancel()
+
+    def close(self, *, delivered: bool) -> None:
+        """End one attempt to send the answer. After a failure on the pipe, the hook may still get it on the socket."""
+        with self._lock:
+            while delivered and self.has_actions():
+                try:
+                    self._actions.pop(0)()
+                except Exception:
+                    log.exception("a delivered notice was not recorded, and may be repeated")
+            self._closed.set()
+
+    def wait(self, timeout_s: float) -> None:
+        """Wait until the first attempt to send the answer has ended."""
+        self._closed.wait(timeout_s)
+
+
+_current: ContextVar[Receipt | None] = ContextVar("receipt", default=None)
+
+
+@contextmanager
+def using(receipt: Receipt) -> Iterator[None]:
+    """Make ``receipt`` the `current` one of this thread."""
+    token = _current.set(receipt)
+    try:
+        yield
+    finally:
+        _current.reset(token)
+
+
+def current() -> Receipt:
+    """The receipt for the hook that this thread answers. Outside of a hook, one that is never delivered."""
+    return _current.get() or Receipt()
