@@ -29,7 +29,7 @@ from synapse_hub.guard.rules.scene import Guard
 from synapse_hub.guard.shell.parser import TooComplex
 from synapse_hub.guard.transport import receipts
 from synapse_hub.guard.transport.hook_call import HookCall
-from synapse_hub.guard.work import real_directories
+from synapse_hub.guard.work import git_settings, real_directories
 from synapse_hub.guard.work.checkouts import CheckoutLookup
 
 log = logging.getLogger("synapse_hub")
@@ -100,7 +100,8 @@ class AgentHooks:
                 self._calls.end_batch(agent)
             if not event.failed:
                 return encode(dialect.proceed(event.moment))
-        for_person = "\n".join(self._first_visits.protect(event))
+        git_settings.follow_agent(hook, event.directory)
+        for_person = "\n".join(self._first_visits.protect(event, hook))
         run = self._follow_comments(self._look_up(event, hook, dialect))
         if event.moment is Moment.PROMPT:
             self._news.before_turn(run)
