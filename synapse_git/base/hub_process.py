@@ -100,6 +100,14 @@ def recorded(state: str) -> str:
     return os.fsdecode(path) if path.startswith(b"/") and b"\0" not in path else ""
 
 
+def recorded_id(state: str) -> str:
+    """The id of the hub that last ran on this state directory, or ''."""
+    try:
+        return files.read(state + "/hub.id", 256).decode("ascii", "replace")
+    except OSError:
+        return ""
+
+
 def candidates(state: str, env: Mapping[str, str]) -> list[str]:
     """Socket paths for a hub to bind, best first; each fits into ``sockaddr_un``.
 
