@@ -123,6 +123,10 @@ if [ "$name" = agent-hook ]; then
 	exit 2
 fi
 
+warns_without_hub() {
+	case $(git config synapse.guard.hubDown) in [Ww][Aa][Rr][Nn]) ;; *) return 1 ;; esac
+}
+
 # Without the program nothing can be judged. Whoever took it away on purpose means to refuse nothing.
 without_program() {
 	answer=ok
@@ -130,7 +134,7 @@ without_program() {
 	gone="synapse-git cannot run ($python), so nobody can tell whether others work on what this changes."
 	if [ -n "${SYNAPSE_OVERRIDE-}" ] && write_down; then
 		answer="ok${newline}$gone It goes in, and is recorded in $record"
-	elif [ "$name" = pre-push ] || [ "$(git config synapse.guard.hubDown)" = warn ]; then
+	elif [ "$name" = pre-push ] || warns_without_hub; then
 		answer="ok${newline}$gone It goes in."
 	else
 		switch=$(printf '%s' "${python%/bin/*}.uninstalled" | PATH=/usr/bin:/bin:$PATH sed "s/'/'\\\\''/g")

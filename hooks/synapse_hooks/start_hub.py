@@ -27,7 +27,7 @@ from synapse_git.base.constants import (
 from synapse_git.base.errors import AnotherHub, HubUnreachable, Refused, SynapseError
 from synapse_git.base.hub_start import HubBusy
 from synapse_git.client import hook_protocol, hub_client
-from synapse_git.repo import checkout, checkout_ids, git, guard_settings
+from synapse_git.repo import checkout, checkout_ids, git, git_config, guard_settings
 from synapse_git.repo.checkout import Checkout
 
 _SCRIPT_WAIT_S = 1.0
@@ -187,7 +187,7 @@ def _post(target: str, body: bytes, env: Mapping[str, str], timeout_s: float, de
 
 def _without_hub(hook: str, pid: str, why: str, here: Checkout, env: Mapping[str, str]) -> str:
     """Nobody can tell whether others work on what this changes."""
-    here.outer.settings = git.parsed(git.question(env).result(ok=(0, 1)))
+    here.outer.settings = git_config.of_hook(env).settings
     reason, wanted = env.get("SYNAPSE_OVERRIDE", "").strip(), guard_settings.of(here.outer)
     if hook == "pre-push" and wanted.pre_push != "refuse":
         return f"ok\nsynapse-git: {why}\nNobody can tell whether this pushes what others are working on"

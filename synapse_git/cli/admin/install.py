@@ -64,6 +64,7 @@ def guard_repository(context: Context, here: Checkout, *, strict: bool = False, 
     report = in_submodules_too(context, here, partial(git_hooks.install, strict=strict))
     setup_scope.mark(context.env, here.outer.common_dir, None)
     _choose_hub(context, here)
+    worktree_setup.remember_git_config(context, here)
     worktree_setup.ensure_listed(context, here)
     if agent:
         agent_names.set_default_agent(here.outer.git_dir, agent)
