@@ -15,6 +15,7 @@ from synapse_git.landing.model.invocation import Invocation
 from synapse_git.landing.model.outcome import NotLanded, Reason
 from synapse_git.landing.stages import claims, permission
 from synapse_git.landing.stages.people import people_in, with_owners
+from synapse_git.repo import unseen_worktrees
 
 
 def check_approved(invocation: Invocation, request: permission.Request, chosen: Sequence[Branch], main: Branch) -> None:
@@ -52,9 +53,8 @@ def check_finished(invocation: Invocation, branch: Branch, known: state.State) -
     if not branch.root:
         return
     if not os.path.isdir(branch.root):
-        raise NotLanded(
-            Reason.BUSY, f"its worktree {repo_paths.show(branch.root)} is gone", "Forget it: git worktree prune"
-        )
+        advice = unseen_worktrees.advice(invocation.checkout.common_dir, branch.root)
+        raise NotLanded(Reason.BUSY, f"its worktree is not at {repo_paths.show(branch.root)}", advice)
     _check_idle(branch, "its worktree")
     if paths := uncommitted_files.work(branch.root, known.leftovers.get(branch.root, {})):
         detail = f"its worktree has uncommitted work: {with_owners(invocation, branch.root, paths)}"
@@ -71,7 +71,8 @@ def check_main(invocation: Invocation, main: Branch, paths: Sequence[str], peopl
     """Raises NotLanded if changing ``paths`` on main would hurt somebody."""
     if main.root:
         if not os.path.isdir(main.root):
-            raise NotLanded(Reason.BUSY, f"the checkout of {main.shown} is gone", "Forget it: git worktree prune")
+            advice = unseen_worktrees.advice(invocation.checkout.common_dir, main.root)
+            raise NotLanded(Reason.BUSY, f"the checkout of {main.shown} is not at {repo_paths.show(main.root)}", advice)
         _check_idle(main, f"the checkout of {main.shown}")
         if found := uncommitted_files.in_the_way(main.root, paths):
             files_named = with_owners(invocation, main.root, found)

@@ -222,7 +222,7 @@ def remove_temporary_worktrees(here: Checkout, steps: Steps) -> None:
             try:
                 root = checkout.linked(git_dir)
             except OSError as error:
-                raise CheckoutError(f"{git_dir} is damaged. Remove it: git worktree prune") from error
+                raise CheckoutError(f"{git_dir} is damaged. Remove it: rm -r {texts.shell(git_dir)}") from error
             shutil.rmtree(root, ignore_errors=True)
             steps.run(here.common_dir, 'git worktree remove --force "$root"', root=root)
 

@@ -17,7 +17,7 @@ from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.set_aside import Entry
 from synapse_git.landing.model.steps import Steps
 from synapse_git.landing.tidy import own_files
-from synapse_git.repo import checkout, git, refs
+from synapse_git.repo import checkout, git, refs, unseen_worktrees
 from synapse_git.repo.checkout import Checkout
 
 # Untracked caches and submodules need --force.
@@ -53,7 +53,8 @@ def judge(here: Checkout, branch: Branch, main_root: str, people: Sequence[str])
     if not branch.root:
         return Verdict(branch)
     if not os.path.isdir(branch.root):
-        return Verdict(branch, "its worktree is gone. Forget it: git worktree prune")
+        advice = unseen_worktrees.advice(here.common_dir, branch.root)
+        return Verdict(branch, f"its worktree is not at {repo_paths.show(branch.root)}. {advice}")
     if why := _in_use(here, branch.root, people):
         return Verdict(branch, why)
     return _judge_content(branch, main_root or checkout.work_tree(here.common_dir, os.environ))
