@@ -23,7 +23,7 @@ from synapse_git.landing.stages.destination import Candidate, Destination, Desti
 from synapse_git.landing.stages.people import people_in, tell
 from synapse_git.landing.stages.tester import RedTests, Tester
 from synapse_git.merging import merged_branches
-from synapse_git.repo import guard_settings
+from synapse_git.repo import guard_settings, settings
 
 _MAX_ROUNDS = 10
 # The failures that a branch's agent can mend. The hub shows these words as its own, and quotes the rest of a report.
@@ -143,7 +143,7 @@ class Lander:
             failure.fix = f"This may be because {advice}"
         elif self._tester.is_red_alone(branch, main, outcome.notes):
             outcome.notes.append(f"{main.shown} itself is red: the tests fail without this branch too")
-            failure.fix = f"Mend {main.shown} or {guard_settings.LAND_TEST} first, then land again"
+            failure.fix = f"Mend {main.shown} or {settings.LAND_TEST.key} first, then land again"
             return
         outcome.notes += remarks.new_commits(self._here, branch, main)
 

@@ -7,11 +7,10 @@ from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Protocol
 
-from synapse_git.base import durations
 from synapse_git.base.errors import UsageError
 from synapse_git.client.worktree_registry import WorktreeRegistry
 from synapse_git.landing.model.outcome import Outcome
-from synapse_git.repo import checkout, guard_settings
+from synapse_git.repo import checkout, settings
 from synapse_git.repo.checkout import Checkout
 
 if TYPE_CHECKING:
@@ -60,16 +59,13 @@ class Invocation:
     @property
     def test_command(self) -> str:
         """Empty if none is set."""
-        return self.checkout.settings.get(guard_settings.LAND_TEST, "").strip()
+        return settings.LAND_TEST.get(self.checkout.settings)
 
     def test_timeout_s(self) -> float:
         """How long one test run may take; infinite by default. Raises: UsageError, for an invalid setting."""
-        key = guard_settings.LAND_TIMEOUT
-        value = self.checkout.settings.get(key, "").strip()
-        if value.lower() in ("", "0", "none", "off"):
-            return float("inf")
+        key = settings.LAND_TIMEOUT.key
         try:
-            return durations.parse(value)
+            return settings.limit_s(settings.LAND_TIMEOUT.given(self.checkout.settings))
         except ValueError as error:
             raise UsageError(f"{key}: {error}. For example: git config {key} 20m") from error
 

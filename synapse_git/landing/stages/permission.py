@@ -13,7 +13,7 @@ from synapse_git.base import texts
 from synapse_git.history.storage import makers
 from synapse_git.history.storage.store import Store
 from synapse_git.landing.model.branches import Branch
-from synapse_git.repo import checkout, git, guard_settings
+from synapse_git.repo import checkout, git, guard_settings, settings
 from synapse_git.repo.checkout import Checkout
 
 AT_STAKE = "would land a branch"
@@ -57,8 +57,8 @@ def against_request(here: Checkout, request: Request) -> str:
         return "--into chooses the branch that moves"
     if guard_settings.read(here).policy.land_agents == "ask":
         return "synapse.land.agents is set to ask"
-    if not here.settings.get(guard_settings.LAND_TEST, "").strip():
-        return f"no test command is set in {guard_settings.LAND_TEST}"
+    if not settings.LAND_TEST.get(here.settings):
+        return f"no test command is set in {settings.LAND_TEST.key}"
     return ""
 
 

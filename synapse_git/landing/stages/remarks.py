@@ -12,7 +12,7 @@ from synapse_git.landing.model.outcome import Outcome, Status
 from synapse_git.landing.stages import own_sources
 from synapse_git.landing.stages.destination import Candidate
 from synapse_git.merging import numbered_files
-from synapse_git.repo import checkout, git, guard_settings, refs
+from synapse_git.repo import checkout, git, refs, settings
 from synapse_git.repo.checkout import Checkout
 
 _DONE = (Status.LANDED, Status.PUSHED)
@@ -70,7 +70,7 @@ def on_all(invocation: Invocation, main: Branch, outcomes: Sequence[Outcome]) ->
     here, notes = invocation.checkout, []
     if not invocation.test_command and any(outcome.status in (*_DONE, Status.PLANNED) for outcome in outcomes):
         notes.append(
-            f"no test command is set, so nothing is tested. Set one: git config {guard_settings.LAND_TEST} COMMAND"
+            f"no test command is set, so nothing is tested. Set one: git config {settings.LAND_TEST.key} COMMAND"
         )
     if behind := main.upstream and branches.count(here, main.upstream, f"^{main.ref}"):
         upstream = repo_paths.show(main.upstream.removeprefix("refs/remotes/"))

@@ -18,7 +18,7 @@ from synapse_git.landing.model.invocation import Invocation, Progress
 from synapse_git.landing.model.outcome import NotLanded, Outcome, Reason
 from synapse_git.landing.model.steps import Steps, last_lines
 from synapse_git.landing.stages import combine, own_sources, remarks, submodules
-from synapse_git.repo import checkout, guard_settings, refs
+from synapse_git.repo import checkout, refs, settings
 
 # Tests go on for this long at most after `land` was killed.
 _ORPHANED_TESTS_S = 3.0
@@ -93,7 +93,7 @@ class Tester:
         result = self._run_in_worktree(branch, f"{branch.shown} with {main.shown}")
         outcome.tested = True
         if result.is_timed_out:
-            key = guard_settings.LAND_TIMEOUT
+            key = settings.LAND_TIMEOUT.key
             detail = f"the tests did not finish within {texts.said(self._here.settings[key])} ({key}), and were ended"
             fix = f"Find the test that hangs, then land again. To allow more time: git config {key} TIME"
             raise NotLanded(Reason.TESTS, detail, fix, output=result.output)
