@@ -5,8 +5,11 @@ from __future__ import annotations
 import time
 from typing import Any
 
+import msgspec
+
 from synapse_git.base.constants import FOREIGN_EDIT_SHOWN_SECONDS, WATCHER_STARTING
 from synapse_git.base.repo_paths import paths_to_wire
+from synapse_git.views.replies.worktrees import Conflict, ForeignEdit, Registered, Watch
 from synapse_hub.core.claim import TaskKey
 from synapse_hub.core.commands import (
     RegisterWorktree,
@@ -31,29 +34,25 @@ async def enter(services: Services, command: RegisterWorktree) -> tuple[Answered
     return answered, await relocate(services, command.worktree, command.namespace)
 
 
-def document(services: Services, state: State, worktree: str, now: float) -> dict[str, Any]:
+def document(services: Services, state: State, worktree: str, now: float) -> Registered:
     entry = state.worktrees[worktree]
-    told = {name: getattr(entry, name) for name in ("worktree", "root", "repository", "namespace", "branch")}
     watch = services.checkouts.watched(worktree)
     claims = state.live_in(("", worktree), now)
-    return told | {
-        "layers": [*entry.layers, *([WATCHER] if watch.state != "off" else [])],
-        "agents": sorted({claim.owner for claim in claims} | _present(services, worktree)),
-        "watch": {
-            "state": watch.state,
-            "reason": watch.reason or _why_off(services, entry, watch.state),
-            "copies": watch.copies,
-            "foreground": False,  # earlier versions had a watcher in a terminal, too
-        },
-        "foreign_edits": [
-            {name: getattr(event, name) for name in ("at", "agent", "paths", "paths_total", "holders")}
-            for event in _still_foreign(services, worktree, now)
-        ],
-        "conflicts": [
-            {"with": other, "paths": paths_to_wire(paths), "since": min(paths.values())}
-            for other, paths in services.checkouts.conflicts(worktree)
-        ],
-    }
+    conflicts = []
+    for other, paths in services.checkouts.conflicts(worktree):
+        conflicts.append(Conflict(other=other, paths=paths_to_wire(paths), since=min(paths.values())))
+    return Registered(
+        worktree=worktree,
+        root=entry.root,
+        repository=entry.repository,
+        namespace=entry.namespace,
+        branch=entry.branch,
+        layers=[*entry.layers, *([WATCHER] if watch.state != "off" else [])],
+        agents=sorted({claim.owner for claim in claims} | _present(services, worktree)),
+        watch=Watch(watch.state, watch.reason or _why_off(services, entry, watch.state), watch.copies),
+        foreign_edits=msgspec.convert(_still_foreign(services, worktree, now), list[ForeignEdit], from_attributes=True),
+        conflicts=conflicts,
+    )
 
 
 def _present(services: Services, worktree: str) -> set[str]:
