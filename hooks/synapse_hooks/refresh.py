@@ -13,14 +13,14 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Any
 
+from synapse_git.agents.programs import PROGRAMS
 from synapse_git.base import hub_process
 from synapse_git.base.errors import SynapseError
 from synapse_git.cli.admin.install import way_to_keep
 from synapse_git.cli.common import worktree_setup
 from synapse_git.repo import checkout, git
-from synapse_hooks.agents import configuration
+from synapse_hooks.agents import agent_settings, configuration
 from synapse_hooks.agents import install as agents_install
-from synapse_hooks.agents.coding_agents import CODING_AGENTS
 from synapse_hooks.git import hook_config, hook_files, install, stand_ins
 
 
@@ -102,7 +102,7 @@ def _refresh_agents(env: Mapping[str, str]) -> None:
 def _refresh_settings(record: Mapping[str, Any], env: Mapping[str, str]) -> None:
     """``record``: what `agents install` noted of one settings file."""
     path = record.get("file", "")
-    for harness in CODING_AGENTS:
+    for harness, program in PROGRAMS.items():
         settings = configuration.Configuration(harness, path, env)
         if settings.state()[0] != "outdated":
             continue
@@ -110,8 +110,9 @@ def _refresh_settings(record: Mapping[str, Any], env: Mapping[str, str]) -> None
             continue  # we wrote what we would write today, so the difference is the user's own edit
         if _is_tracked(path, env):
             _say(f"{path} is tracked by Git and stays as it is. To update it: synapse-git agents install {harness}")
-        elif harness == "codex" and _may_be_trusted(path, env) and not settings.only_lacks():
-            _say(f"{path} stays as it is, or Codex would skip it. To update it: synapse-git agents install codex")
+        elif agent_settings.may_be_trusted(program, path, env) and not settings.only_lacks():
+            update = f"synapse-git agents install {harness}"
+            _say(f"{path} stays as it is, or {program.title} would skip it. To update it: {update}")
         elif settings.install():
             _say(f"updated {path}")
 
@@ -120,16 +121,6 @@ def _is_tracked(path: str, env: Mapping[str, str]) -> bool:
     directory, name = os.path.split(path)
     asked = ["-C", directory, "ls-files", "--", f":(literal){name}"]
     return bool(checkout.root_around(directory) and git.run(asked, git.scrubbed(env)))
-
-
-def _may_be_trusted(path: str, env: Mapping[str, str]) -> bool:
-    """False only if Codex's own settings are in the usual place and record no trust in any hook."""
-    users = CODING_AGENTS["codex"].users(env)
-    try:
-        with open(f"{os.path.dirname(users)}/config.toml", "rb") as file:
-            return b"trusted_hash" in file.read()
-    except FileNotFoundError:
-        return path != os.path.realpath(users)
 
 
 if __name__ == "__main__":
