@@ -17,6 +17,7 @@ from synapse_git.repo import checkout_ids
 
 if TYPE_CHECKING:
     from synapse_git.client.caller import Caller
+    from synapse_git.repo.checkout import Checkout
 
 Say = Callable[[str], None]
 """Shows the user whom the command waits for."""
@@ -27,8 +28,7 @@ RESERVATION = f"{AUTOMATIC}reserved:"
 # Refusals that end when somebody else is done.
 _PASSING = ("SCOPE_CONFLICT", "LEASE_LIVE")
 _PAUSE_S = 0.3
-# This machine's hub sees when a command has ended, also after the machine slept. That of another one has the name free
-# after so long if it hears nothing more.
+# This machine's hub sees when a command has ended. A team's owner does not, so its lease is short.
 _TTL_S, _TEAM_TTL_S = 7 * 86_400.0, 600.0
 _RENEW_S = 120.0
 _SHOWN = 200
@@ -39,35 +39,51 @@ def paths_of(claim: Mapping[str, Any]) -> list[str]:
     return [repo_paths.from_wire(one) for one in claim["paths"]] or [repo_paths.ROOT]
 
 
-def take(caller: Caller, body: dict[str, object], wait: float, say: Say) -> Answer:
-    """Have a claim granted, within ``wait`` seconds. Raises: Refused, HubUnreachable."""
-    reply = _ask(caller, body, wait, say)
+def folded(path: str) -> str:
+    """``path`` as claims on a whole project compare it: machines differ in how they treat case and accents."""
+    return repo_paths.fold(path, case=True, compose=True)
+
+
+def owner_unreachable(why: str) -> Refused:
+    """The refusal for a verdict that the team's owner has not confirmed."""
+    fix = "Wait until it is back, or see what is wrong: synapse-git team status"
+    return Refused({"reason": "OWNER_UNREACHABLE", "detail": why, "fix": fix})
+
+
+def take(caller: Caller, body: dict[str, object], wait: float, say: Say, *, typed_in: str = "") -> Answer:
+    """Have a claim granted, within ``wait`` seconds. Raises: Refused, HubUnreachable.
+
+    ``typed_in``: for a claim that counts in a whole team, the worktree whose work it is about.
+    """
+    route = f"/v2/claim?typed_in={typed_in}" if typed_in else "/v2/claim"
+    reply = _ask(caller, route, body, wait, say)
     # Where another hub grants, the answer is its own; the one that was asked is the one to ask again.
     hub = reply.headers.get("synapse-hub") or reply.document["hub_id"]
     checkout_ids.confirm(caller.hub, caller.checkout.outer.common_dir, hub)
     return reply
 
 
-def _ask(caller: Caller, body: dict[str, object], wait: float, say: Say) -> Answer:
+def _ask(caller: Caller, route: str, body: dict[str, object], wait: float, say: Say) -> Answer:
     """Ask for the claim, and go on until it is granted or the time is over.
 
     A hub that is restarted forgets who waits, and none lets anybody wait for ever: then it is asked again.
     """
     try:
-        return caller.command("/v2/claim", body)
+        return caller.command(route, body)
     except Refused as refused:
         if not wait or refused.reason not in _PASSING:
             raise
         holders = sorted({one["owner"] for one in refused.problem.get("conflicts", [])})
-        before = f", after {count} more" if (count := refused.problem.get("waiting")) else ""
+        ahead = refused.problem.get("waiting", 0)
     limit = f"up to {texts.span(wait)} " if wait < float("inf") else ""
-    say(f"waiting {limit}for {', '.join(holders)}{before} … (Ctrl-C ends it)")
+    place = f", as number {ahead + 1} in the queue" if ahead else ""
+    say(f"waiting {limit}for {', '.join(holders)}{place} … (Ctrl-C ends it)")
     until, failures = time.monotonic() + wait, 0
     while True:
         began = time.monotonic()
         left = min(max(0.0, until - began), MAX_WAIT_SECONDS)
         try:
-            return caller.command("/v2/claim", {**body, "wait_s": left}, patience_s=left)
+            return caller.command(route, {**body, "wait_s": left}, patience_s=left)
         except HubUnreachable:
             # At once, and then again: there is no hub, and none that could be started.
             failures = failures + 1 if time.monotonic() - began < _PAUSE_S else 0
@@ -79,15 +95,35 @@ def _ask(caller: Caller, body: dict[str, object], wait: float, say: Say) -> Answ
         time.sleep(_PAUSE_S)
 
 
+def machine_namespace(here: Checkout) -> str:
+    """The namespace for claims that concern only this machine. In a team, that is the repository's own."""
+    if here.project() is None:
+        return here.namespace(create=True)
+    return f"local:{checkout_ids.ensure(here.outer.common_dir, 'repository')}"
+
+
 def name_held(
-    caller: Caller, name: str, pid: int, note: str, say: Say, *, slots: int = 1, wait: float = float("inf")
+    caller: Caller,
+    name: str,
+    pid: int,
+    note: str,
+    say: Say,
+    *,
+    slots: int = 1,
+    wait: float = float("inf"),
+    is_local: bool = False,
 ) -> AbstractContextManager[None]:
-    """Queue for ``name``, and hold it until the block or the process ``pid`` ends. Raises: Refused, HubUnreachable."""
+    """Queue for ``name``, and hold it until the block or the process ``pid`` ends. Raises: Refused, HubUnreachable.
+
+    ``is_local``: the other machines of a team may have the name at the same time.
+    """
+    here = caller.checkout
     wanted = {
+        "namespace": machine_namespace(here) if is_local else here.namespace(create=True),
         "worktree": NAMES_TREE,
         "paths": repo_paths.declare([name]),
         "slots": slots,
-        "ttl_s": _TEAM_TTL_S if caller.checkout.owned_elsewhere() else _TTL_S,
+        "ttl_s": _TEAM_TTL_S if here.owned_elsewhere() and not is_local else _TTL_S,
         "note": note[:_SHOWN],
     }
     return held(caller, f"{COMMAND}{pid}:{agent_names.process_of(pid)[1]}", wanted, wait, _RENEW_S, say)
@@ -98,7 +134,7 @@ def held(
     caller: Caller, task: str, wanted: Mapping[str, object], wait: float, renew_s: float, say: Say
 ) -> Iterator[None]:
     """Hold a claim during the block, and renew it every ``renew_s``. Raises: Refused, HubUnreachable."""
-    claim = {"agent": caller.agent, "namespace": caller.checkout.namespace(create=True), "task_id": task}
+    claim = {"agent": caller.agent, "namespace": wanted["namespace"], "task_id": task}
     # A whole worktree is asked for again, in case the lease ran out while the machine slept.
     again = claim if wanted["worktree"] == NAMES_TREE else {**claim, **wanted}
     over = threading.Event()

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import base64
 import heapq
+import json
 from collections.abc import Awaitable, Callable, Iterable
 from itertools import chain
 
@@ -12,6 +13,7 @@ import msgspec
 from starlette.requests import Request
 from starlette.responses import Response
 
+from synapse_git.base.repo_paths import ROOT
 from synapse_hub.api import requests, responses
 from synapse_hub.api.messages import stranger
 from synapse_hub.core import path_index
@@ -26,6 +28,7 @@ from synapse_hub.core.commands import (
 )
 from synapse_hub.core.refusals import Refusal, Rejected
 from synapse_hub.core.state import State
+from synapse_hub.service import typed_claims
 from synapse_hub.service.callers import owner
 from synapse_hub.service.services import Services
 from synapse_hub.team.forwarding import ForwardedRequest
@@ -33,6 +36,7 @@ from synapse_hub.waiting_claims import Patience
 from synapse_hub.writer import Answered
 
 Handler = Callable[[Services, Request], Awaitable[Response]]
+_Decide = Callable[[Services, Request, TaskCommand], Awaitable[Response]]
 DEFAULT_PAGE = "100"
 LARGEST_PAGE = 1000
 
@@ -46,6 +50,17 @@ def decided(verb: str, kind: type[TaskCommand]) -> Handler:
             raise Rejected(
                 "INVALID_REQUEST", "a forced release needs a reason", "Give reason_text: the holder is told it"
             )
+        if requests.peer(request) or not services.team.settings.namespaces:
+            return await decide(services, request, command)
+        await services.claims.confirmed()
+        if isinstance(command, TakeClaim):
+            response = await _claim_in_checkout(services, request, command, decide)
+        else:
+            response = await decide(services, request, command)
+        await services.claims.refresh()
+        return response
+
+    async def decide(services: Services, request: Request, command: TaskCommand) -> Response:
         granted_here = command.namespace in services.team.owned()
         response = await attempt(services, request, command)
         if response.status_code != 200 and granted_here != (command.namespace in services.team.owned()):
@@ -67,6 +82,32 @@ def decided(verb: str, kind: type[TaskCommand]) -> Handler:
         return responses.of(answered, headers, hub_id=services.hub.hub_id)
 
     return handler
+
+
+async def _claim_in_checkout(services: Services, request: Request, command: TakeClaim, decide: _Decide) -> Response:
+    """Have a claim decided once the others in its checkout allow it. ``?typed_in=`` names that for a shared claim."""
+    key, began = (command.namespace, command.task_id), services.hub.now()
+    if refusal := typed_claims.refusal_by_team_claims(services, command):
+        return responses.problem(refusal, services.hub.state.seq, began)
+    probe = typed_claims.probe_for(services, command, request.query_params.get("typed_in", ""))
+    if probe is None:
+        response = await decide(services, request, command)
+        if response.status_code == 200 and command.paths is not None:
+            await services.claims.note_taken(key, "", command.paths or (ROOT,))
+        return response
+    wait_s = command.wait_s
+    answered = await (_transact_patiently(services, request, probe, wait_s) if wait_s else services.transact(probe))
+    if isinstance(answered.outcome, Refusal):
+        return responses.of(answered)
+    if wait_s and (waited_s := int(answered.now - began)):
+        command = msgspec.structs.replace(command, wait_s=max(0.0, wait_s - waited_s))
+        body = json.loads(request.scope[requests.RAW]) | {"wait_s": command.wait_s}
+        request.scope[requests.RAW] = json.dumps(body).encode()
+    before = services.claims.state().claims.get(key)
+    response = await decide(services, request, command)
+    if response.status_code == 200 and (refused := await typed_claims.confirm(services, probe, before)):
+        return responses.of(refused)
+    return response
 
 
 async def heartbeat(services: Services, request: Request) -> Response:
@@ -124,7 +165,7 @@ async def claims(services: Services, request: Request) -> Response:
         await services.peer_feeds.wait_for_news()
     state, now = services.hub.state, services.hub.now()
     granted = (claim for key in _candidates(state, wanted) if (claim := state.live(key, now)))
-    elsewhere = () if requests.peer(request) else (claim for _, claim in services.leases.own(now))
+    elsewhere = () if requests.peer(request) else services.claims.forwarded()
     found = {claim.key: claim for claim in chain(elsewhere, granted) if claim.key > after and _matches(claim, wanted)}
     page = heapq.nsmallest(most + 1, found)
     documents = [found[key].document() | {"hub_id": _granted_by(services, key)} for key in page[:most]]

@@ -85,7 +85,7 @@ def decide_release(state: State, command: commands.ReleaseClaim, now: float) -> 
 
 
 def _revoke(held: Claim, command: commands.ReleaseClaim, now: float) -> Decided:
-    """The hub that it came through lets changes in on its cached lease until it knows better, or that runs out."""
+    """Revoke with a delay: the member may still trust its cached lease."""
     until = min(held.lease_expires_at, now + REVOCATION_SECONDS)
     revoked = msgspec.structs.replace(held, lease_expires_at=until, revoked=True)
     event = event_from(ClaimRevoked, revoked, now, by=command.agent, reason_text=command.reason_text)

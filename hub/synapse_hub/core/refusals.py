@@ -7,7 +7,7 @@ from typing import Any
 
 import msgspec
 
-from synapse_git.agents.agent_names import acts_for
+from synapse_git.agents.agent_names import acts_for, is_session
 from synapse_git.base import texts
 from synapse_git.base.repo_paths import ROOT, from_wire, paths_to_wire, show
 from synapse_hub.core.claim import Claim
@@ -100,7 +100,14 @@ def wait_cycle(agent: str, owner: str) -> Text:
 def edit_conflict(action: str, total: int, owners: Sequence[str]) -> str:
     """A change of ``total`` paths that ``owners`` hold."""
     what = "this file" if action == "edit" and total == 1 else f"{total} of these files"
+    if any(map(_is_remote_session, owners)):  # its turn may be over, which only its own hub knows
+        verb = "holds" if len(owners) == 1 else "hold"
+        return f"{texts.few(owners)} {verb} {what}"
     return f"{texts.few(owners)} {'is' if len(owners) == 1 else 'are'} working on {what}"
+
+
+def _is_remote_session(name: str) -> bool:
+    return not is_session(name) and is_session(name.partition("/")[2])
 
 
 def unclaimed(agent: str, path: str) -> Text:

@@ -19,7 +19,8 @@ async def judge(
     state, now, moment = services.hub.state, services.hub.now(), time.time()
     tree = tree_key(namespace, worktree)
     activity = services.checkouts.activity(tree)
-    present = frozenset({*state.holders(tree), *activity.present(moment)})
+    holders = (claim.owner for claim in services.claims.in_worktree(worktree))
+    present = frozenset({*holders, *activity.present(moment)})
     place = Place(namespace, worktree, present, activity, settled, clock_ahead=moment - now)
     findings = list(find(place, changes, claims_at(state, namespace, worktree, now)))
     own = {one.claim.key: one.claim for one in findings if isinstance(one.claim, Claim) and not one.foreign}
@@ -27,9 +28,11 @@ async def judge(
         services.hub.submit(ExtendLeases(tasks=tasks))
     granting = services.team.resolve(namespace)
     if granting.kind == "remote":
-        findings += find(
-            place, changes, partial(services.leases.of(granting.owner).covering, namespace, worktree, now=now)
-        )
+        cache = services.leases.of(granting.owner)
+        for finding in find(place, changes, partial(cache.covering, namespace, worktree, now=now)):
+            findings.append(finding)
+            if not finding.foreign and finding.claim.wants_extension(now):
+                services.forwarder.keep_alive(finding.claim.owner)
     foreign = [one for one in findings if one.foreign]
     paths = {one.seen.path for one in foreign}
     for one in changes:

@@ -59,8 +59,7 @@ class MachineClaims:
 
     def warns(self, namespace: str) -> bool:
         """Is it a team in which the claims of edits stay on their machine?"""
-        entry = self._team.settings.namespaces.get(namespace)
-        return entry is not None and entry.edits == "warn"
+        return self._team.edits(namespace) == "warn"
 
     def is_in_team(self, namespace: str) -> bool:
         return namespace in self._team.settings.namespaces
@@ -159,6 +158,8 @@ class MachineClaims:
 
     async def note_taken(self, key: TaskKey, worktree: str, paths: Collection[str]) -> None:
         """Remember that a team's claim has taken ``paths`` in ``worktree``, which is '' if it is not known."""
+        if not worktree and key not in self._records:
+            return
         if self.is_in_team(key[0]) and (claim := self._granted(key)):
             self._put(self._record_of(claim).taken(worktree, paths))
             await self._save()

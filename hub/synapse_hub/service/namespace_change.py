@@ -1,4 +1,4 @@
-"""Claims in a checkout that belongs to another project by now go on in that one, each for itself."""
+"""When a checkout changes project, move its claims one by one."""
 
 from __future__ import annotations
 
@@ -7,10 +7,11 @@ from typing import Any
 
 import msgspec
 
-from synapse_git.base.constants import NAMES_TREE
+from synapse_git.base.constants import AUTOMATIC, LANDING, LANDING_QUEUE, NAMES_TREE
 from synapse_git.base.repo_paths import from_wire
 from synapse_git.repo.checkout import canonical
 from synapse_hub.core import path_index
+from synapse_hub.core.automatic_claims import local_namespace
 from synapse_hub.core.claim import Claim
 from synapse_hub.core.commands import (
     AdoptClaim,
@@ -24,16 +25,16 @@ from synapse_hub.core.commands import (
 from synapse_hub.core.decide import decide
 from synapse_hub.core.refusals import Refusal
 from synapse_hub.core.state import apply_all
+from synapse_hub.service.claim_records import paths_of
 from synapse_hub.service.services import Services
 from synapse_hub.team.forwarding import ForwardedRequest
 from synapse_hub.team.joining import Repository
 
 
 async def relocate(services: Services, worktree: str, namespace: str) -> dict[str, Any]:
-    """Have what agents hold in the checkout ``worktree`` go on in ``namespace``, which it belongs to now.
+    """Move the claims in the checkout ``worktree`` to ``namespace``, its new project, so that others there see them.
 
-    Where it stayed, others of that project would know nothing of it. Returned is what it adds to an answer:
-    `{moved, stayed, why}`, tasks that went along, and those that could not. Spec: INV-MH-2
+    Returns `{moved, stayed, why}`: the tasks that were moved, and those that could not be. Spec: INV-MH-2
     """
     state, now = services.hub.state, services.hub.now()
     tree = "" if services.team.exclusion(namespace) == "repository" else worktree
@@ -42,12 +43,29 @@ async def relocate(services: Services, worktree: str, namespace: str) -> dict[st
         claim = state.live(key, now)
         if claim is None or (claim.namespace, claim.worktree) == (namespace, tree):
             continue
-        if refusal := await _refused(services, claim, namespace, tree):
+        if _stays_on_machine(services, claim, namespace):
+            if claim.task_id.startswith(AUTOMATIC) and claim.namespace != local_namespace(namespace):
+                await _refused(services, claim, local_namespace(namespace), worktree)
+        elif refusal := await _refused(services, claim, namespace, tree):
             stayed.append(claim.task_id)
             why = why or f"{claim.task_id} of {claim.owner}: {refusal.detail}. {refusal.fix}"
         else:
             moved.append(claim.task_id)
     return {"moved": moved, "stayed": stayed, "why": why}
+
+
+def _stays_on_machine(services: Services, claim: Claim, namespace: str) -> bool:
+    """Is it a landing's claim, or a hold that `edit_holds` moves if the team wants it?"""
+    if not services.claims.is_in_team(namespace) or claim.namespace == namespace:
+        return False
+    if claim.task_id.startswith(AUTOMATIC):
+        return services.claims.warns(namespace) or claim.namespace == local_namespace(namespace)
+    return claim.task_id.startswith(LANDING) or (claim.worktree, claim.paths) == (NAMES_TREE, (LANDING_QUEUE,))
+
+
+async def _note_origin(services: Services, claim: Claim, namespace: str) -> None:
+    if claim.worktree != NAMES_TREE:
+        await services.claims.note_taken((namespace, claim.task_id), claim.worktree, paths_of(claim))
 
 
 async def _refused(services: Services, claim: Claim, namespace: str, tree: str) -> Refusal | None:
@@ -60,7 +78,10 @@ async def _refused(services: Services, claim: Claim, namespace: str, tree: str) 
         return ownership.refusal
     if ownership.kind == "local":
         outcome = (await services.transact(_adoption(claim, namespace, tree))).outcome
-        return outcome if isinstance(outcome, Refusal) else None
+        if isinstance(outcome, Refusal):
+            return outcome
+        await _note_origin(services, claim, namespace)
+        return None
     refusal = await _claim_at(services, ownership.owner, claim, namespace, tree)
     if not refusal:
         await services.transact(YieldClaims(tasks=(claim.key,)))
@@ -98,6 +119,7 @@ async def _claim_at(services: Services, owner: str, claim: Claim, namespace: str
             return reply
         if reply.reason:
             return Refusal(reply.reason, str(reply.document.get("detail")), str(reply.document.get("fix", "")))
+    await _note_origin(services, claim, namespace)
     return None
 
 
@@ -116,7 +138,7 @@ async def convert(services: Services, repositories: Sequence[Repository], namesp
     moves = [
         (claim, "" if shared and claim.worktree != NAMES_TREE else claim.worktree)
         for key, claim in sorted(services.hub.state.claims.items())
-        if key[0] in sources and claim.live(now)
+        if key[0] in sources and claim.live(now) and not _stays_on_machine(services, claim, namespace)
     ]
     moves = [(claim, tree) for claim, tree in moves if (claim.namespace, claim.worktree) != (namespace, tree)]
     if ownership.kind == "remote":

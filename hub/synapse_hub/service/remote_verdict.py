@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
 
-import msgspec
+from msgspec.structs import replace
 
+from synapse_hub.core import path_index
 from synapse_hub.core.refusals import Decided, Refusal
 from synapse_hub.core.verdict import Question, Verdict
 from synapse_hub.service.services import Services
@@ -14,10 +16,7 @@ from synapse_hub.writer import Answered
 
 
 class RemoteVerdict:
-    """The verdict on a change in a namespace that the hub ``owner`` owns.
-
-    What cached claims of its author cover goes in, the rest is asked there. ``principal``: on whose behalf.
-    """
+    """Asks the hub ``owner`` about the paths that no cached lease covers. ``principal``: on whose behalf."""
 
     def __init__(self, services: Services, question: Question, owner: str, principal: str, *, overriding: bool) -> None:
         self._services = services
@@ -25,36 +24,77 @@ class RemoteVerdict:
         self._question = question
         self._principal = principal
         self._overriding = overriding
-        self._claims = services.leases.of(owner)
-        self._now = services.moment()
-        self._uncovered: list[str] = []
+        self._cache = services.leases.of(owner)
 
-    def judge(self, paths: Iterable[str]) -> None:
-        """Take more changed paths into account."""
-        question = self._question
-        where = question.agent, question.namespace, question.worktree
-        self._uncovered += (path for path in paths if not self._claims.covers(*where, path, self._now))
+    def contested(self, paths: Iterable[str]) -> list[str]:
+        """Those of ``paths`` on which the feed shows a claim of another machine."""
+        namespace, worktree, now = self._question.namespace, self._question.worktree, self._services.hub.now()
+        return [path for path in paths if self._cache.others_may_hold(namespace, worktree, path, now)]
 
-    async def answered(self, verdict: Verdict, *, claims: bool, asking: bool) -> Answered | Reply:
-        """The verdict, where nothing on this machine stands against the change.
+    async def ask(
+        self, verdict: Verdict, paths: Sequence[str], *, locks: bool = False, holds: bool = False, query: bool = False
+    ) -> Answered | Reply:
+        """The owner's verdict on ``paths``. ``verdict`` is this machine's.
 
-        ``claims``: what is free is to be claimed; ``asking``: nobody is about to change anything.
+        ``locks``: the owner is to claim what is free. ``holds``: this hub will. ``query``: nothing is to be recorded.
         """
-        services, question = self._services, self._question
-        if not self._uncovered:
-            if not asking and any(
-                claim.owner == question.agent and claim.wants_extension(self._now.lease)
-                for claim in self._claims.own(self._now.lease)
-            ):
-                services.forwarder.keep_alive(question.agent)
-            body = {"verdict": "allow", "conflicts": [], "unclaimed": [], "unclaimed_total": 0}
-            return Answered(Decided([], body), verdict.seq, verdict.now)
-        wishes = {"synapse-claim": claims, "synapse-query": asking, "synapse-overriding": self._overriding}
-        if claims and services.team.exclusion(question.namespace) == "repository":
-            question = msgspec.structs.replace(question, worktree="")
-        more = {name: "1" for name, wanted in wishes.items() if wanted}
-        reply = await services.forwarder.verdict(self._owner, question, self._uncovered, self._principal, more)
-        if isinstance(reply, Refusal):
-            return Answered(reply, services.hub.state.seq, services.hub.now())
-        services.hub.counts["verdicts", str(reply.document.get("verdict") or "refuse")] += 1
-        return reply
+        services = self._services
+        body = {"verdict": "allow", "conflicts": [], "unclaimed": [], "unclaimed_total": 0}
+        answer: Answered | Reply = Answered(Decided([], body), verdict.seq, verdict.now)
+        if paths:
+            await services.claims.confirmed()
+        requests = self._requests(verdict, paths, locks=locks, holds=holds)
+        if not requests and not query:
+            self._extend_leases()
+        for (agent, is_covered), asked in requests.items():
+            question = replace(self._question, agent=agent)
+            if is_covered:
+                question = replace(question, unclaimed="allow")
+            if locks and services.team.exclusion(question.namespace) == "repository":
+                question = replace(question, worktree="")
+            wishes = {
+                "synapse-claim": locks,
+                "synapse-query": query or agent != self._question.agent,
+                "synapse-overriding": self._overriding,
+            }
+            headers = {name: "1" for name, wanted in wishes.items() if wanted}
+            reply = await services.forwarder.verdict(self._owner, question, asked, self._principal, headers)
+            if isinstance(reply, Refusal):
+                return Answered(reply, services.hub.state.seq, services.hub.now())
+            word = str(reply.document.get("verdict") or "refuse")
+            services.hub.counts["verdicts", word] += 1
+            if word == "refuse":
+                return reply
+            if not is_covered:
+                answer = reply
+        return answer
+
+    def _requests(
+        self, verdict: Verdict, paths: Sequence[str], *, locks: bool, holds: bool
+    ) -> dict[tuple[str, bool], list[str]]:
+        """Group the paths by the name to ask under, and by whether a claim of this machine covers them.
+
+        The owner does not know that a person outranks their agents, so it is asked in the holder's name. It does not
+        know this machine's holds either, and must not call their paths unclaimed.
+        """
+        question, now = self._question, self._services.moment()
+        where = question.namespace, question.worktree
+        local = self._services.hub.state.tree(("", question.worktree))
+        holders = {}
+        for holder, held in verdict.outranked.items():
+            for path in held:
+                if any(claim.owner == holder for claim in self._cache.covering(*where, path, now.lease)):
+                    holders[path] = holder
+        requests = defaultdict[tuple[str, bool], list[str]](list)
+        for path in paths:
+            agent = holders.get(path, question.agent)
+            if not self._cache.covers(agent, *where, path, now):
+                needs_claim = question.unclaimed != "allow" and not locks
+                is_held_here = needs_claim and (holds or bool(path_index.find(local, path)[0]))
+                requests[agent, is_held_here or path in holders].append(path)
+        return requests
+
+    def _extend_leases(self) -> None:
+        agent, now = self._question.agent, self._services.hub.now()
+        if any(claim.owner == agent and claim.wants_extension(now) for claim in self._cache.own(now)):
+            self._services.forwarder.keep_alive(agent)

@@ -1,7 +1,7 @@
 """The verdict on a change, and what follows from it.
 
 Routes and hooks both judge through here, so that each rule exists once. Where another hub owns the namespace, that hub
-is asked about whatever passes here.
+is asked about whatever passes here. The exception is an edit in a team that warns: see `Trial._paths_for_owner`.
 """
 
 from __future__ import annotations
@@ -12,10 +12,14 @@ from collections.abc import Callable, Iterable
 from contextlib import suppress
 from typing import Any, NamedTuple
 
+from msgspec.structs import replace
+
+from synapse_hub.core import path_index
+from synapse_hub.core.automatic_claims import local_namespace
 from synapse_hub.core.claim import tree_key
 from synapse_hub.core.commands import ClaimEdit, ExtendLeases, RecordEvent
 from synapse_hub.core.events import made_from
-from synapse_hub.core.refusals import Decided, Refusal
+from synapse_hub.core.refusals import Decided, Refusal, Rejected
 from synapse_hub.core.verdict import Question, Verdict
 from synapse_hub.service.callers import owner
 from synapse_hub.service.problems import problem_document
@@ -44,6 +48,11 @@ class Judgement(NamedTuple):
         outcome = self.answer.outcome
         return "refuse" if isinstance(outcome, Refusal) else str(outcome.answer["verdict"])
 
+    @property
+    def is_undecided(self) -> bool:
+        """Is there no verdict, because the namespace's owner did not answer?"""
+        return self.document().get("reason") == "OWNER_UNREACHABLE"
+
     def document(self) -> dict[str, Any]:
         """The verdict's document, or the problem document of an undecided question."""
         answer = self.answer
@@ -60,6 +69,7 @@ class Trial:
     ``principal``: what the asker's quota is charged to; ``hub``: the one that asks for its agent, '' for this machine;
     ``claims``: what is free of an edit is claimed; ``query``: nobody is about to change anything; ``overriding``: it
     goes in all the same, with a reason; ``outranks``: whose claims do not count; ``is_quiet``: a refusal is not logged.
+    ``owner_down``: that policy, for the edit of an agent with hooks. With ``warn`` the edit goes on without the owner.
     """
 
     def __init__(
@@ -74,6 +84,7 @@ class Trial:
         overriding: bool = False,
         is_quiet: bool = False,
         outranks: Callable[[str], bool] | None = None,
+        owner_down: str = "",
     ) -> None:
         """Raises: Rejected, where nobody can decide in the namespace."""
         self._services = services
@@ -83,9 +94,21 @@ class Trial:
         self._overriding = overriding
         self._is_quiet = is_quiet
         self._edited: list[str] = []
+        self._paths: list[str] = []
+        self._is_own = not hub
+        self._owner_down = owner_down
+        # A claim without a worktree is one for the whole team.
+        is_local_edit = self._is_own and question.action == "edit" and (bool(question.worktree) or not claims)
+        self._warns = is_local_edit and services.claims.warns(question.namespace)
         self.question = question
-        self.verdict = Verdict(services.hub.state, question, services.hub.now(), outranks=outranks)
-        elsewhere = owner(services, hub, question.namespace)
+        state = services.claims.state() if self._is_own else services.hub.state
+        self.verdict = Verdict(state, question, services.hub.now(), outranks=outranks)
+        try:
+            elsewhere = owner(services, hub, question.namespace)
+        except Rejected:
+            if not self._warns or query or owner_down == "refuse":
+                raise
+            elsewhere = ""  # a hold on this machine needs no owner
         self._remote = (
             RemoteVerdict(services, question, elsewhere, principal, overriding=overriding) if elsewhere else None
         )
@@ -94,7 +117,7 @@ class Trial:
         paths = list(paths)
         self.verdict.judge(paths)
         if self._remote:
-            self._remote.judge(paths)
+            self._paths += paths
         if self.question.action == "edit" and (self._claims or len(self._edited) < _MOST_EDITED):
             self._edited += paths
 
@@ -103,13 +126,54 @@ class Trial:
 
         ``announces``: an edit that is allowed will be made.
         """
-        services, verdict = self._services, self.verdict
-        if self._remote and not verdict.refused:
-            asking = self._query or self._is_quiet
-            judgement = Judgement(await self._remote.answered(verdict, claims=self._claims, asking=asking))
-            if not self._query:
-                self._announce(edits=announces and judgement.verdict != "refuse")
+        verdict = self.verdict
+        # A query lists the claims of other machines too, even if a team's claim of this machine refuses already.
+        is_partial = self._query and self._is_refused_by_forwarded_claims()
+        if self._remote and (not verdict.refused or is_partial):
+            return await self._finish_with_owner(self._remote, announces=announces)
+        return await self._finish_here(announces=announces)
+
+    def _is_refused_by_forwarded_claims(self) -> bool:
+        conflicts = self.verdict.conflicts()
+        return bool(conflicts) and not any(one.claim.key in self._services.hub.state.claims for one in conflicts)
+
+    async def _finish_with_owner(self, remote: RemoteVerdict, *, announces: bool) -> Judgement:
+        services, question = self._services, self.question
+        holds, locks = self._claims and self._warns, self._claims and not self._warns
+        query = self._query or (self._is_quiet and not locks)
+        paths = self._paths_for_owner(remote)
+        judgement = Judgement(await remote.ask(self.verdict, paths, locks=locks, holds=holds, query=query))
+        if judgement.is_undecided and self._goes_on_alone(remote):
+            if locks:
+                services.claims.note_unanswered(question.agent, question.namespace, paths)
+            return _unconfirmed(await self._finish_here(announces=announces), judgement.document()["detail"])
+        if self._query:
             return judgement
+        is_allowed = judgement.verdict != "refuse"
+        self._announce(edits=announces and is_allowed)
+        if is_allowed and holds:
+            return await self._claim()
+        if is_allowed and locks:
+            await services.claims.note_edit(question.agent, question.namespace, question.worktree, paths)
+        if is_allowed and (touched := self.verdict.to_extend()):
+            services.hub.submit(ExtendLeases(tasks=touched))
+        return judgement
+
+    def _paths_for_owner(self, remote: RemoteVerdict) -> list[str]:
+        """In a team that warns, an edit waits for the owner only if the feed shows a claim, or a policy demands it."""
+        needs_claim = self.question.unclaimed != "allow" and not self._claims
+        if not self._warns or self._query or needs_claim or self._owner_down == "refuse":
+            return self._paths
+        return remote.contested(self._paths)
+
+    def _goes_on_alone(self, remote: RemoteVerdict) -> bool:
+        """Does this machine's verdict stand, now that the owner has not answered?"""
+        if self._query:
+            return self.verdict.refused or (self._warns and not remote.contested(self._paths))
+        return self._owner_down == "warn"
+
+    async def _finish_here(self, *, announces: bool) -> Judgement:
+        services, verdict = self._services, self.verdict
         if not self._query:
             self._announce(edits=announces and not verdict.refused)
             if verdict.refused and not self._overriding:
@@ -138,9 +202,19 @@ class Trial:
     async def _claim(self) -> Judgement:
         """Have the writer decide on an edit that takes a claim, and that may meet one granted a moment ago."""
         services, question = self._services, self.question
-        shared = services.team.exclusion(question.namespace) == "repository"
-        worktree, paths = "" if shared else question.worktree, tuple(dict.fromkeys(self._edited))
-        command = made_from(question, ClaimEdit, principal=self._principal, worktree=worktree, paths=paths)
+        paths = tuple(dict.fromkeys(self._edited))
+        command = made_from(question, ClaimEdit, principal=self._principal, paths=paths)
+        if self._remote:
+            # The writer does not know the forwarded claims: they may cover a path, or refuse it by now.
+            verdict = Verdict(services.claims.state(), question, services.hub.now(), listed=len(paths))
+            verdict.judge(paths)
+            if verdict.refused:
+                return Judgement(Answered(Decided([], verdict.document()), verdict.seq, verdict.now))
+            command = replace(command, paths=self._needing_a_hold(paths, verdict))
+        if self._warns or self._remote:
+            command = replace(command, namespace=local_namespace(question.namespace), team=question.namespace)
+        elif services.team.exclusion(question.namespace) == "repository":
+            command = replace(command, worktree="")
         answered, hub_id = await services.transact(command), services.hub.hub_id
         if not isinstance(answered.outcome, Decided):
             return Judgement(answered)
@@ -149,4 +223,20 @@ class Trial:
             services.checkouts.activity(tree_key(question.namespace, question.worktree)).refused(path, question.agent)
         if "claim" in answer:
             answer["claim"] |= {"hub_id": hub_id}
+        if self._is_own and answer["verdict"] != "refuse" and services.claims.is_in_team(question.namespace):
+            await services.claims.note_edit(question.agent, question.namespace, question.worktree, paths)
         return Judgement(Answered(Decided([], answer), answered.seq, answered.now), claimed=True)
+
+    def _needing_a_hold(self, paths: Iterable[str], verdict: Verdict) -> tuple[str, ...]:
+        """All paths but those that only a forwarded claim covers."""
+        unclaimed, holds = set(verdict.unclaimed), self._services.hub.state.tree(("", self.question.worktree))
+        return tuple(path for path in paths if path in unclaimed or path_index.find(holds, path)[0])
+
+
+def _unconfirmed(judgement: Judgement, why: str) -> Judgement:
+    """Add to this machine's verdict why the owner has not confirmed it."""
+    answer = judgement.answer
+    if isinstance(answer, Reply) or isinstance(answer.outcome, Refusal):
+        return judgement
+    decided = Decided([], answer.outcome.answer | {"unconfirmed": why})
+    return judgement._replace(answer=Answered(decided, answer.seq, answer.now))

@@ -37,7 +37,7 @@ async def enter(services: Services, command: RegisterWorktree) -> tuple[Answered
 def document(services: Services, state: State, worktree: str, now: float) -> Registered:
     entry = state.worktrees[worktree]
     watch = services.checkouts.watched(worktree)
-    claims = state.live_in(("", worktree), now)
+    claims = services.claims.in_worktree(worktree)
     conflicts = []
     for other, paths in services.checkouts.conflicts(worktree):
         conflicts.append(Conflict(other=other, paths=paths_to_wire(paths), since=min(paths.values())))
@@ -66,8 +66,8 @@ def in_use(services: Services, entry: WorktreeRegistered) -> bool:
     if services.checkouts.is_viewed(entry.worktree, time.time()):
         return True
     trees = {("", entry.worktree), (entry.namespace, "")} - {("", "")}
-    elsewhere = (claim.tree for _, claim in services.leases.own(services.hub.now()))
-    claimed = any(tree in services.hub.state.trees for tree in trees) or any(tree in trees for tree in elsewhere)
+    state = services.claims.state()
+    claimed = any(tree in state.trees for tree in trees)
     return claimed or services.checkouts.activity(("", entry.worktree)).is_occupied(time.time())
 
 

@@ -32,7 +32,7 @@ from synapse_hub.team.peer_client import JSON, Reply, Unreachable
 from synapse_hub.writer import Hub, Transact
 
 _PART_BYTES = MAX_BODY_BYTES - 65_536
-# After these it is not known whether something was done. The second is also the answer to a copy that came too late.
+# After these refusals the command may still have been applied. A retry that arrives too late gets the second.
 _UNDECIDED = ("JOURNAL_UNAVAILABLE", "NOT_AUTHORISED")
 # How a hub refuses what is asked in a namespace that it has transferred, or is transferring.
 _MAYBE_MOVED = ("NOT_AUTHORISED", "OWNER_UNREACHABLE", "UNGOVERNED")
@@ -76,7 +76,7 @@ class Forwarder:
         # One request for each task at a time, so that answers come in the order in which the owner decided.
         self._turns = WeakValueDictionary[TaskKey, asyncio.Lock]()
         self._last_order = 0
-        self._heartbeats: set[asyncio.Task[Any]] = set()
+        self._heartbeats: dict[str, asyncio.Task[Any]] = {}
 
     async def forward(self, owner: str, request: ForwardedRequest) -> Reply | Refusal:
         """The owner's answer; a refusal of this hub where there is none."""
@@ -109,7 +109,7 @@ class Forwarder:
                 if first and not error.sent:
                     leases.settle(task, key)
                 return error.refusal(owner)
-            # A key is answered twice alike, but what was refused once may be granted to a second copy.
+            # A grant is final. A refusal is final only if no retry of the request can still reach the owner.
             if not reply.reason or (first and reply.alone and reply.reason not in _UNDECIDED):
                 if not reply.reason or reply.reason == "NOT_HELD":
                     clock = OwnerClock(sent, reply.document["now"])
@@ -120,7 +120,7 @@ class Forwarder:
     def _granted(self, command: TaskCommand, reply: Reply) -> Claim | None:
         """The claim that an agent of this hub holds by an answer."""
         document = reply.document
-        # A repeated answer tells what was granted then. What is held now, the feed tells.
+        # A replayed answer may be out of date, so wait for the feed.
         if reply.reason or document.get("replayed") or isinstance(command, ReleaseClaim):
             return None
         if isinstance(command, HandOff) and self._team.names.is_taken(str(document.get("owner"))):
@@ -161,7 +161,7 @@ class Forwarder:
                 self._remember(owner, [reply.document["claim"]] if reply.document.get("claim") else [], reply, sent)
                 replies.append(reply)
         except Unreachable as error:
-            return error.refusal(owner)
+            return Unreachable(str(error)).refusal(owner)  # unlike a command, a question need not be repeated
         return next((reply for reply in replies if reply.document["verdict"] == "warn"), replies[-1])
 
     def _remember(self, owner: str, claims: Iterable[dict[str, Any]], reply: Reply, sent: Moment) -> None:
@@ -172,9 +172,9 @@ class Forwarder:
 
     def keep_alive(self, agent: str) -> None:
         """`extend`, without waiting for it."""
-        task = asyncio.create_task(self.extend(agent))
-        self._heartbeats.add(task)
-        task.add_done_callback(self._heartbeats.discard)
+        if agent not in self._heartbeats:
+            self._heartbeats[agent] = asyncio.create_task(self.extend(agent))
+            self._heartbeats[agent].add_done_callback(lambda _: self._heartbeats.pop(agent))
 
     async def extend(self, agent: str) -> list[dict[str, Any]] | Refusal:
         """Have each owner extend what ``agent`` holds there. Returned is all of it."""
@@ -226,9 +226,9 @@ def _parts(paths: Iterable[str]) -> Iterable[bytes]:
 
 
 class RequestOrder:
-    """At the owner: in which order hubs sent their requests. What was overtaken on the way does not count any more.
+    """At the owner: refuses a request that a later one for the same task has overtaken.
 
-    A request may lie in the sockets of an owner that stands still, while its hub gives it up and asks something else.
+    A request can wait in the socket of a frozen owner while its sender times out and sends another.
     """
 
     def __init__(self) -> None:

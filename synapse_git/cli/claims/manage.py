@@ -13,13 +13,13 @@ import click
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, Refused, UsageError
-from synapse_git.cli.common import legacy, output, path_display
+from synapse_git.cli.common import legacy, other_hosts, output, path_display
 from synapse_git.cli.common.command import command, complete_files, duration, epoch_option, path, task_option, text
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.output import Claim, refused
 from synapse_git.cli.common.own_claims import claim_on, claims_here, not_yours, own_claim
 from synapse_git.client import hub_client
-from synapse_git.client.claiming import paths_of
+from synapse_git.client.claiming import folded, paths_of
 from synapse_git.client.hub_client import Answer
 
 # ---- release ----
@@ -69,6 +69,9 @@ def release(
         claim, kept = _to_release(context, task, force), []
     reply = _release(context, claim, kept, epoch, reason)
     context.answer(reply.body, _released(claim, kept))
+    if reply.document.get("status") == "revoked" and not context.json:
+        left = texts.span(reply.document["lease_expires_at"] - reply.document["now"])
+        output.message(f"note: others can have it once its holder's machine has heard of this, in {left} at most")
     return 0
 
 
@@ -77,7 +80,7 @@ def _to_release(context: Context, task: str, force: bool) -> Claim:
     try:
         if not force:
             return own_claim(context, task or "")
-        if found := claim_on(context, task) or _claim_at(context, task):
+        if found := claim_on(context, task) or other_hosts.claim_elsewhere(context, task) or _claim_at(context, task):
             return found
         raise refused("NOT_HELD", f"nobody works on task {task}", "See: synapse-git status")
     except Refused as refusal:
@@ -88,13 +91,23 @@ def _to_release(context: Context, task: str, force: bool) -> Claim:
 
 
 def _claim_at(context: Context, name: str) -> Claim | None:
-    """Whoever's claim covers the path ``name`` in this worktree."""
+    """Whoever's claim covers the path ``name``: in this worktree, else in the whole project, on any machine."""
     if not (here := context.checkout_if_any):
         return None
-    with suppress(CheckoutError):
-        path, tree = here.locate(name, context.directory), here.tree()
-        there = (one for one in hub_client.claims(context.hub) if one["worktree"] == tree)
-        return next((one for one in there if any(repo_paths.covers(held, path) for held in paths_of(one))), None)
+    try:
+        path, tree, namespace = here.locate(name, context.directory), here.tree(), here.namespace()
+    except CheckoutError:
+        return None
+    known = hub_client.claims(context.hub)
+    for claim in known:
+        if tree and claim["worktree"] == tree and any(repo_paths.covers(held, path) for held in paths_of(claim)):
+            return claim
+    if here.owned_elsewhere():
+        known += hub_client.judge(context.hub, context.agent, namespace, "", [path]).document["conflicts"]
+    for claim in known:
+        is_shared = (claim["namespace"], claim["worktree"]) == (namespace, "")
+        if is_shared and any(repo_paths.covers(folded(held), folded(path)) for held in paths_of(claim)):
+            return claim
     return None
 
 

@@ -13,7 +13,7 @@ from typing import Any
 import click
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.base.constants import AUTOMATIC, COMMAND, MAX_SLOTS, NAMES_TREE
+from synapse_git.base.constants import AUTOMATIC, AUTOMATIC_TTL_SECONDS, COMMAND, MAX_SLOTS, NAMES_TREE
 from synapse_git.base.errors import EXIT_REFUSED, UsageError
 from synapse_git.cli.common import output, path_display, patterns, worktree_setup
 from synapse_git.cli.common.command import command, complete_files, duration, path, task_option, text
@@ -32,6 +32,7 @@ _CHECK_AGAIN_S = 1.0
 @click.option("--ttl", metavar="TIME", type=duration, help="When the claim expires: seconds, or 90m, 2h, 1d. [an hour]")
 @click.option("--wait", metavar="TIME", type=duration, help="If others have it, wait for so long until they are done.")
 @click.option("--add", is_flag=True, help="Add the paths to what the task has, instead of replacing them.")
+@click.option("--for-edit", is_flag=True, help="End it like an edit's claim: with the commit, or the session.")
 @click.option("--shared", is_flag=True, help="Claim them in all worktrees of the project at once.")
 @click.option("--whole-worktree", is_flag=True, help="Claim everything; needs no PATH.")
 @click.option("--name", metavar="NAME", type=text, help="Claim what is no file: an issue, a port, a release.")
@@ -43,6 +44,7 @@ def claim(
     ttl: float | None,
     wait: float | None,
     add: bool,
+    for_edit: bool,
     shared: bool,
     whole_worktree: bool,
     name: str | None,
@@ -64,6 +66,10 @@ def claim(
     """
     if sum(map(bool, (paths, whole_worktree, name))) != 1:
         raise UsageError("name the paths to claim, or claim everything: synapse-git claim --whole-worktree")
+    if for_edit:
+        if task or add or shared or not paths:
+            raise UsageError("--for-edit takes paths, and none of -t, --add and --shared")
+        task, ttl = claiming.RESERVATION + os.urandom(4).hex(), ttl or AUTOMATIC_TTL_SECONDS
     here, agent = context.checkout, context.agent
     wanted = repo_paths.declare([name] if name else _located(context, "claim", paths))
     worktree_setup.ensure_listed(context, here)
@@ -84,8 +90,12 @@ def claim(
             "paths": [*map(repo_paths.to_wire, wanted)],
         }
     body |= {name: value for name, value in (("ttl_s", ttl), ("note", note)) if value is not None}
-    reply = claiming.take(context, body, wait or 0.0, output.message)
+    typed_in = "" if tree or shared else here.tree(create=True)
+    reply = claiming.take(context, body, wait or 0.0, output.message, typed_in=typed_in)
     granted = reply.document
+    if for_edit:
+        context.answer(reply.body, f"reserved {output.paths(granted)} for {granted['owner']} until it is committed")
+        return
     context.answer(
         reply.body,
         f"{'renewed' if renewed else 'claimed'} {output.paths(granted)} for task {granted['task_id']} "
@@ -174,6 +184,10 @@ def check(context: Context, paths: tuple[str, ...], wait: float | None) -> int:
             remark = holders.remark() if holders else ""
             break
         time.sleep(_CHECK_AGAIN_S)
+    if (why := verdict.get("unconfirmed")) and verdict["verdict"] != "refuse":
+        if guard_settings.of(here).owner_down == "refuse":
+            raise claiming.owner_unreachable(why)
+        output.message(f"note: another machine may have claimed it since the last contact: {texts.said(why)}")
     if remark and verdict["conflicts"]:
         verdict["fix"] = remark
     elif remark:

@@ -7,13 +7,14 @@ from contextlib import ExitStack, contextmanager, suppress
 
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
-from synapse_git.base.constants import LANDING, MINIMUM_TTL_SECONDS
+from synapse_git.base.constants import AUTOMATIC, LANDING, MINIMUM_TTL_SECONDS
 from synapse_git.base.errors import Refused
 from synapse_git.client import claiming, hub_client
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.invocation import Conflict, Invocation
 from synapse_git.landing.model.outcome import NotLanded, Reason
-from synapse_git.repo import checkout
+from synapse_git.repo import checkout, guard_settings
+from synapse_git.repo.checkout import Checkout
 
 _RENEW_S = MINIMUM_TTL_SECONDS / 3
 
@@ -26,8 +27,14 @@ def worktree_held(invocation: Invocation, branch: Branch, people: Collection[str
     """
     there = invocation.checkout_at(branch.root)
     tree = there.tree(create=True)
-    wanted = {"worktree": tree, "paths": [], "ttl_s": MINIMUM_TTL_SECONDS, "note": f"landing {branch.shown}"}
     invocation.worktrees.ensure_listed(there)
+    wanted = {
+        "namespace": claiming.machine_namespace(there),
+        "worktree": tree,
+        "paths": [],
+        "ttl_s": MINIMUM_TTL_SECONDS,
+        "note": f"landing {branch.shown}",
+    }
     say = invocation.reporter.message
     with ExitStack() as stack:
         try:
@@ -49,7 +56,7 @@ def worktree_held(invocation: Invocation, branch: Branch, people: Collection[str
 def release_abandoned(invocation: Invocation) -> None:
     """Release what a killed landing held, before its lease runs out. The caller has the landing lock."""
     here = invocation.checkout
-    for claim in hub_client.claims(invocation.caller.hub, namespace=here.namespace()):
+    for claim in hub_client.claims(invocation.caller.hub, namespace=claiming.machine_namespace(here)):
         if claim["task_id"].startswith(LANDING):
             for known in invocation.caller.query("/v2/worktrees", worktree=claim["worktree"]).document["worktrees"]:
                 if checkout.shared(checkout.at(repo_paths.from_wire(known["root"]))) == here.common_dir:
@@ -66,9 +73,32 @@ def check_claims(invocation: Invocation, main: Branch, paths: Sequence[str], aut
     there = invocation.checkout_at(main.root) if main.root else invocation.checkout
     tree = there.tree() if main.root else ""
     caller = invocation.caller
-    verdict = hub_client.judge(caller.hub, caller.agent, there.namespace(), tree, map(there.spell, paths)).document
+    spelled = [*map(there.spell, paths)]
+    try:
+        verdict = hub_client.judge(caller.hub, caller.agent, there.namespace(), tree, spelled).document
+    except Refused as refusal:
+        if refusal.reason != "OWNER_UNREACHABLE":
+            raise
+        verdict = {"conflicts": [], "unconfirmed": str(refusal)}
     if held := [claim for claim in verdict["conflicts"] if claim["worktree"] or claim["owner"] not in authors]:
         raise _claimed(invocation, f"it changes files that are claimed on {main.shown}", held)
+    if why := verdict.get("unconfirmed"):
+        if guard_settings.of(there).owner_down == "refuse" or _is_claimed_elsewhere(invocation, there, spelled):
+            raise claiming.owner_unreachable(why)
+        invocation.reporter.message(f"note: the claims of other machines were not checked: {texts.said(why)}")
+
+
+def _is_claimed_elsewhere(invocation: Invocation, there: Checkout, paths: Sequence[str]) -> bool:
+    """Did another machine hold one of ``paths`` by a typed claim when the owner was last heard?"""
+    project, me = there.project(), invocation.caller.query("/v2/team").document["id"]
+    if project is None or not project.owner:
+        return False
+    held: list[str] = []
+    for claim in hub_client.claims(invocation.caller.hub, "/v2/observed", peer=project.owner):
+        is_shared = (claim["namespace"], claim["worktree"]) == (project.namespace, "")
+        if is_shared and claim["host"] != me and not claim["task_id"].startswith(AUTOMATIC):
+            held += map(claiming.folded, claiming.paths_of(claim))
+    return any(repo_paths.overlap(one, path) for path in map(claiming.folded, paths) for one in held)
 
 
 def _claimed(invocation: Invocation, detail: str, conflicts: Sequence[Conflict]) -> NotLanded:

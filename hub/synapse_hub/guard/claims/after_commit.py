@@ -63,12 +63,12 @@ class AfterCommit:
         authorship: Authorship,
         claim_ends: ClaimEnds,
     ) -> None:
-        self._hub = services.hub
+        self._claims = services.claims
         self._loop = loop
         self._sessions = sessions
         self._work = work
         self._authorship = authorship
-        self._claim_ends = claim_ends
+        self.claim_ends = claim_ends
         self._notices = MoveNotices(services, sessions, work)
         self._heads = HeadMoves()
         self._locks: defaultdict[str, threading.Lock] = defaultdict(threading.Lock)
@@ -133,15 +133,16 @@ class AfterCommit:
         self._notices.branch_switched(here, moves)
         self._work.checkout(here).wake()
         trees = (tree_key("", here.tree()), tree_key(here.namespace(), ""))
-        if not any(tree in self._hub.state.trees for tree in trees if any(tree)):
+        state = self._claims.state()
+        if not any(tree in state.trees for tree in trees if any(tree)):
             return set()
         committed = set(self._near_claims(here, _committed(env, paired)))
         moved = set(self._near_claims(here, _moved(env, moves)))
         if not moved and not committed:
             return set()
-        commit = self._claim_ends.survey_commit(here, Occasion.COMMIT, author, committed)
+        commit = self.claim_ends.survey_commit(here, Occasion.COMMIT, author, committed)
         self._notices.committed(here, commit)
-        self._claim_ends.end(here, commit)
+        self.claim_ends.end(here, commit)
         if author is not None:
             return set()
         self._notices.changed_unchecked(here, Action.COMMIT, committed)
@@ -156,11 +157,11 @@ class AfterCommit:
             there = here if git_dir == here.git_dir else checkout.beside(here, git_dir, env)
             paths = self._near_claims(there, brought)
             if paths and git.ask(["merge-base", "--is-ancestor", refs.head(git_dir), moves[-1].new], env)[0] == 0:
-                self._claim_ends.end(there, self._claim_ends.survey_commit(there, Occasion.MERGE, author, set(paths)))
+                self.claim_ends.end(there, self.claim_ends.survey_commit(there, Occasion.MERGE, author, set(paths)))
 
     def _near_claims(self, here: Checkout, paths: Sequence[str]) -> list[str]:
         """Those of ``paths`` that claims in ``here`` may be about, as these spell them."""
-        spelled, state = changed_paths.in_tree(paths, here), self._hub.state
+        spelled, state = changed_paths.in_tree(paths, here), self._claims.state()
         if tree_key(here.namespace(), "") in state.trees:
             return spelled
         return path_index.near(state.tree(tree_key("", here.tree())), spelled) if here.tree() else []

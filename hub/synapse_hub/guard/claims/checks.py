@@ -30,10 +30,13 @@ from synapse_hub.guard.transport.event_loop import EventLoop
 from synapse_hub.service.callers import of_user
 from synapse_hub.service.problems import problem_document
 from synapse_hub.service.services import Services
-from synapse_hub.service.verdicts import Trial
+from synapse_hub.service.verdicts import Judgement, Trial
 
 # A problem document, as the routes return it. Empty if nothing stands against a change.
 Problem = dict[str, Any]
+# Keys that only the guard adds: the command that waits for the file and claims it; a policy has turned doubt into a no.
+_RESERVE = "reserve"
+_BY_POLICY = "by_policy"
 
 
 class Action(StrEnum):
@@ -90,6 +93,7 @@ class ClaimChecks:
         self, services: Services, loop: EventLoop, presence: Presence, lines: LineClaims, state_env: Mapping[str, str]
     ) -> None:
         self.lines = lines
+        self.machine = services.claims
         self._services = services
         self._loop = loop
         self._presence = presence
@@ -125,8 +129,7 @@ class ClaimChecks:
                     outranks=agent_names.is_session if outranks else None,
                 )
             except Rejected as rejected:
-                hub = self._services.hub
-                return ClaimsVerdict(problem_document(rejected.refusal, hub.state.seq, hub.now()), remarks)
+                return ClaimsVerdict(self._problem(rejected), remarks)
             near = self._near_claims(question, [path for path in paths if path not in giving_way])
             trial.judge(near)
             finished = self._loop.start(trial.finish())
@@ -163,15 +166,25 @@ class ClaimChecks:
         if not tree and not namespace:
             return {}
         self._presence.register(agent, here, tree, namespace)
-        self._wait_for_news(namespace)
-        question = Question(agent, namespace, tree, Action.EDIT.value, unclaimed)
-        trial = Trial(
-            self._services, question, principal=of_user(os.geteuid()), claims=claims, is_quiet=not tells_holder
-        )
+        if not self.machine.warns(namespace) or self._services.team.resolve(namespace).kind == "remote":
+            self._wait_for_news(namespace)
+        try:
+            trial = Trial(
+                self._services,
+                Question(agent, namespace, tree, Action.EDIT.value, unclaimed),
+                principal=of_user(os.geteuid()),
+                claims=claims,
+                is_quiet=not tells_holder,
+                owner_down=policy.owner_down,
+            )
+        except Rejected as rejected:
+            return self._problem(rejected)
         trial.judge(paths)
         judgement = self._loop.wait(trial.finish(announces=claims))
         if judgement.verdict == "refuse":
-            return Spelling(here).problem(judgement.document())
+            return _edit_problem(judgement, here, is_in_team=self.machine.is_in_team(namespace))
+        if why := judgement.document().get("unconfirmed"):
+            self._warn_unconfirmed(agent, here, paths, why)
         if claims:
             checkout_ids.confirm(self._state_env, here.outer.common_dir, self._services.hub.hub_id)
         return {}
@@ -185,9 +198,25 @@ class ClaimChecks:
         text = "\n".join(texts.refusal(problem))
         if conflicts := problem.get("conflicts"):
             holder = str(conflicts[0]["owner"])
-            advice = holders.advice(self._state_env, holder, wait_for="PATH")
+            advice = holders.advice(self._state_env, holder, wait_for="PATH", reserve=problem.get(_RESERVE, ""))
             text = f"{holders.as_holder(text, self._state_env, holder)}\n{advice}"
         raise Objection(text, is_logged=is_logged)
+
+    def _problem(self, rejected: Rejected) -> Problem:
+        hub = self._services.hub
+        return problem_document(rejected.refusal, hub.state.seq, hub.now())
+
+    def _warn_unconfirmed(self, agent: str, here: Checkout, paths: Sequence[str], why: str) -> None:
+        """Tell an agent that its edit goes on without the owner, and who held the file when last heard."""
+        services, namespace = self._services, here.namespace()
+        text = f"synapse-git: this call was not checked against the claims of other machines: {texts.said(why)}."
+        cache = services.leases.of(services.team.resolve(namespace).owner)
+        for path in paths:
+            if held := cache.of_others(namespace, here.tree(), path, services.hub.now()):
+                shown = repo_paths.show(Spelling(here).of(path))
+                text += f" At the last contact, {texts.said(held[0].owner)} held {shown}. Tell the user."
+                break
+        self.lines.sessions.notices.add(agent, text)
 
     def _wait_for_news(self, namespace: str) -> None:
         if _is_shared(namespace):
@@ -205,9 +234,21 @@ class ClaimChecks:
         return impostor(self._services.hub.state, agent, session, self._services.hub.now()) is not None
 
 
+def _edit_problem(judgement: Judgement, here: Checkout, *, is_in_team: bool) -> Problem:
+    problem = Spelling(here).problem(judgement.document())
+    if judgement.is_undecided:
+        detail = f"{problem['detail']}. Nothing may be changed meanwhile, since synapse.guard.ownerDown is refuse"
+        return problem | {"detail": detail, _BY_POLICY: True}
+    conflicts = problem.get("conflicts")
+    if is_in_team and conflicts and not conflicts[0]["worktree"]:
+        path = texts.shell_path(repo_paths.from_wire(conflicts[0]["changed"][0]))
+        problem[_RESERVE] = f"synapse-git claim --wait 100s {path} --for-edit -C {texts.shell(here.outer.root)}"
+    return problem
+
+
 def is_decided(problem: Problem) -> bool:
     """Is it a real no? Otherwise nobody could decide, as when the project's owner is unreachable."""
-    return Refused(problem).exit_status == EXIT_REFUSED
+    return _BY_POLICY in problem or Refused(problem).exit_status == EXIT_REFUSED
 
 
 def _is_shared(namespace: str) -> bool:

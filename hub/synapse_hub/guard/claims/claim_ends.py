@@ -12,14 +12,13 @@ from synapse_git.repo import git, guard_settings
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
 from synapse_hub.checkouts.changed_paths import in_tree
-from synapse_hub.core import path_index
-from synapse_hub.core.claim import Claim, tree_key
-from synapse_hub.core.commands import EndFinished
+from synapse_hub.core.claim import Claim
 from synapse_hub.guard.claims.claim_passing import ClaimPassing
 from synapse_hub.guard.claims.finished import Ending, Occasion, finished_paths
 from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.transport.event_loop import EventLoop
 from synapse_hub.guard.work.work_owners import WorkOwners
+from synapse_hub.service.claim_records import covering
 from synapse_hub.service.services import Services
 
 
@@ -28,20 +27,18 @@ class ClaimEnds:
 
     def __init__(self, services: Services, loop: EventLoop, work: WorkOwners, passing: ClaimPassing) -> None:
         self._services = services
+        self._claims = services.claims
         self._loop = loop
         self._work = work
         self._passing = passing
 
     def automatic(self, here: Checkout) -> list[Claim]:
         """The claims that edits have taken in ``here``."""
-        return [claim for claim in self._services.hub.claims_in(here.tree()) if claim.task_id.startswith(AUTOMATIC)]
+        return [claim for claim in self._claims.in_worktree(here.tree()) if claim.task_id.startswith(AUTOMATIC)]
 
     def has_automatic(self, agent: str, here: Checkout, path: str) -> bool:
         """Does one of those that ``agent`` holds cover ``path``?"""
-        state, now = self._services.hub.state, self._services.hub.now()
-        covering, _ = path_index.find(state.tree(tree_key("", here.tree())), path)
-        claims = filter(None, (state.live(key, now) for key in covering))
-        return any(claim.owner == agent and claim.task_id.startswith(AUTOMATIC) for claim in claims)
+        return any(claim.owner == agent and covering(claim, [path]) for claim in self.automatic(here))
 
     def survey_commit(
         self, here: Checkout, occasion: Occasion, author: Author | None, files: Collection[str]
@@ -67,16 +64,18 @@ class ClaimEnds:
 
         async def end_finished() -> None:
             """On the event loop, no edit is allowed between the decision and its command."""
-            state, now = services.hub.state, services.hub.now()
             activity, answers = services.checkouts.activity(("", tree)), []
-            for key in {tree_key("", tree), tree_key(namespace, "")}:
-                for claim in state.live_in(key, now):
-                    if paths := finished_paths(claim, ending, policy, activity):
-                        answers.append(services.transact(EndFinished(task=claim.key, paths=paths)))
+            for claim in self._claims.around(namespace, tree):
+                if paths := finished_paths(claim, ending, policy, activity):
+                    answers.append(self._claims.end(claim, paths))
             await asyncio.gather(*answers)
 
         self._loop.wait(end_finished())
         self._passing.catch_up()
+
+    def end_all_in(self, tree: str) -> None:
+        """End every claim that was taken in a worktree, which is gone."""
+        self._loop.wait(self._claims.end_all(self._claims.in_worktree(tree)))
 
     def _unfinished(self, here: Checkout) -> set[str]:
         return set(in_tree([*self._work.unfinished(here)], here))

@@ -47,7 +47,7 @@ class _Ended(NamedTuple):
 
 
 class ClaimPassing:
-    """It follows the journal, so it does not matter why a claim ends. Safe for several threads."""
+    """It follows the journal and the team's claims, so it does not matter why a claim ends. Thread-safe."""
 
     def __init__(
         self,
@@ -69,6 +69,12 @@ class ClaimPassing:
         self._lock = threading.Lock()
         # By agent and absolute path: when its claim ended although it still had lines in the file.
         self._given_up: dict[tuple[str, str], float] = {}
+        checks.machine.subscribe(self._follow_team_claim)
+
+    def _follow_team_claim(self, ended: Claim) -> None:
+        if ended.task_id.startswith(AUTOMATIC):
+            self._ended.append(_Ended(ended, ended.scope(), time.time()))
+            in_thread(self.catch_up)
 
     def follow(self, events: Sequence[Event]) -> None:
         """For `Hub.subscribe`."""

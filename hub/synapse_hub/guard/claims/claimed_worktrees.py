@@ -9,8 +9,6 @@ from contextlib import suppress
 from synapse_git.base import files, repo_paths
 from synapse_git.base.errors import SynapseError
 from synapse_git.repo import checkout, checkout_ids, refs
-from synapse_hub.core.commands import ReleaseClaim
-from synapse_hub.core.events import made_from
 from synapse_hub.guard.claims.after_commit import AfterCommit
 from synapse_hub.guard.work.checkouts import Checkouts
 from synapse_hub.service.services import Services
@@ -34,9 +32,9 @@ class ClaimedWorktrees:
 
     def poll(self) -> None:
         """Call it in a new thread each time. A worktree whose disk hangs is skipped until it answers."""
-        state = self._services.hub.state
-        for tree, entry in state.worktrees.items():
-            if ("", tree) not in state.trees or tree in self._polling:
+        claimed = self._services.claims.worktrees()
+        for tree, entry in self._services.hub.state.worktrees.items():
+            if tree not in claimed or tree in self._polling:
                 continue
             self._polling.add(tree)
             root = os.fsdecode(repo_paths.to_bytes(repo_paths.from_wire(entry.root)))
@@ -50,8 +48,7 @@ class ClaimedWorktrees:
             self._resting[tree] = resting
             return
         if self._is_removed(tree, root, common_dir):
-            for claim in self._services.hub.claims_in(tree):
-                self._services.hub.transact(made_from(claim, ReleaseClaim, agent=claim.owner, epoch=None))
+            self._after_commit.claim_ends.end_all_in(tree)
         git_dir = checkout.at(root)
         stamp = _cheap_stamp(root, git_dir)
         self._services.checkouts.branches[tree] = checkout.branch(git_dir)

@@ -22,13 +22,18 @@ def ask(holder: str) -> str:
     return f"Ask {texts.said(holder)}:  synapse-git send --to {texts.shell(holder)} TEXT"
 
 
-def advice(state_env: Mapping[str, str], holder: str, *, wait_for: str = "") -> str:
-    """An idle holder reads no message and commits nothing. ``wait_for``: a path, as typed, that is worth a wait."""
+def advice(state_env: Mapping[str, str], holder: str, *, wait_for: str = "", reserve: str = "") -> str:
+    """Say what a refused agent can do. An idle holder reads no message and commits nothing.
+
+    ``wait_for``: a path, as typed, that is worth a wait. ``reserve``: a command that also claims it, to name instead.
+    """
     task = agent_tasks.of(state_env, holder)
     if task and not task.working:
         return f"{texts.said(holder)} is idle and will not answer. If its changes are in your way, tell the user."
     lines = [f"{texts.said(holder)} is working. {ask(holder)}" if task else ask(holder)]
-    if wait_for:
+    if reserve:
+        lines.append(f"Do your other work first, or wait for the file and reserve it:  {reserve}")
+    elif wait_for:
         lines.append(f"Do your other work first, or wait:  synapse-git check --wait 100s {wait_for}")
     return "\n".join(lines)
 

@@ -6,6 +6,8 @@ import threading
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
+from msgspec.structs import replace
+
 from synapse_git.agents import agent_names
 from synapse_git.base.constants import AUTOMATIC
 from synapse_git.changes.work.checkout_work import Work
@@ -27,7 +29,7 @@ class LineClaims:
 
     def __init__(self, services: Services, sessions: Sessions) -> None:
         self._services = services
-        self._sessions = sessions
+        self.sessions = sessions
         self._locks: dict[str, threading.Lock] = {}
 
     @contextmanager
@@ -45,18 +47,21 @@ class LineClaims:
                 lock.release()
 
     def claims_on(self, here: Checkout, path: str) -> list[Claim]:
-        """The live claims on a file, also those that the project's owner has granted."""
+        """The live claims on a file, on any machine. A team's claim that was taken in ``here`` has that worktree."""
         services, spelled = self._services, here.spell(path)
         namespace, tree, now = here.namespace(), here.tree(), services.hub.now()
-        claims = [*claims_at(services.hub.state, namespace, tree, now)(spelled)]
+        claims = []
+        for claim in claims_at(services.claims.state(), namespace, tree, now)(spelled):
+            is_taken_here = not claim.worktree and tree in services.claims.origins(claim, spelled)
+            claims.append(replace(claim, worktree=tree) if is_taken_here else claim)
         granting = services.team.resolve(namespace)
         if granting.kind == "remote":
-            claims += services.leases.of(granting.owner).covering(namespace, tree, spelled, now)
+            claims += services.leases.of(granting.owner).of_others(namespace, tree, spelled, now)
         return claims
 
     def giving_way(self, agent: str, here: Checkout, recorder: Recorder, paths: Sequence[str]) -> set[str]:
         """Those of ``paths`` that others hold, but whose other lines ``agent`` may change. Spelled as in claims."""
-        if not self._sessions.has_hooks(agent):
+        if not self.sessions.has_hooks(agent):
             return set()
         held = {path: claims for path in paths if (claims := self._of_others(agent, here, path))}
         if not held:
@@ -76,10 +81,10 @@ class LineClaims:
 
     def is_by_an_edit_here(self, claim: Claim, here: Checkout) -> bool:
         """Is it an automatic claim of an agent whose hooks tell us which lines of this checkout it writes?"""
-        if not claim.task_id.startswith(AUTOMATIC) or not self._sessions.has_hooks(claim.owner):
+        if not claim.task_id.startswith(AUTOMATIC) or not self.sessions.has_hooks(claim.owner):
             return False
         # A claim in a whole namespace may be about work in another checkout.
-        session = self._sessions.get(claim.owner)
+        session = self.sessions.get(claim.owner)
         return bool(claim.worktree) or (session is not None and session.places == (here.outer.root,))
 
     def _of_others(self, agent: str, here: Checkout, path: str) -> list[Claim]:

@@ -35,9 +35,17 @@ class ClaimUpkeep:
         try:
             await self._services.claims.refresh()
             self._services.claims.send_pending()
+            self._extend_for_connected_sessions()
             await edit_holds.move_all(self._services)
         except Exception:
             log.exception("a bug in the upkeep of a team's claims")
+
+    def _extend_for_connected_sessions(self) -> None:
+        """`Roster` does the same for the leases that this hub has granted."""
+        hub = self._services.hub
+        for claim in self._services.claims.forwarded():
+            if claim.owner in hub.state.names.live and claim.wants_extension(hub.now()):
+                self._services.forwarder.keep_alive(claim.owner)
 
 
 def _was_killed(claim: Claim) -> bool:

@@ -65,10 +65,10 @@ class EarlierWorkCheck:
 
     def _unclaimed(self, agent: str, here: Checkout, paths: Sequence[str]) -> list[str]:
         """By a claim the agent says that the work in a file is its own, such as that of its last run."""
-        hub = self._guard.services.hub
+        state, now = self._guard.services.claims.state(), self._guard.services.hub.now()
         rest = dict(zip(changed_paths.in_tree(paths, here), paths, strict=True))
         for tree in {tree_key("", here.tree()), tree_key(here.namespace(), "")}:
-            for claim in hub.state.live_in(tree, hub.now()):
+            for claim in state.live_in(tree, now):
                 if claim.owner == agent:
                     held = Paths([*claim.scope()])
                     rest = {

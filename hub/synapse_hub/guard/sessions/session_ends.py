@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 from synapse_git.agents import agent_names, pending_calls
 from synapse_git.base.constants import AUTOMATIC, COMMAND, LANDING
-from synapse_hub.core.commands import Acknowledge, HandOff, ReleaseClaim
+from synapse_hub.core.commands import Acknowledge
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.transport.event_loop import EventLoop
 from synapse_hub.service.services import Services
@@ -23,6 +23,7 @@ class SessionEnds:
     def __init__(self, services: Services, loop: EventLoop, sessions: Sessions, on_end: Callable[[str], None]) -> None:
         self._services = services
         self._hub = services.hub
+        self._claims = services.claims
         self._loop = loop
         self._sessions = sessions
         self._on_end = on_end
@@ -30,11 +31,11 @@ class SessionEnds:
 
     def end(self, agent: str) -> None:
         """The session is over, and so are its subagents."""
-        state, now = self._hub.state, self._hub.now()
+        state, now = self._claims.state(), self._hub.now()
         owners = [owner for owner in state.by_owner if owner == agent or agent_names.acts_for(agent, owner)]
-        for claim in [claim for owner in owners for claim in state.owned(owner, now)]:
-            if claim.task_id.startswith(AUTOMATIC):
-                self._hub.transact(ReleaseClaim(agent=claim.owner, namespace=claim.namespace, task_id=claim.task_id))
+        held = [claim for owner in owners for claim in state.owned(owner, now)]
+        if automatic := [claim for claim in held if claim.task_id.startswith(AUTOMATIC)]:
+            self._loop.wait(self._claims.end_all(automatic))
         self._sessions.mark_ended(agent)
         pending_calls.end_session(self._sessions.env, agent)
         self._sessions.comments.end_wait(agent)
@@ -43,9 +44,9 @@ class SessionEnds:
 
     def end_subagent(self, agent: str, heir: str) -> None:
         """Its claims and its worktrees go to ``heir``, for whom it worked."""
-        for claim in [*self._hub.state.owned(agent, self._hub.now())]:
+        for claim in self._claims.owned(agent):
             if not claim.task_id.startswith(COMMAND):
-                self._hub.transact(HandOff(agent=agent, namespace=claim.namespace, task_id=claim.task_id, to=heir))
+                self._loop.wait(self._claims.hand_over(claim, heir))
         places = self._sessions.mark_ended(agent).places
         self._sessions.made(heir, [root for root in places if not self._sessions.may_work(heir, root)])
         self._leave(agent)
@@ -80,7 +81,7 @@ class SessionEnds:
         state = self._hub.state
         box = state.mail.box(name)
         unread = (mail for mail in box if not mail.notice and not (mail.sent.client_msg_id or "").startswith(LANDING))
-        if any(unread) or any(state.owned(name, self._hub.now())):
+        if any(unread) or self._claims.owned(name):
             return
         if box:
             self._hub.transact(Acknowledge(agent=name, seq=box[-1].seq))

@@ -1,0 +1,62 @@
+"""Make a claim meet the others in its checkout, although a team keeps them in different trees or hubs.
+
+Spec: INV-ME-2
+"""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from synapse_git.base.repo_paths import ROOT
+from synapse_hub.core.claim import Claim
+from synapse_hub.core.commands import ProbeClaim, TakeClaim
+from synapse_hub.core.events import made_from
+from synapse_hub.core.grant_claim import decide_probe
+from synapse_hub.core.refusals import Refusal
+from synapse_hub.core.state import State, with_claim
+from synapse_hub.service.claim_records import narrowed, paths_of
+from synapse_hub.service.services import Services
+from synapse_hub.writer import Answered
+
+
+def probe_for(services: Services, command: TakeClaim, typed_in: str) -> ProbeClaim | None:
+    """The check of a team's claim against the holds in its checkout; None if the grant itself sees them all."""
+    if command.paths is None or not services.claims.is_in_team(command.namespace):
+        return None
+    worktree = command.worktree or typed_in
+    is_granted_there = bool(command.worktree) and services.team.resolve(command.namespace).kind == "local"
+    if is_granted_there or not worktree.startswith("wt:"):
+        return None
+    return made_from(command, ProbeClaim, worktree=worktree)
+
+
+def refusal_by_team_claims(services: Services, command: TakeClaim) -> Refusal | None:
+    """Check a claim that stays on this machine, as a landing's does, against the team's claims from its checkout."""
+    claims, entry = services.claims, services.hub.state.worktrees.get(command.worktree or "")
+    if entry is None or command.paths is None or command.namespace == entry.namespace:
+        return None
+    held = claims.in_worktree(entry.worktree)
+    if not any(claims.is_in_team(claim.namespace) for claim in held):
+        return None
+    state = State()
+    for claim in held:
+        state = with_claim(state, claim.key, claim)
+    outcome = decide_probe(state, command, services.hub.now())
+    return outcome if isinstance(outcome, Refusal) else None
+
+
+async def confirm(services: Services, probe: ProbeClaim, before: Claim | None) -> Answered | None:
+    """Note the checkout of a granted claim. If an edit there was quicker, give the new paths back and refuse.
+
+    ``before``: what the task held until the grant.
+    """
+    claims, key, worktree = services.claims, (probe.namespace, probe.task_id), probe.worktree or ""
+    paths = set(probe.paths or (ROOT,))
+    await claims.note_taken(key, worktree, paths)
+    answered = await services.transact(probe)
+    if not isinstance(answered.outcome, Refusal):
+        return None
+    granted = claims.state().claims.get(key)
+    if granted and (added := narrowed(granted, paths - paths_of(before) if before else paths)):
+        await claims.end(replace(added, worktree=worktree))
+    return answered
