@@ -84,7 +84,8 @@ class Story:
     def _ask_repositories(self, namespace: str | None) -> set[str]:
         """The git dirs of a namespace, or with None of all."""
         known = self._context.query("/v2/worktrees").document["worktrees"]
-        return {listed["repository"] for listed in known if namespace in (None, listed["namespace"])}
+        team = (namespace or "").removeprefix("local:")  # of the holds that stay on this machine
+        return {one["repository"] for one in known if namespace is None or one["namespace"] in (namespace, team)}
 
     def _place(self, repository: str) -> str:
         return "" if self._here else output.place(repository.removesuffix("/.git"), self._context.env)
