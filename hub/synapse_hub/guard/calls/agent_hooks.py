@@ -114,7 +114,7 @@ class AgentHooks:
 
     def _begin_wait(self, event: AgentEvent, hook: HookCall, dialect: Dialect) -> str:
         """Only an interactive Claude Code runs this hook in the background. Any other program would wait for it."""
-        if dialect.name != "claude" or hook.env.get(ATTENDED) != "1" or event.subagent:
+        if not dialect.program.waits_after or hook.env.get(ATTENDED) != "1" or event.subagent:
             return ""
         agent = self._sessions.known_agent(event, hook)
         self._notices.await_previous_answer(agent)
