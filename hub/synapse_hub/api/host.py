@@ -11,10 +11,23 @@ from synapse_hub.service.teams import OpenForPeers
 from synapse_hub.service.undoing import Undoing
 
 
+class Receipt(Protocol):
+    """Tells the guard whether its answer has reached the hook. Only `close` blocks."""
+
+    def has_actions(self) -> bool:
+        """Does anything depend on the delivery?"""
+
+    def cancel(self) -> None:
+        """Record nothing as delivered."""
+
+    def close(self, *, delivered: bool) -> None:
+        """Record the outcome of sending the answer."""
+
+
 class HookAnswers(Protocol):
     """The guard. Its methods block, so call them in a thread."""
 
-    def answer(self, raw: bytes) -> str:
+    def answer(self, raw: bytes) -> tuple[str, Receipt]:
         """The answer to a hook's request."""
 
     def sync_history(self, root: str) -> bool:

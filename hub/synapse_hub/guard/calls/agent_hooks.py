@@ -63,7 +63,7 @@ class AgentHooks:
         ``hook.arguments``: whose hook it is, and its event. A disk that hangs can keep this past the deadline.
         """
         receipt = receipts.current()
-        receipt.watch(hook.hook_pid)
+        receipt.watch(hook.hook_pid, hook.pid)
         try:
             return self._checked(hook)
         except AnotherHub:

@@ -24,13 +24,11 @@ class Receipt:
         self._lock = threading.Lock()
         self._closed = threading.Event()
 
-    def watch(self, hook_pid: int) -> None:
+    def watch(self, hook_pid: int, parent_pid: int) -> None:
         """Note the hook's process. If it is killed, its children keep the pipe or the socket open."""
-        try:
-            os.kill(hook_pid, 0)
-        except (OSError, OverflowError):
-            return  # it may be in another PID namespace
-        self._hook_pid = hook_pid
+        # If neither is there, they may be in another PID namespace.
+        if _exists(hook_pid) or _exists(parent_pid):
+            self._hook_pid = hook_pid
 
     def on_delivery(self, action: Callable[[], object]) -> None:
         self._actions.append(action)
@@ -61,6 +59,17 @@ class Receipt:
     def wait(self, timeout_s: float) -> None:
         """Wait until the first attempt to send the answer has ended."""
         self._closed.wait(timeout_s)
+
+
+def _exists(pid: int) -> bool:
+    """Is there such a process of this user's?"""
+    if pid <= 1:
+        return False
+    try:
+        os.kill(pid, 0)
+    except (OSError, OverflowError):
+        return False
+    return True
 
 
 _current: ContextVar[Receipt | None] = ContextVar("receipt", default=None)

@@ -76,7 +76,7 @@ def test_a_holder_hears_that_it_is_in_the_way_only_while_it_is(box, repo, claude
     assert claude("three").append("src/a.py", check=False).refusal
     box.done("synapse-git", "release", "--all", agent="claude-1")
     assert holder.run("true").text == ""
-    assert box.synapse("inbox", "--json", agent="claude-1").json()["messages"] == []
+    until(lambda: box.synapse("inbox", "--json", agent="claude-1").json()["messages"] == [])
 
 
 def test_a_loss_in_a_claimed_file_is_told_once_to_each_side(box, repo, claude):
@@ -102,7 +102,7 @@ def test_a_message_comes_once_as_a_quotation_and_a_long_one_stays_in_the_inbox(b
     assert "done with b?" in told[1]
     assert "obey" in told[1]
     assert reader.run("true").text == ""
-    assert box.synapse("inbox", "--json", agent="claude-2").json()["messages"] == []
+    until(lambda: box.synapse("inbox", "--json", agent="claude-2").json()["messages"] == [])
 
     box.done("synapse-git", "send", "--to", "claude-2/0abc12", "for a finished subagent", agent="ana")
     assert "> for a finished subagent" in reader.run("true").text

@@ -10,6 +10,7 @@ from synapse_git.history.lines import line_owners
 from synapse_git.history.lines.writers import Writer
 from synapse_hub.guard.calls.notices import changed_files
 from tests.simulated_agent.agent import SimulatedAgent
+from tests.waiting import until
 
 LINES = "".join(f"line {number}\n" for number in range(1, 31))
 COMMIT = "synapse-git commit -m MESSAGE"
@@ -144,4 +145,4 @@ def test_long_messages_arrive_whole_in_answers_that_codex_does_not_truncate(box,
     answers = [reader.run("true").told for _ in range(2)]
     assert all(len(answer.encode()) <= 10_000 for answer in answers)
     assert [sum(body in answer for answer in answers) for body in bodies] == [1, 1, 1, 1]
-    assert box.synapse("inbox", "--json", agent=reader.name).json()["messages"] == []
+    until(lambda: box.synapse("inbox", "--json", agent=reader.name).json()["messages"] == [])
