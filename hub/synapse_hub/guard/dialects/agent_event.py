@@ -77,6 +77,7 @@ class AgentEvent(NamedTuple):
     log, for what no hook reports. ``left_running``: the background tasks that outlast the turn, None if the agent
     does not say. ``is_teammate``: the subagent whose turn ends stays, and waits for messages.
     At the end of a turn, ``answer`` is the agent's last message, and ``error`` what has cut the turn short.
+    ``may_drop_answer``: the agent program may not pass this hook's answer on to the model.
     """
 
     harness: str
@@ -105,6 +106,7 @@ class AgentEvent(NamedTuple):
     is_teammate: bool = False
     answer: str = ""
     error: str = ""
+    may_drop_answer: bool = False
 
     @property
     def edited_paths(self) -> list[str]:
@@ -129,6 +131,8 @@ class Dialect:
     tells_before: ClassVar[bool] = False
     # Does it read a note in the answer to its prompt hook?
     reads_at_prompt: ClassVar[bool] = False
+    # Does it read a note after a tool that has failed?
+    reads_after_failure: ClassVar[bool] = True
     # Does the agent go on while a command still runs, with no hook to say so?
     leaves_commands: ClassVar[bool] = False
     # The member of an answer that the agent's program shows to the person, '' if there is none.
@@ -180,6 +184,7 @@ class Dialect:
             found = _with_turn_end(found, payload, event)
         return found._replace(
             failed=event.endswith("Failure"),
+            may_drop_answer=event.endswith("Failure") and not self.reads_after_failure,
             source=str(payload.get("source", "")),
             has_successor=payload.get("reason") in ("clear", "resume"),
             transcript=text(payload, "transcript_path"),

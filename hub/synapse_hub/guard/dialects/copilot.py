@@ -38,6 +38,7 @@ class Copilot(Dialect):
     )
     shells = ("bash", "run_in_terminal", "runterminalcommand")
     told = "additionalContext"
+    reads_after_failure = False
     silent_at_new_chat = True
 
     def variant_for(self, installed_for: Dialect, payload: Mapping[str, Any]) -> Dialect | None:

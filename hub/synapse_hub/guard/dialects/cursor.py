@@ -28,6 +28,7 @@ class Cursor(Dialect):
     )
     shells: tuple[str, ...] = ("Shell",)
     told = "additional_context"
+    reads_after_failure = False
 
     def variant_for(self, installed_for: Dialect, payload: Mapping[str, Any]) -> Dialect | None:
         if isinstance(installed_for, Claude) and "cursor_version" in payload:
