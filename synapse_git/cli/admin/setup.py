@@ -12,7 +12,7 @@ from synapse_git.cli.common import confirmation, output
 from synapse_git.cli.common.command import command
 from synapse_git.cli.common.context import Context
 from synapse_git.repo import setup_scope
-from synapse_git.repo.guard_settings import SETUP_EXCLUDE
+from synapse_git.repo.settings import SETUP_EXCLUDE
 from synapse_hooks.agents.install import USER, act, is_present
 
 
@@ -59,7 +59,7 @@ def setup(context: Context, yes: bool) -> int:
     if installed:
         setup_scope.switch(env, on=True)
         lines.append("Start your agents as usual, and restart those that are running.")
-        lines.append(f"To leave a directory out: git config --global --add {SETUP_EXCLUDE} DIRECTORY")
+        lines.append(f"To leave a directory out: git config --global --add {SETUP_EXCLUDE.key} DIRECTORY")
     context.answer({"agents": installed, "failed": failed}, "\n".join(lines))
     return EXIT_REFUSED if failed else 0
 

@@ -174,7 +174,7 @@ def instead_of_damage(command: str, damage: Damage) -> str:
             way = f"Wait for it:  while [ -e {texts.shell(damage.path)} ]; do sleep 1; done"
         case "worktree record":
             why = f"{command} would damage {path}, which ties a worktree to its repository."
-            way = "Remove only the records of worktrees that are gone:  git worktree prune"
+            way = "To remove a worktree with its record:  git worktree remove PATH"
         case "config":
             why = f"{command} would change {path} past the checks of the guard."
             way = "Change one setting at a time:  git config KEY VALUE"

@@ -5,6 +5,7 @@ What is another live agent's, or everybody's, is denied. What is only the person
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from typing import TypeAlias, assert_never
@@ -24,6 +25,7 @@ from synapse_hub.guard.rules.facts import (
     Fact,
     File,
     Finding,
+    ForeignProcess,
     ForeignWorktree,
     HeadMove,
     Landing,
@@ -32,9 +34,12 @@ from synapse_hub.guard.rules.facts import (
     Owner,
     PartialStaging,
     Privileged,
+    PrunedWorktree,
+    PushToMain,
     RemovedRepositories,
     Rewind,
     Setting,
+    SignalledProcesses,
     StagedFile,
     StaleIndex,
     Stash,
@@ -46,6 +51,8 @@ _MAX_NAMED_FILES = 5
 _MAX_TITLE_CHARACTERS = 60
 # Settings that decide whether Git finds the repository and its files.
 _STRUCTURAL = ("core.bare", "core.worktree", "core.repositoryformatversion")
+# A remote may be an address with a token in it.
+_CREDENTIALS = re.compile(r"(?:(?<=^https://)|(?<=^http://))[^/]*@")
 _IDENTITY = ("user", "author", "committer")
 
 
@@ -74,7 +81,7 @@ Verdict: TypeAlias = Allow | Ask | Deny
 
 def decide(findings: Iterable[Finding]) -> Verdict:
     """The strictest verdict of all findings. It tells everything that stands against the call, each line once."""
-    verdicts = [_verdict(finding) for finding in findings]
+    verdicts = [_verdict(finding) for finding in _with_signals_joined(findings)]
     objections = [verdict for verdict in verdicts if not isinstance(verdict, Allow)]
     if not objections:
         return Allow()
@@ -87,6 +94,23 @@ def kept_out(commit: Commit) -> dict[str, Owner]:
     """The files that the agent may not commit without more ado, each with the owner who stands in the way."""
     found = {file.path: _against_committing(file, commit) for file in commit.files}
     return {path: owner for path, owner in found.items() if owner}
+
+
+def _with_signals_joined(findings: Iterable[Finding]) -> list[Finding]:
+    """Join the findings about signals into one, since a loop or ``xargs`` runs ``kill`` once for each PID."""
+    joined = []
+    foreign, own, command = set[ForeignProcess](), set[int](), ""
+    for finding in findings:
+        if isinstance(finding.fact, SignalledProcesses):
+            foreign.update(finding.fact.foreign)
+            own.update(finding.fact.own)
+            if finding.fact.foreign:
+                command = finding.command
+        else:
+            joined.append(finding)
+    if foreign:
+        joined.append(Finding(command, SignalledProcesses(tuple(sorted(foreign)), tuple(sorted(own)))))
+    return joined
 
 
 def _verdict(finding: Finding) -> Verdict:
@@ -124,6 +148,12 @@ def _judge(command: str, fact: Fact) -> Verdict:  # noqa: C901 - one case for ea
         case Landing(reason, by_hand):
             ways = [] if by_hand else ["To only try it:  synapse-git land --dry-run"]
             return _ask(permission.question(command, reason), *ways)
+        case PushToMain():
+            return _push_to_main(command, fact)
+        case SignalledProcesses():
+            return _signalled(command, fact)
+        case PrunedWorktree():
+            return _pruned_worktree(command, fact)
         case PartialStaging(paths=paths):
             why = f"{command} would undo what was staged by hand, which is only a part of the changes in {_few(paths)}"
             return _ask(why, *advice.stage_own(fact))
@@ -318,6 +348,43 @@ def _setting(command: str, setting: Setting) -> Verdict:
         assignment = texts.shell(f"{key}={value or 'VALUE'}")
         return Deny(_lines(why, f"For one command:  git -c {assignment} commit"))
     return Allow()
+
+
+def _push_to_main(command: str, push: PushToMain) -> Verdict:
+    remote = _CREDENTIALS.sub("", push.remote)
+    why = f"{command} would move {texts.said(push.main)} on {texts.said(remote)} without a pull request."
+    if push.current in ("", push.main):
+        return _ask(why, f"To push to a new branch instead:  git push {texts.shell(remote)} HEAD:refs/heads/NAME")
+    refspec = texts.shell(f"{push.current}:refs/heads/{push.current}")
+    return _ask(
+        why,
+        f"To push your branch under its own name:  git push -u {texts.shell(remote)} {refspec}",
+        "To open a pull request:  synapse-git land --pr",
+    )
+
+
+def _signalled(command: str, signalled: SignalledProcesses) -> Verdict:
+    victims = []
+    for process in signalled.foreign:
+        if process.agent:
+            victims.append(f"{texts.said(process.name)} (PID {process.pid}) of {texts.said(process.agent)}")
+        else:
+            victims.append(f"the hub of synapse-git (PID {process.pid})")
+    lines = [f"{command} would hit processes that are not yours: {texts.few(victims)}."]
+    if signalled.own:
+        lines.append(f"To stop only your own:  kill {' '.join(map(str, signalled.own))}")
+    else:
+        lines.append("Stop only what you have started, by its PID. If a port is taken, use another.")
+    return Deny(_lines(*lines))
+
+
+def _pruned_worktree(command: str, pruned: PrunedWorktree) -> Verdict:
+    root, recorded = repo_paths.show(pruned.root), repo_paths.show(pruned.recorded)
+    why = f"{command} would break the worktree {root}. "
+    why += f"Git knows it as {recorded}, which may be its path in a container or on the host."
+    return _ask(
+        why, f"To keep it, lock it first, in a call of its own:  git worktree lock {texts.shell(pruned.recorded)}"
+    )
 
 
 def _privileged(command: str, privileged: Privileged) -> Verdict:

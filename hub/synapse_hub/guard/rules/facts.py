@@ -277,6 +277,39 @@ class Landing:
 
 
 @dataclass(frozen=True)
+class PushToMain:
+    """A push would move ``main`` on ``remote`` without a pull request. ``current``: the agent's branch, if known."""
+
+    remote: str
+    main: str
+    current: str = ""
+
+
+class ForeignProcess(NamedTuple):
+    """The process of the live ``agent``, or one that it has started. Without an agent, it is the hub."""
+
+    pid: int
+    name: str
+    agent: str
+
+
+@dataclass(frozen=True)
+class SignalledProcesses:
+    """A signal would hit the ``foreign`` processes. ``own``: the PIDs of the caller's processes that it would hit."""
+
+    foreign: tuple[ForeignProcess, ...]
+    own: tuple[int, ...] = ()
+
+
+@dataclass(frozen=True)
+class PrunedWorktree:
+    """Git would forget the worktree at ``root``, which it knows under the path ``recorded``, as in a container."""
+
+    root: str
+    recorded: str
+
+
+@dataclass(frozen=True)
 class Claimed:
     """The hub's refusal, as a problem document."""
 
@@ -309,6 +342,9 @@ Fact: TypeAlias = (
     | Setting
     | Privileged
     | Landing
+    | PushToMain
+    | SignalledProcesses
+    | PrunedWorktree
     | Claimed
 )
 

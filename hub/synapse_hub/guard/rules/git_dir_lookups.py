@@ -11,11 +11,12 @@ import psutil
 
 from synapse_git.agents.programs import PROGRAMS
 from synapse_git.base import files, process_table, repo_paths
-from synapse_git.repo import checkout, refs
+from synapse_git.repo import checkout, refs, unseen_worktrees
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
-from synapse_hub.guard.rules.facts import Damage, Fact, Operation
+from synapse_hub.guard.rules.facts import Damage, Fact, Operation, PrunedWorktree
 from synapse_hub.guard.rules.scene import Scene
+from synapse_hub.guard.shell.effects import PrunesWorktrees
 from synapse_hub.guard.work.git_operation import rebase_key
 from synapse_hub.guard.work.named_paths import resolved
 from synapse_hub.watch.other_processes import START_PRECISION_S
@@ -61,6 +62,13 @@ def operation(scene: Scene, here: Checkout, *, gives_up: bool = False) -> Iterat
         yield Operation(kind, scene.maker(here, "rebase", key), untouched)
 
 
+def pruned(here: Checkout, effect: PrunesWorktrees) -> Iterator[PrunedWorktree]:
+    """The worktrees that Git would forget although they exist under another path."""
+    for worktree in unseen_worktrees.endangered_by_prune(here.common_dir):
+        if effect.root in ("", os.path.realpath(worktree.recorded)):
+            yield PrunedWorktree(worktree.found_at, worktree.recorded)
+
+
 def _in_git_dir(scene: Scene, here: Checkout, path: str, names: Sequence[str], *, removes: bool) -> Iterator[Fact]:
     """``names``: the components of ``path`` below ``.git``."""
     if not names:
@@ -86,6 +94,9 @@ def _in_git_dir(scene: Scene, here: Checkout, path: str, names: Sequence[str], *
 
 def _in_records(scene: Scene, here: Checkout, path: str, names: Sequence[str], *, removes: bool) -> Iterator[Fact]:
     """The record of a worktree that is gone may go."""
+    for worktree in unseen_worktrees.of(here.common_dir):
+        if removes and worktree.found_at and repo_paths.covers(path, os.path.realpath(worktree.git_dir)):
+            yield Damage(path, "worktree record")
     for git_dir in checkout.every(here.common_dir)[1:]:
         if names and os.path.basename(git_dir) != names[0]:
             continue

@@ -17,8 +17,11 @@ from synapse_hub.guard.shell.effects import (
     ForcePushes,
     Keeps,
     MovesBranch,
+    PrunesWorktrees,
+    Pushes,
     Removes,
     Requires,
+    Signals,
     Stages,
     Step,
     Unstages,
@@ -28,7 +31,7 @@ from synapse_hub.guard.work.git_operation import in_steps
 
 _STOPPED = ("MERGE_HEAD", "CHERRY_PICK_HEAD", "REVERT_HEAD")
 # These leave the files, the index and operations in progress as they are.
-_BESIDE_THE_POINT = (MovesBranch, ForcePushes, Keeps, Configures, Requires)
+_BESIDE_THE_POINT = (MovesBranch, ForcePushes, Pushes, PrunesWorktrees, Signals, Keeps, Configures, Requires)
 
 
 def is_certain(scene: Scene, step: Step) -> bool:

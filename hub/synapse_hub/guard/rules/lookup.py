@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator
+from typing import assert_never
 
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules import (
@@ -13,6 +14,8 @@ from synapse_hub.guard.rules import (
     git_refusals,
     landing_lookups,
     other_repositories,
+    process_lookups,
+    push_lookups,
     ref_lookups,
     resolve,
     stash_lookups,
@@ -29,17 +32,23 @@ from synapse_hub.guard.shell.effects import (
     Effect,
     ForcePushes,
     GivesUp,
+    InCheckout,
+    Keeps,
     Lands,
     Merges,
     MovesBranch,
     MovesHead,
+    PrunesWorktrees,
+    Pushes,
     Removes,
     Requires,
     Rewinds,
+    Signals,
     Stages,
     Step,
     TakesStash,
     Unknown,
+    Unsettled,
     Unstages,
     Writes,
 )
@@ -60,8 +69,17 @@ def findings(scene: Scene, step: Step) -> list[Finding]:
 
 
 def _facts(scene: Scene, step: Step, effect: Effect) -> Iterator[Fact]:
+    """Look up one effect. One without a case here is an error for mypy and at run time."""
+    if isinstance(effect, Unsettled):
+        raise AssertionError(f"{effect} was not settled")
+    if isinstance(effect, InCheckout):
+        if step.directory and (here := scene.checkout(step.directory)):
+            yield from _in_checkout(scene, here, step.directory, effect)
+            yield from landing_lookups.merged_by_hand(scene, here, effect)
+        return
     match effect:
-        case Unknown() | Commits():  # `AgentCommands` puts a commit before Git's hook
+        # `ForeseenCommits` judges a commit. `Keeps` and `Requires` only change the verdict on other effects.
+        case Unknown() | Commits() | Keeps() | Requires():
             pass
         case Writes(path):
             yield from git_dir_lookups.changed(scene, [path], removes=False)
@@ -75,12 +93,15 @@ def _facts(scene: Scene, step: Step, effect: Effect) -> Iterator[Fact]:
                 yield from landing_lookups.landed(scene, here, step.directory, effect)
         case Administers():
             yield Privileged(effect)
-        case _ if here := scene.checkout(step.directory) if step.directory else None:
-            yield from _in_checkout(scene, here, step.directory, effect)
-            yield from landing_lookups.merged_by_hand(scene, here, effect)
+        case Signals():
+            yield from process_lookups.signalled(scene, step.directory, effect)
+        case _:
+            assert_never(effect)
 
 
-def _in_checkout(scene: Scene, here: Checkout, directory: str, effect: Effect) -> Iterator[Fact]:
+def _in_checkout(  # noqa: C901 - one case for each effect
+    scene: Scene, here: Checkout, directory: str, effect: InCheckout
+) -> Iterator[Fact]:
     match effect:
         case Discards():
             yield from file_lookups.discarded(scene, here, directory, effect)
@@ -104,6 +125,12 @@ def _in_checkout(scene: Scene, here: Checkout, directory: str, effect: Effect) -
             yield from stash_lookups.taken(scene, here, effect)
         case Configures():
             yield from _configured(scene, here, effect)
+        case Pushes():
+            yield from push_lookups.foreseen(scene, here, effect)
+        case PrunesWorktrees():
+            yield from git_dir_lookups.pruned(here, effect)
+        case _:
+            assert_never(effect)
 
 
 def _given_up(scene: Scene, here: Checkout, effect: GivesUp) -> Iterator[Fact]:

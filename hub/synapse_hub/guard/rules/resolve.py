@@ -11,10 +11,9 @@ from itertools import count
 
 from synapse_git.agents import agent_names
 from synapse_git.base import layout
-from synapse_git.base.libgit2 import pygit2
 from synapse_git.isolation.prepare import staging
 from synapse_git.landing.tidy import tidying
-from synapse_git.repo import checkout, git
+from synapse_git.repo import checkout, git, git_config
 from synapse_hub.guard.rules.table import step_of
 from synapse_hub.guard.shell.command import Command, joined
 from synapse_hub.guard.shell.effects import (
@@ -25,6 +24,7 @@ from synapse_hub.guard.shell.effects import (
     IfPath,
     IfTurnedOff,
     Prepares,
+    PrunesWorktrees,
     Removes,
     RemovesWorktree,
     RunsAlias,
@@ -71,11 +71,10 @@ def setting(directory: str, key: str) -> str | None:
     root = checkout.root_around(directory) if directory else ""
     if not root:
         return None
-    with suppress(pygit2.GitError, ValueError):  # a format that libgit2 does not know
-        config = pygit2.Repository(root).config
-        found = [entry.value for entry in config if entry.name == key]
-        return None if not found else "true" if found[-1] is None else found[-1]
-    return git.output(root, "config", "--get", key, ok=(0, 1, 128)) or None
+    with suppress(git.GitFailed):  # the command itself will fail on that configuration
+        if entry := git_config.cached(checkout.at(root)).last(key):
+            return entry.value
+    return None
 
 
 def _meaning(command: Command, directory: str, alias: RunsAlias) -> list[Command]:
@@ -112,6 +111,8 @@ def _settled(effects: Sequence[Effect], directory: str, overrides: Mapping[str, 
             case RemovesWorktree(name, moved):
                 root = _worktree(directory, name)
                 yield Removes((root,), moved_to=root if moved else "") if root else Unknown()
+                if root and not moved and not os.path.lexists(root):
+                    yield PrunesWorktrees(root)
             case Tidies():
                 roots = _tidied(directory)
                 yield Removes(roots) if roots else Unknown()

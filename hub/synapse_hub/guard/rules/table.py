@@ -5,29 +5,47 @@ from __future__ import annotations
 import os
 from collections import defaultdict
 from collections.abc import Iterator
+from typing import assert_never
 
 from synapse_hub.guard.rules.own_commands import own_step
 from synapse_hub.guard.shell.command import Command
 from synapse_hub.guard.shell.effects import (
+    Administers,
     Cleans,
+    Commits,
+    Configures,
     Discards,
     Effect,
     ForcePushes,
     GivesUp,
+    IfConfigured,
     IfPath,
     IfTurnedOff,
+    Keeps,
+    Lands,
+    Merges,
     MovesBranch,
     MovesHead,
+    Prepares,
+    PrunesWorktrees,
+    Pushes,
     Removes,
     RemovesWorktree,
+    Requires,
+    Rewinds,
+    RunsAlias,
+    Signals,
+    Stages,
     Step,
     TakesStash,
+    Tidies,
     Unknown,
+    Unstages,
     Writes,
 )
 from synapse_hub.guard.shell.git_command import git_step
 from synapse_hub.guard.shell.git_words import invocation
-from synapse_hub.guard.shell.programs import writes_besides
+from synapse_hub.guard.shell.programs import SIGNALLERS, writes_besides
 
 
 def step_of(command: Command) -> Step:
@@ -44,7 +62,8 @@ def step_of(command: Command) -> Step:
         step = Step("gh pr checkout", command.directory, (MovesHead("switch"),))
     else:
         unknown = () if writes_besides(command) == "nothing" else (Unknown(),)
-        step = Step(command.program or "this redirection", command.directory, unknown)
+        signals = (Signals(command.program, tuple(command.words[1:])),) if command.program in SIGNALLERS else ()
+        step = Step(command.program or "this redirection", command.directory, (*signals, *unknown))
     return Step(step.name, step.directory, (*files, *step.effects), command.order)
 
 
@@ -67,8 +86,14 @@ def _endangered(effect: Effect, directory: str) -> list[str]:
             return [directory]
         case Unknown(may_discard=True):
             return [""]
-        case _:
+        case Writes() | Unknown() | Stages() | Unstages() | Commits() | Requires() | Keeps() | Configures():
             return []
+        case MovesHead() | Rewinds() | Merges() | Pushes() | PrunesWorktrees() | IfConfigured() | RunsAlias():
+            return []
+        case Signals() | Administers() | Lands() | Tidies() | Prepares():
+            return []
+        case _:
+            assert_never(effect)
 
 
 def _on_files(command: Command) -> Iterator[Effect]:

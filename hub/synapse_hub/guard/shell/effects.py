@@ -183,7 +183,35 @@ class ForcePushes:
     branch: str
 
 
+@dataclass(frozen=True)
+class Pushes:
+    """Any push. ``remote`` and ``refspecs`` are empty for Git's defaults; options such as ``--all`` become refspecs.
+
+    ``prunes``: the remote's branches that a wildcard matches are deleted if they do not exist here.
+    """
+
+    remote: str = ""
+    refspecs: tuple[str, ...] = ()
+    forced: bool = False
+    prunes: bool = False
+
+
 # ---- what all worktrees share ----
+
+
+@dataclass(frozen=True)
+class Signals:
+    """``program``, such as ``pkill``, may send a signal. Only the process table can tell to whom."""
+
+    program: str
+    arguments: tuple[str | None, ...]
+
+
+@dataclass(frozen=True)
+class PrunesWorktrees:
+    """Git forgets the worktrees that it cannot find. ``root``: only the one that it has recorded at this path."""
+
+    root: str = ""
 
 
 @dataclass(frozen=True)
@@ -279,34 +307,27 @@ class RunsAlias:
     options: tuple[str | None, ...] = ()
 
 
-Effect: TypeAlias = (
-    Writes
-    | Removes
-    | Discards
+InCheckout: TypeAlias = (
+    Discards
     | Cleans
     | Stages
     | Unstages
-    | Commits
     | TakesStash
     | MovesHead
     | Rewinds
     | Merges
     | GivesUp
-    | Requires
-    | Keeps
     | MovesBranch
     | ForcePushes
+    | Pushes
     | Configures
-    | Administers
-    | Lands
-    | Unknown
-    | IfPath
-    | IfConfigured
-    | IfTurnedOff
-    | RemovesWorktree
-    | Tidies
-    | Prepares
-    | RunsAlias
+    | PrunesWorktrees
+)
+"""These are judged in the checkout in which their command runs."""
+Unsettled: TypeAlias = IfPath | IfConfigured | IfTurnedOff | RemovesWorktree | Tidies | Prepares | RunsAlias
+"""`rules.resolve` replaces these with others."""
+Effect: TypeAlias = (
+    InCheckout | Unsettled | Writes | Removes | Commits | Requires | Keeps | Signals | Administers | Lands | Unknown
 )
 
 

@@ -24,6 +24,8 @@ from synapse_hub.guard.shell.effects import (
     Merges,
     MovesBranch,
     MovesHead,
+    PrunesWorktrees,
+    Pushes,
     Removes,
     RemovesWorktree,
     Requires,
@@ -394,6 +396,18 @@ def _push(words: GitWords) -> Effects:
             yield MovesBranch(branch, source) if remote == "." else ForcePushes(remote, source, branch)
         elif words.operands[1:]:
             yield Keeps(source)
+    yield Pushes(remote or words.value("repo"), _refspecs(words), forced, prunes=words.has("mirror", "prune"))
+
+
+def _refspecs(words: GitWords) -> tuple[str, ...]:
+    """The refspecs of a push, with those that its options stand for."""
+    prefix = ":" if words.has("d", "delete") else ""
+    refspecs = [prefix + (word or UNKNOWN_REVISION) for word in words.operands[1:]]
+    if words.has("all", "branches", "mirror"):
+        refspecs.append("refs/heads/*:refs/heads/*")
+    if words.has("tags"):
+        refspecs.append("refs/tags/*:refs/tags/*")
+    return tuple(refspecs)
 
 
 def _fetch(words: GitWords) -> Effects:
@@ -414,6 +428,8 @@ def _worktree(words: GitWords) -> Effects:
         yield RemovesWorktree(name, moved=words.subcommand == "move") if name else Unknown(may_discard=True)
         if words.subcommand == "remove" and not words.has("f", "force"):
             yield Requires("clean worktree")
+    elif words.subcommand == "prune" and not words.has("n", "dry-run"):
+        yield PrunesWorktrees()
     elif words.subcommand == "add" and (branch := words.value("B")):
         yield MovesBranch(branch, words.revision(2) or "HEAD")
 

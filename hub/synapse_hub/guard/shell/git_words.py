@@ -37,7 +37,7 @@ _OPTIONS = {
     "merge": f"m= F= s= S? message= file= into-name= autostash no-autostash ff ff-only {_STRATEGY} {_PROGRESS}",
     "mv": "force dry-run",
     "pull": f"s= j= depth= rebase no-rebase autostash no-autostash dry-run ff ff-only {_STRATEGY}",
-    "push": "o= push-option= repo= force force-with-lease delete mirror dry-run",
+    "push": "o= push-option= repo= force force-with-lease delete mirror dry-run all branches tags prune",
     "read-tree": "reset prefix= index-output= dry-run recurse-submodules",
     "rebase": f"s= x= C= onto= exec= autostash no-autostash edit-todo show-current-patch {_STRATEGY} {_PROGRESS}",
     "reset": "hard soft mixed merge keep recurse-submodules pathspec-from-file=",
@@ -52,7 +52,7 @@ _OPTIONS = {
     "symbolic-ref": "m=",
     "tag": "m= F= u= message= file= delete list verify",
     "update-ref": "m=",
-    "worktree": "b= B= reason= force",
+    "worktree": "b= B= reason= force dry-run expire=",
 }
 _WITH_SUBCOMMANDS = ("stash", "submodule", "worktree", "bisect", "config")
 

@@ -23,6 +23,7 @@ from synapse_hub.guard.shell import (
     find,
     listings,
     private_copies,
+    process_listings,
     syntax,
     text_filters,
     wrappers,
@@ -32,7 +33,7 @@ from synapse_hub.guard.shell.disk import Disk, OutOfTime
 from synapse_hub.guard.shell.limits import Budget, Limit
 from synapse_hub.guard.shell.new_checkouts import made_checkout
 from synapse_hub.guard.shell.outputs import Output, output_of
-from synapse_hub.guard.shell.programs import READERS, writes_besides
+from synapse_hub.guard.shell.programs import READERS, SIGNALLERS, writes_besides
 from synapse_hub.guard.shell.scope import Scope
 from synapse_hub.guard.shell.syntax import Stage, text_of
 
@@ -53,14 +54,15 @@ _NEED_ARGUMENTS = ("cd", "pushd", "echo", "printf", "set", "realpath", "readlink
 def read(line: str, directory: str, *, asks_git: bool = False) -> list[Command]:
     """The commands in ``line``, which is about to be run in ``directory``, in their order.
 
-    ``asks_git``: where later words depend on one of Git's `listings`, the state of the checkout is read.
+    ``asks_git``: where later words depend on one of Git's `listings`, the state of the checkout is read. So is
+    the process table, if the line has a ``kill``.
 
     Raises: TooComplex; CheckoutError, only if it ``asks_git``.
     """
     if len(line) > MAX_COMMAND_CHARACTERS:
         raise TooComplex(f"the command has more than {MAX_COMMAND_CHARACTERS:,} characters. Split it")
     budget = Budget()
-    found = _Line(asks_git, budget, Disk(budget))
+    found = _Line(asks_git, budget, Disk(budget), lists_processes=asks_git and "kill" in line)
     try:
         _Shell(found, Scope(directory, {"HOME": (os.path.expanduser("~"),)}), 0).run_to_exit(line)
     except RecursionError:
@@ -93,6 +95,7 @@ class _Line:
     asks_git: bool
     budget: Budget
     disk: Disk
+    lists_processes: bool
     commands: list[Command] = field(default_factory=list)
     patterns: set[str] = field(default_factory=set)
     stages: int = 0
@@ -458,7 +461,7 @@ class _Shell:
                 return self._compound(part)
         name = text_of(node.child_by_field_name("name"))
         filters = name == "grep" and self._stdin is not _unknown
-        self._searches = name not in READERS or name in _NEED_ARGUMENTS or filters
+        self._searches = name not in READERS or name in _NEED_ARGUMENTS or name in SIGNALLERS or filters
         words = self._words([*parts, *more], assigns=name in ("env", "sudo") and name not in self._scope.functions)
         self._searches = True
         if words and words[0] in self._scope.functions:
@@ -510,6 +513,8 @@ class _Shell:
         """What the command at ``position`` in the line prints."""
         command = self._line.commands[position]
         text = output_of(command.words, command.directory, self._disk, stdin)
+        if text is None and self._line.lists_processes:
+            text = process_listings.output_of(command, self._line.commands[:position])
         self.budget.spend(characters=len(text or ""))
         if text is not None or None in command.words:
             return text
@@ -571,7 +576,7 @@ class _Shell:
 
 
 def _is_reader(words: list[Word]) -> bool:
-    return program_of(words) in READERS
+    return program_of(words) in READERS and program_of(words) not in SIGNALLERS
 
 
 def _takes_output(redirect: Node) -> bool:

@@ -27,12 +27,13 @@ GIT_VALUED = "C c git-dir work-tree namespace config-env"
 READERS = _names(
     ": [ ack ag alias arch base64 basename bat bc break cat cd cksum cloc cmp column comm continue cut date declare df "
     "diff dig dirname dirs disown du echo egrep env exec exit export expr false fgrep file fold free getconf getent "
-    "grep groups hash head hexdump host hostname id inotifywait jobs journalctl jq kill killall less local locale ls "
-    "lsof man md5 md5sum mktemp more nc netstat nl nproc nslookup od paste pgrep pg_isready pidof ping pkill popd "
-    "printenv printf ps pushd pwd read readlink realpath return rev rg rmdir seq set sha1sum sha256sum shasum shift "
-    "shopt sleep ss stat strings sw_vers sync tac tail test tokei top tput tr trap tree true tty type ulimit umask "
-    "uname uniq unset uptime wait wait-on wc whereis which whoami xxd yes zcat"
+    "fuser grep groups hash head hexdump host hostname id inotifywait jobs journalctl jq kill killall less local "
+    "locale ls lsof man md5 md5sum mktemp more nc netstat nl nproc nslookup od paste pgrep pg_isready pidof ping "
+    "pkill popd printenv printf ps pushd pwd read readlink realpath return rev rg rmdir seq set sha1sum sha256sum "
+    "shasum shift shopt sleep ss stat strings sw_vers sync tac tail test tokei top tput tr trap tree true tty type "
+    "ulimit umask uname uniq unset uptime wait wait-on wc whereis which whoami xxd yes zcat"
 )
+SIGNALLERS = _names("fuser kill killall pkill")
 # These start commands that the parser lists by themselves.
 _STARTERS = ("eval", "xargs")
 # Subcommands that write no file in a checkout. A plus joins two words.

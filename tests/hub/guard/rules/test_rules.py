@@ -8,7 +8,7 @@ import pytest
 
 from synapse_git.history.lines.writers import Writer
 from synapse_hub.guard.rules import facts as f
-from synapse_hub.guard.rules import table
+from synapse_hub.guard.rules import lookup, table
 from synapse_hub.guard.rules.decision import Allow, Ask, Deny, decide
 from synapse_hub.guard.rules.facts import OWN, PERSON, AtWork, Finding, Owner
 from synapse_hub.guard.shell import effects as e
@@ -62,14 +62,17 @@ def effects_of(line):
         ("git branch -f x", [e.MovesBranch("x", "HEAD")]),
         ("git worktree add -B x ../x", [e.MovesBranch("x", "HEAD")]),
         ("git update-ref refs/heads/x y", [e.MovesBranch("x", "y", unchecked=True)]),
-        ("git push; git push origin x", [e.Keeps("x")]),
+        ("git push; git push origin x", [e.Pushes(), e.Keeps("x"), e.Pushes("origin", ("x",))]),
         ("git stash --staged", [e.Discards(files="staged", source="stash")]),
         ("git restore -S -s HEAD~1 a", [e.Unstages(("a",)), e.Stages()]),
         ("git update-index --add a", [e.Stages(("a",), ("/a",), new_files=True)]),
         ('env PATH="$X:$PATH" git stash', [STASH]),
         ("python3 -m synapse_git uninstall", [e.Administers("uninstall")]),
-        ("git push -f", [e.ForcePushes("", "HEAD", "")]),
-        ("git push origin +a:b :c", [e.ForcePushes("origin", "a", "b"), e.ForcePushes("origin", "", "c")]),
+        ("git push -f", [e.ForcePushes("", "HEAD", ""), e.Pushes(forced=True)]),
+        (
+            "git push origin +a:b :c",
+            [e.ForcePushes("origin", "a", "b"), e.ForcePushes("origin", "", "c"), e.Pushes("origin", ("+a:b", ":c"))],
+        ),
         ("git config --unset Synapse.X", [e.Configures("synapse.x")]),
         ("git config set core.bare true", [e.Configures("core.bare", "true")]),
         ("git -c alias.x=y x 1", [e.RunsAlias("x", ("1",), ("-c", "alias.x=y"))]),
@@ -81,6 +84,15 @@ def effects_of(line):
 )
 def test_commands_have_effects(line, expected):
     assert effects_of(line) == expected
+
+
+def test_an_effect_that_nobody_handles_is_an_error():
+    step = e.Step("git teleport", "", (object(),))
+    with pytest.raises(AssertionError):
+        table.endangered(step)
+    for unhandled in (step, e.Step("synapse-git tidy", "", (e.Tidies(),))):
+        with pytest.raises(AssertionError):
+            lookup.findings(SimpleNamespace(git_refuses=False, earlier=[]), unhandled)
 
 
 def loss(effect, *owners, survives=False, **more):

@@ -1,0 +1,71 @@
+"""Whose processes a signal would hit: the caller's, another live agent's, or the hub."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+
+import psutil
+
+from synapse_git.agents import agent_names
+from synapse_git.agents.agent_names import AgentSession
+from synapse_git.agents.programs import program_of
+from synapse_git.client.hook_protocol import AGENT_HOOK
+from synapse_hub.guard.rules.facts import ForeignProcess, SignalledProcesses
+from synapse_hub.guard.rules.scene import Scene
+from synapse_hub.guard.sessions.registry import top
+from synapse_hub.guard.shell import process_search
+from synapse_hub.guard.shell.effects import Signals
+
+
+def signalled(scene: Scene, directory: str, effect: Signals) -> Iterator[SignalledProcesses]:
+    """Sort the signal's targets by owner. A process that may be the caller's, or is no agent's, is left out."""
+    caller = top(scene.agent)
+    if not scene.home and not scene.sessions.places_of(caller):
+        return  # the session has never worked in a guarded checkout
+    live = [session for session in scene.sessions.known() if not agent_names.is_over(session)]
+    foreign, own = [], []
+    for process in process_search.targets(effect, directory):
+        with suppress(psutil.Error, OSError):
+            if process.pid == os.getpid():
+                foreign.append(ForeignProcess(process.pid, process.name(), agent=""))
+            elif process.status() != psutil.STATUS_ZOMBIE:
+                owners = _owners(process, live, caller)
+                is_hook = any(AGENT_HOOK in word for word in process.cmdline())
+                if owners and caller not in owners:
+                    foreign.append(ForeignProcess(process.pid, process.name(), min(owners)))
+                elif owners == {caller} and process.pid != scene.sessions.pid_of(scene.agent) and not is_hook:
+                    own.append(process.pid)
+    yield SignalledProcesses(tuple(foreign), tuple(own))
+
+
+def _owners(process: psutil.Process, live: Sequence[AgentSession], caller: str) -> set[str]:
+    """The sessions that ``process`` may belong to: those of the nearest agent at or above it."""
+    for ancestor in (process, *process.parents()):
+        if ancestor.pid == os.getpid():
+            return set()  # the hub's own children, whoever has started the hub
+        names = {top(session.name) for session in live if session.pid == ancestor.pid}
+        if names and caller in _started_by(ancestor, live):
+            return {caller}  # an agent that the caller has started is the caller's to stop
+        if names:
+            # Several chats may share one process.
+            return (names & _started_by(process, live)) or names
+    return _started_by(process, live)
+
+
+def _started_by(process: psutil.Process, live: Sequence[AgentSession]) -> set[str]:
+    """The sessions that the process's environment names. A server keeps that after its shell has exited."""
+    try:
+        env = process.environ()
+    except (psutil.Error, OSError, SystemError):  # for SystemError, see `process_table.Entry`
+        return set()
+    names = set()
+    for session in live:
+        if env.get("SYNAPSE_AGENT") == session.name:
+            names.add(top(session.name))
+        program = program_of(session.name)
+        for variable in program.session_variables if program else ():
+            if env.get(variable) and env[variable] in (session.id, session.first_id):
+                names.add(session.name)
+    return names

@@ -1,0 +1,111 @@
+"""Work out what ``git push`` sends to one branch of a remote, from its refspecs and Git's settings. No network."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import NamedTuple
+
+from synapse_git.repo import checkout, git, git_config, remotes
+from synapse_hub.guard.shell.effects import Pushes
+
+HEADS = "refs/heads/"
+_ALL_BRANCHES = f"{HEADS}*:{HEADS}*"
+_TO_UPSTREAM = ("upstream", "tracking")
+
+
+class Update(NamedTuple):
+    """The remote's branch is set to the revision ``source``. An empty one deletes it."""
+
+    source: str
+    forced: bool
+
+
+class PushSettings:
+    """Git's settings for a push from the checkout at ``root``. Methods may raise `CheckoutError`.
+
+    ``current``: its branch, '' for none. ``overrides``: settings of the command line; None unsets one.
+    """
+
+    def __init__(self, root: str, current: str, overrides: Mapping[str, str | None]) -> None:
+        self._root = root
+        self._current = current
+        self._values: dict[str, list[str]] = {}
+        for entry in git_config.cached(checkout.at(root)).entries:
+            self._values.setdefault(entry.key.lower(), []).append(entry.value)
+        for key, override in overrides.items():
+            self._values[key.lower()] = [override] if override else []
+
+    def default_remote(self) -> str:
+        for key in (f"branch.{self._current}.pushremote", "remote.pushdefault", f"branch.{self._current}.remote"):
+            if remote := self._last(key):
+                return remote
+        return remotes.primary(self._root)
+
+    def updates(self, push: Pushes, remote: str, branch: str) -> Iterator[Update]:
+        """What ``push`` does to ``branch`` on ``remote``."""
+        ref = HEADS + branch
+        refspecs = [self._completed(refspec, remote) for refspec in push.refspecs] or self._defaults(remote)
+        if f"^{ref}" in refspecs:
+            return
+        for refspec in refspecs:
+            forced = push.forced or refspec.startswith("+")
+            source, destination = self._sides(refspec)
+            if destination in (branch, f"heads/{branch}", ref):
+                yield Update(source, forced)
+            elif matched := _mapped(ref, destination, source):
+                is_pruned = push.prunes and not git.commit_id(self._root, matched)
+                yield Update("" if is_pruned else matched, forced)
+
+    def _defaults(self, remote: str) -> list[str]:
+        """The refspecs of a push that names none."""
+        if configured := self._all(f"remote.{remote}.push"):
+            return configured
+        mode = self._last("push.default")
+        if mode == "matching":
+            return [":"]
+        if mode == "nothing":
+            return []
+        if mode not in _TO_UPSTREAM:
+            return ["HEAD"]
+        if remote != self._last(f"branch.{self._current}.remote"):
+            return []
+        return ["HEAD:" + self._last(f"branch.{self._current}.merge")]
+
+    def _completed(self, refspec: str, remote: str) -> str:
+        """Add the destination that the settings give to a branch that is named without one."""
+        if ":" in refspec or refspec.startswith(("+", "^")) or refspec in ("HEAD", "@"):
+            return refspec
+        branch = refspec.removeprefix(HEADS)
+        for configured in self._all(f"remote.{remote}.push"):
+            source, _, pattern = configured.removeprefix("+").partition(":")
+            if destination := _mapped(HEADS + branch, source, pattern):
+                return f"{refspec}:{destination}"
+        upstream = self._last(f"branch.{branch}.merge")
+        if upstream and self._last("push.default") in _TO_UPSTREAM:
+            return f"{refspec}:{upstream}"
+        return refspec
+
+    def _sides(self, refspec: str) -> tuple[str, str]:
+        """The source and the destination."""
+        refspec = refspec.removeprefix("+")
+        source, colon, destination = (_ALL_BRANCHES if refspec == ":" else refspec).partition(":")
+        if source in ("HEAD", "@") and self._current:
+            source = HEADS + self._current
+        return source, destination if colon else source
+
+    def _all(self, key: str) -> list[str]:
+        return self._values.get(key.lower(), [])
+
+    def _last(self, key: str) -> str:
+        values = self._all(key)
+        return values[-1] if values else ""
+
+
+def _mapped(ref: str, side: str, other_side: str) -> str:
+    """Map ``ref`` from one side of a refspec, which may have a ``*``, to the other; '' if it does not match."""
+    prefix, star, suffix = side.partition("*")
+    if not star:
+        return other_side if ref == side else ""
+    if ref.startswith(prefix) and ref.endswith(suffix):
+        return other_side.replace("*", ref.removeprefix(prefix).removesuffix(suffix))
+    return ""
