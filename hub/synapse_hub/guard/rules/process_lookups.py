@@ -11,6 +11,7 @@ import psutil
 from synapse_git.agents import agent_names
 from synapse_git.agents.agent_names import AgentSession
 from synapse_git.agents.programs import program_of
+from synapse_git.base import processes
 from synapse_git.client.hook_protocol import AGENT_HOOK
 from synapse_hub.guard.rules.facts import ForeignProcess, SignalledProcesses
 from synapse_hub.guard.rules.scene import Scene
@@ -32,12 +33,17 @@ def signalled(scene: Scene, directory: str, effect: Signals) -> Iterator[Signall
                 foreign.append(ForeignProcess(process.pid, process.name(), agent=""))
             elif process.status() != psutil.STATUS_ZOMBIE:
                 owners = _owners(process, live, caller)
-                is_hook = any(AGENT_HOOK in word for word in process.cmdline())
                 if owners and caller not in owners:
                     foreign.append(ForeignProcess(process.pid, process.name(), min(owners)))
-                elif owners == {caller} and process.pid != scene.sessions.pid_of(scene.agent) and not is_hook:
+                elif owners == {caller} and process.pid != scene.sessions.pid_of(scene.agent) and not _is_hook(process):
                     own.append(process.pid)
     yield SignalledProcesses(tuple(foreign), tuple(own))
+
+
+def _is_hook(process: psutil.Process) -> bool:
+    """Is it our hook, such as the one that is asking now, or a child of that?"""
+    words = [*processes.command_line(process.pid), *processes.command_line(process.ppid())]
+    return any(AGENT_HOOK in word for word in words)
 
 
 def _owners(process: psutil.Process, live: Sequence[AgentSession], caller: str) -> set[str]:

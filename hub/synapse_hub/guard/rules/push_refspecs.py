@@ -44,25 +44,27 @@ class PushSettings:
     def updates(self, push: Pushes, remote: str, branch: str) -> Iterator[Update]:
         """What ``push`` does to ``branch`` on ``remote``."""
         ref = HEADS + branch
-        refspecs = [self._completed(refspec, remote) for refspec in push.refspecs] or self._defaults(remote)
+        mirrors = push.mirrors or self._last(f"remote.{remote}.mirror") == "true"
+        refspecs = [self._completed(refspec, remote) for refspec in push.refspecs]
+        refspecs = refspecs or self._defaults(remote, mirrors=mirrors)
         if f"^{ref}" in refspecs:
             return
         for refspec in refspecs:
-            forced = push.forced or refspec.startswith("+")
+            forced = push.forced or mirrors or refspec.startswith("+")
             source, destination = self._sides(refspec)
             if destination in (branch, f"heads/{branch}", ref):
                 yield Update(source, forced)
             elif matched := _mapped(ref, destination, source):
-                is_pruned = push.prunes and not git.commit_id(self._root, matched)
+                is_pruned = (push.prunes or mirrors) and not git.commit_id(self._root, matched)
                 yield Update("" if is_pruned else matched, forced)
 
-    def _defaults(self, remote: str) -> list[str]:
+    def _defaults(self, remote: str, *, mirrors: bool) -> list[str]:
         """The refspecs of a push that names none."""
         if configured := self._all(f"remote.{remote}.push"):
             return configured
         mode = self._last("push.default")
-        if mode == "matching":
-            return [":"]
+        if mirrors or mode == "matching":
+            return [_ALL_BRANCHES]
         if mode == "nothing":
             return []
         if mode not in _TO_UPSTREAM:

@@ -188,12 +188,14 @@ class Pushes:
     """Any push. ``remote`` and ``refspecs`` are empty for Git's defaults; options such as ``--all`` become refspecs.
 
     ``prunes``: the remote's branches that a wildcard matches are deleted if they do not exist here.
+    ``mirrors``: it is forced and prunes, and all refs are the default.
     """
 
     remote: str = ""
     refspecs: tuple[str, ...] = ()
     forced: bool = False
     prunes: bool = False
+    mirrors: bool = False
 
 
 # ---- what all worktrees share ----

@@ -396,14 +396,14 @@ def _push(words: GitWords) -> Effects:
             yield MovesBranch(branch, source) if remote == "." else ForcePushes(remote, source, branch)
         elif words.operands[1:]:
             yield Keeps(source)
-    yield Pushes(remote or words.value("repo"), _refspecs(words), forced, prunes=words.has("mirror", "prune"))
+    yield Pushes(remote or words.value("repo"), _refspecs(words), forced, words.has("prune"), words.has("mirror"))
 
 
 def _refspecs(words: GitWords) -> tuple[str, ...]:
     """The refspecs of a push, with those that its options stand for."""
     prefix = ":" if words.has("d", "delete") else ""
     refspecs = [prefix + (word or UNKNOWN_REVISION) for word in words.operands[1:]]
-    if words.has("all", "branches", "mirror"):
+    if words.has("all", "branches"):
         refspecs.append("refs/heads/*:refs/heads/*")
     if words.has("tags"):
         refspecs.append("refs/tags/*:refs/tags/*")
