@@ -16,7 +16,7 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.interruptions import handled_by
-from synapse_git.changes.plumbing import index
+from synapse_git.changes.plumbing import file_merge, index
 from synapse_git.changes.plumbing.index import Index
 from synapse_git.changes.plumbing.scratch import scratch_directory
 from synapse_git.changes.work import separation, staged_versions
@@ -324,12 +324,6 @@ def _with_others(
 
 def _merged(tree: WorkingTree, staged: bytes, planned: bytes, committed: TreeEntry) -> bytes:
     """``staged`` with a hook's changes to ``planned``. Where they collide, the others' lines stay staged."""
-    versions = staged, planned, tree.objects.read(committed.id, 1 << 30) or b""
-    if any(b"\0" in one for one in versions):
-        return staged
-    with scratch_directory(tree) as folder:
-        names = [f"{folder}/{number}" for number in range(len(versions))]
-        for name, content in zip(names, versions, strict=True):
-            with open(name, "wb") as file:
-                file.write(content)
-        return index.run(tree.root, ["merge-file", "--stdout", "--ours", *names], {})
+    changed = tree.objects.read(committed.id, 1 << 30) or b""
+    merged = file_merge.merge_preferring_ours(tree, base=planned, ours=staged, theirs=changed)
+    return staged if merged is None else merged

@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Sequence
 
 from synapse_git.changes.dividing.cuts import Cut
-from synapse_git.changes.plumbing.scratch import scratch_directory
+from synapse_git.changes.plumbing import file_merge
 from synapse_git.changes.work import json_commas
 from synapse_git.history.lines import line_matching
 from synapse_git.history.recording.working_tree import WorkingTree
-from synapse_git.repo import git
 
 
 def agrees(tree: WorkingTree, cut: Cut) -> bool | None:
@@ -34,24 +32,11 @@ def agrees(tree: WorkingTree, cut: Cut) -> bool | None:
         if is_present:
             whole.append(line.text)
 
-    def comparable(texts: Sequence[bytes]) -> list[bytes]:
-        return json_commas.stripped([*map(line_matching.without_end, texts)], cut.whole.content)
+    def comparable(texts: Sequence[bytes]) -> bytes:
+        stripped = json_commas.stripped([*map(line_matching.without_end, texts)], cut.whole.content)
+        return b"".join(text + b"\n" for text in stripped)
 
-    merged = _merged(tree, comparable(left_out), comparable(whole), comparable(start))
+    merged = file_merge.merge(tree, base=comparable(left_out), ours=comparable(whole), theirs=comparable(start))
     if merged is None:
         return None
     return merged == comparable(line_matching.split(cut.content))
-
-
-def _merged(tree: WorkingTree, base: list[bytes], ours: list[bytes], theirs: list[bytes]) -> list[bytes] | None:
-    """By `git merge-file`; None if that meets a conflict. The lines have no ends."""
-    with scratch_directory(tree) as folder:
-        versions = {f"{folder}/ours": ours, f"{folder}/base": base, f"{folder}/theirs": theirs}
-        for name, texts in versions.items():
-            with open(name, "wb") as file:
-                file.writelines(text + b"\n" for text in texts)
-        arguments = ["-C", tree.root, "merge-file", "--stdout", *versions]
-        status, merged, errors = git.ask(arguments, git.scrubbed(os.environ))
-    if not 0 <= status < 128:  # up to 127, it is the number of conflicts
-        raise git.GitFailed(f"git merge-file failed: {errors}")
-    return None if status else merged.split(b"\n")[:-1]

@@ -12,7 +12,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from synapse_git.base import repo_paths, texts, watchdog
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES, PRIVATE_INDEX
 from synapse_git.base.errors import CheckoutError
-from synapse_git.changes.plumbing import index_lock, scratch
+from synapse_git.changes.plumbing import file_merge, index_lock, scratch
 from synapse_git.changes.plumbing.scratch import process_token, scratch_directory
 from synapse_git.history.recording.git_objects import TreeEntry
 from synapse_git.history.recording.working_tree import WorkingTree
@@ -239,14 +239,12 @@ def _merged(tree: WorkingTree, staged: TreeEntry, base: TreeEntry | None, commit
     """None unless all three are text. Where they collide, the staged lines stay."""
     if not all(stat.S_ISREG(entry.mode) for entry in (staged, base, committed) if entry):
         return None
-    with scratch_directory(tree) as folder:
-        for number, entry in enumerate((staged, base, committed)):
-            content = tree.objects.read(entry.id, HISTORY_MAX_FILE_BYTES) if entry else b""
-            if content is None or b"\0" in content:
-                return None
-            with open(f"{folder}/{number}", "wb") as file:
-                file.write(content)
-        return run(tree.root, ["merge-file", "--stdout", "--ours", *(f"{folder}/{number}" for number in range(3))], {})
+    earlier = tree.objects.read(base.id, HISTORY_MAX_FILE_BYTES) if base else b""
+    ours = tree.objects.read(staged.id, HISTORY_MAX_FILE_BYTES)
+    theirs = tree.objects.read(committed.id, HISTORY_MAX_FILE_BYTES)
+    if earlier is None or ours is None or theirs is None:
+        return None
+    return file_merge.merge_preferring_ours(tree, base=earlier, ours=ours, theirs=theirs)
 
 
 def _store_blobs(tree: WorkingTree, contents: Sequence[bytes]) -> list[str]:

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from itertools import islice
 from typing import NamedTuple
 
-from synapse_git.base import repo_paths
+from synapse_git.base import repo_paths, sqlite_files
 from synapse_git.changes.dividing import file_cuts
 from synapse_git.changes.dividing.cuts import DOUBTS, Cut, Tie
 from synapse_git.changes.dividing.divide import divide
@@ -128,7 +128,7 @@ def _check_databases(work: Work, proposal: Proposal) -> None:
     for path in list(proposal.steps):
         full = work.tree.full(path)
         staying = [suffix for suffix in databases.standing_logs(full) if path + suffix not in proposal.steps]
-        if staying and databases.is_database(full):
+        if staying and sqlite_files.is_database(full):
             del proposal.steps[path]
             proposal.obstacles.append(Left(path, "failed", detail=_HAS_LOG))
 

@@ -23,16 +23,13 @@ from msgspec.structs import replace
 
 from synapse_git.base import file_system, files, repo_paths, texts
 from synapse_git.base.errors import CheckoutError
+from synapse_git.base.sqlite_files import HEADER, LOGS, SIDECARS, is_database
 from synapse_git.history.recovery.write_back import keep_present, write_back
 from synapse_git.history.storage.records import Copy, Entry
 from synapse_git.history.storage.replacing import Replacer
 from synapse_git.history.storage.store import Store
 from synapse_git.history.storage.versions import Version
 
-LOGS = ("-wal", "-journal")
-SIDECARS = (*LOGS, "-shm")
-
-_HEADER = b"SQLite format 3\0"
 # A sidecar that was deleted this shortly before its database was lost with it.
 _SAME_LOSS_S = 2.0
 
@@ -61,16 +58,10 @@ def main_path(path: str) -> str:
     return path.rpartition("-")[0] if path.endswith(SIDECARS) else ""
 
 
-def is_database(full: str) -> bool:
-    with suppress(OSError):
-        return files.read(full, len(_HEADER)) == _HEADER
-    return False
-
-
 def is_or_replaces_one(version: Version) -> bool:
     """Is ``version`` a database, or does one stand in its place?"""
     with suppress(CheckoutError):  # a version that cannot be loaded is not written either
-        return is_database(version.full) or _content(version).startswith(_HEADER)
+        return is_database(version.full) or _content(version).startswith(HEADER)
     return False
 
 

@@ -7,7 +7,7 @@ import re
 import stat
 from collections.abc import Iterable, Iterator
 
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import repo_paths, sqlite_files, texts
 from synapse_git.history.storage import selection
 from synapse_git.isolation.files import databases, mirror
 from synapse_git.isolation.files.relocation import Relocation
@@ -73,7 +73,7 @@ class FileCarrier:
 
     def _copy(self, path: str, target: str, keeps_time: bool) -> None:
         source = f"{self._original}/{path}"
-        if databases.is_database(source):
+        if sqlite_files.is_database(source):
             databases.copy(source, target)
             self.rewritten.append(path)
             return

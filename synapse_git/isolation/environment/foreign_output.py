@@ -8,14 +8,13 @@ from __future__ import annotations
 import os
 from collections.abc import Collection, Iterable, Iterator
 
-from synapse_git.base import files, repo_paths, texts
+from synapse_git.base import files, repo_paths, sqlite_files, texts
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.work.checkout_work import FileWork
 from synapse_git.history.lines.writers import Chosen
 from synapse_git.history.storage import selection
 from synapse_git.isolation.environment import ignored_files
 from synapse_git.isolation.environment.ignored_files import Environment
-from synapse_git.isolation.files import databases
 
 _PROSE = (".md", ".rst")
 # By what they fill: the lock files, each with the command that installs from it.
@@ -97,7 +96,7 @@ def _may_be_output(original: str, path: str) -> bool:
     is_hidden = any(name.startswith(".") for name in path.split("/"))
     if is_hidden or selection.is_settings(path) or path.endswith(_PROSE):
         return False
-    return not databases.is_database(f"{original}/{path}")
+    return not sqlite_files.is_database(f"{original}/{path}")
 
 
 def _stems(path: str) -> Iterator[str]:

@@ -10,12 +10,11 @@ from contextlib import closing, suppress
 from pathlib import Path
 
 from synapse_git.base import files
+from synapse_git.base.sqlite_files import SIDECARS, is_database
 from synapse_git.isolation.files import mirror
 
-_MAGIC = b"SQLite format 3\0"
 # The header has a 2 there for a database with a write-ahead log.
 _WRITE_VERSION = slice(18, 19)
-_SIDECARS = ("-wal", "-shm", "-journal")
 _PATIENCE_S = 2.0
 
 
@@ -23,15 +22,9 @@ class NotCopied(Exception):
     """The database is locked or damaged. The text says which."""
 
 
-def is_database(path: str) -> bool:
-    with suppress(OSError):
-        return files.read(path, len(_MAGIC)) == _MAGIC
-    return False
-
-
 def is_sidecar(path: str) -> bool:
     """Is it a log or an index that SQLite keeps beside a database?"""
-    return path.endswith(_SIDECARS) and is_database(path.rpartition("-")[0])
+    return path.endswith(SIDECARS) and is_database(path.rpartition("-")[0])
 
 
 def copy(source: str, target: str) -> None:
@@ -90,10 +83,10 @@ def _last_written_ns(database: str) -> int:
 
 
 def _has_sidecars(database: str) -> bool:
-    return any(os.path.lexists(database + suffix) for suffix in _SIDECARS)
+    return any(os.path.lexists(database + suffix) for suffix in SIDECARS)
 
 
 def _remove(database: str) -> None:
     """SQLite would apply an old log to the new copy."""
-    for suffix in ("", *_SIDECARS):
+    for suffix in ("", *SIDECARS):
         mirror.remove(database + suffix)

@@ -1,0 +1,17 @@
+"""Recognise a SQLite database, and the sidecar files that SQLite keeps beside it."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from synapse_git.base import files
+
+HEADER = b"SQLite format 3\0"
+LOGS = ("-wal", "-journal")
+SIDECARS = (*LOGS, "-shm")
+
+
+def is_database(path: str) -> bool:
+    with suppress(OSError):
+        return files.read(path, len(HEADER)) == HEADER
+    return False

@@ -1,0 +1,41 @@
+"""Git's three-way merge of one file's content."""
+
+from __future__ import annotations
+
+import os
+
+from synapse_git.changes.plumbing.scratch import scratch_directory
+from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.repo import git
+
+# Up to this, the exit status is the number of conflicts.
+_MAX_CONFLICTS = 127
+# Git takes a file for binary if it has a NUL this early.
+_SNIFFED_BYTES = 8000
+
+
+def merge(tree: WorkingTree, *, base: bytes, ours: bytes, theirs: bytes) -> bytes | None:
+    """The content with both sides' changes. None for a conflict or a binary version. Raises: CheckoutError."""
+    if any(b"\0" in content[:_SNIFFED_BYTES] for content in (base, ours, theirs)):
+        return None
+    return _run(tree, base, ours, theirs)
+
+
+def merge_preferring_ours(tree: WorkingTree, *, base: bytes, ours: bytes, theirs: bytes) -> bytes | None:
+    """As `merge`, but our lines win each conflict. None if a version has a NUL anywhere. Raises: CheckoutError."""
+    if any(b"\0" in content for content in (base, ours, theirs)):
+        return None
+    return _run(tree, base, ours, theirs, "--ours")
+
+
+def _run(tree: WorkingTree, base: bytes, ours: bytes, theirs: bytes, *options: str) -> bytes | None:
+    with scratch_directory(tree) as folder:
+        versions = {f"{folder}/ours": ours, f"{folder}/base": base, f"{folder}/theirs": theirs}
+        for path, content in versions.items():
+            with open(path, "wb") as file:
+                file.write(content)
+        arguments = ["-C", tree.root, "merge-file", "--stdout", *options, *versions]
+        status, merged, errors = git.ask(arguments, git.scrubbed(os.environ))
+    if not 0 <= status <= _MAX_CONFLICTS:
+        raise git.GitFailed(f"git merge-file failed: {errors}")
+    return None if status else merged
