@@ -7,13 +7,14 @@ filled it.
 from __future__ import annotations
 
 import os
-import re
+from collections.abc import Callable
 from contextlib import suppress
-from itertools import count
+from functools import partial
 
-from synapse_git.base import files, texts
+from synapse_git.base import files, layout, repo_paths, texts
 from synapse_git.base.errors import CheckoutError, UsageError
 from synapse_git.isolation.files import mirror
+from synapse_git.isolation.split import location
 from synapse_git.repo import checkout, git, refs
 from synapse_git.repo.checkout import Checkout
 
@@ -25,10 +26,10 @@ _MAX_REASON_BYTES = 4096
 class NewWorktree:
     """For ``branch``, with the changes of ``writer`` in the checkout ``here``. Methods may raise `CheckoutError`.
 
-    ``start``: the revision at which the branch begins, '' for HEAD.
+    ``start``: the revision at which the branch begins, '' for HEAD. ``at``: as for `location.choose`.
     """
 
-    def __init__(self, here: Checkout, branch: str, writer: str, start: str = "") -> None:
+    def __init__(self, here: Checkout, branch: str, writer: str, start: str = "", at: str = "") -> None:
         self._here = here
         self._branch = branch
         self._ref = f"refs/heads/{branch}"
@@ -37,6 +38,9 @@ class NewWorktree:
         )
         self._start = start or "HEAD"
         self._lock_reason = f"synapse-git split {branch} has not finished"
+        self._at = at
+        # Removes what this run has made, last first.
+        self._undo: list[Callable[[], object]] = []
 
     def check_branch(self) -> None:
         """Raises: UsageError, unless the name is valid, and free or that of an earlier run."""
@@ -60,17 +64,50 @@ class NewWorktree:
 
     def make(self, commit: str) -> str:
         """Returns its root. ``commit``: from `first_commit`. Raises: also OSError."""
-        if not git.commit_id(self._here.root, self._ref):
-            self._git("update-ref", "--create-reflog", "-m", self._reflog_message, self._ref, commit, "")
-        git_dir = self._earlier_worktree()
-        if not git_dir:
-            root = self._free_path()
-            self._git("worktree", "add", "--quiet", "--lock", "--reason", self._lock_reason, root, self._branch)
-            git_dir = checkout.at(root)
+        git_dir = self._earlier_worktree() or self._add(commit)
         root = os.path.realpath(checkout.linked(git_dir))
+        if self._at and not (os.path.exists(self._at) and os.path.samefile(self._at, root)):
+            raise UsageError(
+                f"{texts.said(self._branch)} has its worktree at {repo_paths.show(root)} already. "
+                "To finish there, run it again without --at"
+            )
         if self._is_unfinished(git_dir):
             self._git("worktree", "unlock", root)
         return root
+
+    def has_changes(self) -> bool:
+        """Does the worktree exist, with anything uncommitted? Raises: also OSError."""
+        git_dir = self._earlier_worktree()
+        return bool(git_dir and git.output(checkout.linked(git_dir), "status", "--porcelain", "--untracked-files=all"))
+
+    def roll_back(self) -> None:
+        """Remove the worktree and the branch, if this run has made them. Raises: also OSError."""
+        while self._undo:
+            self._undo.pop()()
+
+    def _add(self, commit: str) -> str:
+        """Make the worktree, and the branch if there is none yet. Returns the git dir."""
+        root = location.choose(self._here, self._branch, self._at)
+        if not git.commit_id(self._here.root, self._ref):
+            self._git("update-ref", "--create-reflog", "-m", self._reflog_message, self._ref, commit, "")
+            self._undo.append(partial(self._git, "update-ref", "-d", self._ref, commit))
+            self._undo.append(partial(self._remove, root, location.nearest_existing(root)))
+        self._git("worktree", "add", "--quiet", "--lock", "--reason", self._lock_reason, root, self._branch)
+        return checkout.at(root)
+
+    def _remove(self, root: str, existed: str) -> None:
+        """Remove our worktree at ``root``, and the directories that were made for it below ``existed``."""
+        git_dir = checkout.at(root)
+        if os.path.isfile(f"{git_dir}/commondir") and refs.branch(git_dir) == self._branch:
+            for name in os.listdir(root):
+                mirror.remove(f"{root}/{name}")
+            mirror.remove(git_dir)
+        files.make_folder(existed)  # if Git fails, it also deletes a directory that it had found empty
+        for directory in layout.upwards(root):
+            if directory == existed:
+                break
+            with suppress(OSError):
+                os.rmdir(directory)
 
     def _earlier_worktree(self) -> str:
         """Its git dir, '' if there is none. One that Git had not filled yet is removed."""
@@ -91,16 +128,6 @@ class NewWorktree:
             return os.fsdecode(files.read(f"{git_dir}/locked", _MAX_REASON_BYTES)).strip() == self._lock_reason
         return False
 
-    def _free_path(self) -> str:
-        """Beside the checkout. In it, tools would find the original's files above their own."""
-        start = os.path.realpath(self._here.root) + "-" + re.sub(r"[^\w.-]+", "-", self._branch)
-        paths = (start if number == 1 else f"{start}-{number}" for number in count(1))
-        return next(path for path in paths if not os.path.lexists(path) or _is_empty_directory(path))
-
     def _git(self, *arguments: str) -> str:
         with git.deadline(_TIMEOUT_S):
             return git.output(self._here.root, *arguments)
-
-
-def _is_empty_directory(path: str) -> bool:
-    return mirror.is_directory(path) and not os.listdir(path)

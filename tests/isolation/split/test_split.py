@@ -183,3 +183,68 @@ def test_a_missing_name_stops_it_unless_it_is_forced(box, repo, one):
     moved = box.synapse("split", "tax", "--of", one.name, "--force", "--json").json()
     assert (sorted(moved["moved"]), moved["left"]) == (["long.txt", "tax.py"], [])
     assert not (repo / "tax.py").exists() and (repo / "bill.py").exists()
+
+
+def traces(box, repo):
+    said = box.done("sh", "-c", "git for-each-ref && git worktree list && git status --short && git diff")
+    return said, sorted(repo.parent.iterdir())
+
+
+@pytest.mark.parametrize("at", ["../../far/a b", "../../empty", "in[side]", "~/cart"])
+def test_the_worktree_goes_where_at_says(box, repo, one, at):
+    box.write(".env")
+    repo.with_name("empty").mkdir()
+    words = ("split", "cart", "--of", "claude-1")
+    there = (repo / "src" / at.replace("~", str(box.home))).resolve()
+
+    assert box.synapse("-C", "src", *words, f"--at={at}", "--json").json()["worktree"] == str(there)
+
+    assert "by one" in (there / "long.txt").read_text() and (there / ".env").exists()
+    assert box.done("git", "status", "--short") == " M long.txt\n"
+    assert "without --at" in box.synapse(*words, "--at", "../other").err
+    box.done("synapse-git", *words, "--at", there)
+    assert "by one" in (there / "long.txt").read_text()
+
+
+def test_a_place_that_is_taken_or_unfit_is_refused(box, repo, one):
+    (repo / "src/b.py").unlink()
+    before = traces(box, repo)
+    for at in ("", ".", "src", "long.txt", "long.txt/below", "src/b.py", ".git/cart", "node_modules/cart"):
+        ended = box.synapse("split", "cart", "--of", "claude-1", "--at", at)
+        assert ended.code == 2 and "--at" in ended.err, ended.text
+    assert traces(box, repo) == before
+
+
+@needs_modes
+def test_without_the_right_to_write_beside_the_checkout_the_printed_command_works(box, repo, one):
+    before = traces(box, repo)
+    repo.parent.chmod(0o555)
+    try:
+        ended = box.run(*CONFINED, PROGRAMS / "synapse-git", "split", "cart", "--of", "claude-1")
+        assert ended.code == 4 and traces(box, repo) == before
+        box.done(*CONFINED, "sh", "-c", ended.err.rpartition(":  ")[2])
+    finally:
+        repo.parent.chmod(0o755)
+    assert "by one" in (repo / ".worktrees/cart/long.txt").read_text()
+
+
+@pytest.mark.parametrize(
+    ("hook", "at", "said"),
+    [
+        ("echo broken >&2; exit 1", "../new/deep", "broken"),
+        ("echo broken >&2; exit 1", "../empty", "broken"),
+        ("echo generated >>long.txt", "../new/deep", "another version"),
+    ],
+)
+def test_a_failed_split_leaves_nothing_behind(box, repo, one, hook, at, said):
+    repo.with_name("empty").mkdir()
+    box.write(".git/hooks/post-checkout", f"#!/bin/sh\n{hook}\n").chmod(0o755)
+    before = traces(box, repo)
+    words = ("split", "cart", "--of", "claude-1", "--at", at)
+
+    ended = box.synapse(*words)
+
+    assert ended.code and said in ended.err and traces(box, repo) == before
+    assert "deep" not in box.done("synapse-git", "status")
+    (repo / ".git/hooks/post-checkout").unlink()
+    box.done("synapse-git", *words)

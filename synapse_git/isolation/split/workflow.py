@@ -1,0 +1,218 @@
+"""`split` from start to end: check, make and prepare the worktree, and have the hub move the changes there.
+
+A failure before any change has arrived removes what this run has made. After that, a second run finishes the job.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager, suppress
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from synapse_git.base import files, repo_paths, texts
+from synapse_git.base.errors import CheckoutError, HubUnreachable, Refused, SynapseError
+from synapse_git.base.interruptions import interruptible
+from synapse_git.changes.commit import committing
+from synapse_git.changes.commit import planning as commit_plan
+from synapse_git.changes.dividing import unchecked
+from synapse_git.changes.plumbing import index
+from synapse_git.changes.undo import planning as undo_plan
+from synapse_git.changes.undo import request as undo_request
+from synapse_git.changes.work.checkout_work import Work, by
+from synapse_git.client.caller import Caller
+from synapse_git.client.worktree_registry import WorktreeRegistry
+from synapse_git.history.storage import replacing
+from synapse_git.isolation.environment import foreign_output
+from synapse_git.isolation.files import differences
+from synapse_git.isolation.files.progress import Progress
+from synapse_git.isolation.prepare import prepared_state, project_step
+from synapse_git.isolation.prepare.preparation import Preparation
+from synapse_git.isolation.split import location, moving, start_point
+from synapse_git.isolation.split.moving import Obstacle
+from synapse_git.isolation.split.new_worktree import NewWorktree
+from synapse_git.repo import checkout, git
+from synapse_git.repo.settings import PREPARE_RUN
+
+_PATIENCE_S = 600.0
+_CLEAN_UP_PATIENCE_S = 10.0
+_MOST_NAMED = 5
+
+
+class Request(NamedTuple):
+    """``agent``: who asks, '' for the person. ``start``: a revision, '' for HEAD. ``at``: as for `location.choose`."""
+
+    branch: str
+    writer: str
+    agent: str
+    start: str
+    at: str
+    force: bool
+
+
+class Outcome(NamedTuple):
+    """``moved``, ``left``: the files whose changes are now only in the worktree at ``root``, and those in both."""
+
+    root: str
+    moved: list[str]
+    left: list[str]
+    notes: list[str]
+
+
+class NotMovable(Exception):
+    """The changes cannot be taken out, or do not fit the branch. ``fix`` says what to do."""
+
+    def __init__(self, obstacles: Sequence[Obstacle], fix: str) -> None:
+        super().__init__(fix)
+        self.obstacles = obstacles
+        self.fix = fix
+
+
+@dataclass(frozen=True)
+class Split:
+    """``say`` prints a line for the user, and ``showing_progress`` opens a line that is redrawn."""
+
+    caller: Caller
+    work: Work
+    request: Request
+    registry: WorktreeRegistry
+    say: Callable[[str], None]
+    showing_progress: Callable[[], AbstractContextManager[Progress]]
+
+    def run(self) -> Outcome:
+        """Only for the main thread. Raises: NotMovable, SynapseError."""
+        here, request = self.caller.checkout, self.request
+        worktree = NewWorktree(here, request.branch, request.writer, request.start, request.at)
+        worktree.check_branch()
+        committing.check_possible(self.work.tree)
+        commit = worktree.first_commit()
+        self._check_movable(commit)
+        notes = [*self._unchecked_note()]
+        paths = [file.path for file in self.work.files()]
+        before = _stamps(here.root, paths)
+        try:
+            root, preparation = self._make(worktree, commit)
+            self.registry.ensure_listed(checkout.find(root, self.caller.env))
+        except SynapseError:
+            # A second run of the same command may have moved the changes meanwhile.
+            self._roll_back(worktree, only_if_clean=_stamps(here.root, paths) != before)
+            raise
+        outcome = self._move(worktree, root, paths)
+        notes += [*outcome.notes, *self._notes_on_what_stays(), *preparation.finish()]
+        if excluded := location.exclude(here, root):
+            notes.append(excluded)
+        if not request.start and (along := start_point.commits_along(root, commit)):
+            notes.append(along)
+        notes += self._run_step(root, preparation)
+        return outcome._replace(notes=notes)
+
+    def _check_movable(self, commit: str) -> None:
+        work, request = self.work, self.request
+        if obstacles := moving.obstacles(work, request.writer, ignores_names=request.force):
+            fix = "Split once those files are committed. To see whose the lines are: synapse-git diff"
+            if not request.force and not moving.obstacles(work, request.writer, ignores_names=True):
+                fix = "Split once those files are committed. To move the changes all the same, add --force"
+            raise NotMovable(obstacles, fix)
+        if request.start and (obstacles := [*start_point.obstacles(work, request.writer, commit, request.start)]):
+            raise NotMovable(obstacles, "Split without --from, then commit and rebase in the new worktree")
+
+    def _unchecked_note(self) -> Iterator[str]:
+        """Name the files without a check of names, in the part that moves or the one that stays."""
+        moved = commit_plan.plan(self.work, commit_plan.Request([self.request.writer]))
+        staying = undo_plan.plan(self.work, undo_request.Request(self.request.writer))
+        if paths := {*unchecked.paths(moved.cuts), *unchecked.paths(staying.cuts)}:
+            yield unchecked.note(sorted(paths))
+
+    def _make(self, worktree: NewWorktree, commit: str) -> tuple[str, Preparation]:
+        """Make the worktree, and give it the environment. Returns its root."""
+        original = self.work.tree.root
+        differing = foreign_output.of_others(self.work.files(), by(self.request.writer))
+        differing |= differences.of_commits(original, "HEAD", commit)
+        try:
+            root = worktree.make(commit)
+            with interruptible(), self.showing_progress() as progress:
+                preparation = Preparation(original, root, self.caller.env, progress)
+                preparation.carry(differing)
+        except (OSError, git.GitFailed) as error:
+            raise CheckoutError(
+                f"the worktree cannot be made: {error}\n"
+                "Nothing was moved. Run it again once that is fixed, or choose another place with --at DIR"
+            ) from error
+        return root, preparation
+
+    def _move(self, worktree: NewWorktree, root: str, paths: Sequence[str]) -> Outcome:
+        """The hub moves the changes, as it does for `undo`. ``paths``: the checkout's changed files."""
+        work, request = self.work, self.request
+        body = {
+            "root": to_wire(work.tree.root),
+            "worktree": to_wire(root),
+            "writer": request.writer,
+            "agent": request.agent,
+            "force": request.force,
+        }
+        before = _state(root, paths)
+        try:
+            answer = self.caller.command("/v2/split", body, patience_s=_PATIENCE_S).document
+        except Refused:
+            if before is not None and _state(root, paths) == before:  # otherwise it may hold the only copy of a change
+                self._roll_back(worktree)
+            raise
+        except HubUnreachable as error:
+            with suppress(CheckoutError, OSError):
+                replacing.clean_up(work.store.folder, _CLEAN_UP_PATIENCE_S)
+                index.repair(work.tree, _CLEAN_UP_PATIENCE_S)
+            raise HubUnreachable(f"{error}\nNo change is lost. To finish, run the same command again") from error
+        moved = [*map(repo_paths.from_wire, answer["moved"])]
+        notes = []
+        if left := [*map(repo_paths.from_wire, answer["left"])]:
+            notes.append(f"{_listed(left)} could not be taken out here, so those changes are in both places")
+        if unstaged := [*map(repo_paths.from_wire, answer["unstaged"])]:
+            notes.append(f"the index had other lines of {_listed(unstaged)}. See: synapse-git recover --list PATH")
+        return Outcome(root, moved, left, notes)
+
+    def _roll_back(self, worktree: NewWorktree, *, only_if_clean: bool = False) -> None:
+        try:
+            if not (only_if_clean and worktree.has_changes()):
+                worktree.roll_back()
+        except (CheckoutError, OSError) as error:
+            self.say(f"note: the branch {texts.said(self.request.branch)} could not be removed again: {error}")
+
+    def _notes_on_what_stays(self) -> Iterator[str]:
+        for name, paths in self.work.uncertain([self.request.writer]).items():
+            yield f"the changes in {_listed(paths)} that {texts.said(name)} made stay here"
+        if submodules := self.work.submodules_with(by(self.request.writer)):
+            yield f"the changes in the submodule {_listed(submodules)} stay here"
+
+    def _run_step(self, root: str, preparation: Preparation) -> Iterator[str]:
+        """Run the project's own step. The changes have moved by now, so a failure is only a note."""
+        try:
+            step = project_step.command(root)
+            if not step or prepared_state.has_run(root, step):
+                return
+            self.say(f"Running {PREPARE_RUN.key}: {texts.said(step)}")
+            if status := project_step.run(step, root, preparation.command_env()):
+                yield f"{PREPARE_RUN.key} failed with exit status {status}. To run it again there: synapse-git prepare"
+        except (CheckoutError, OSError) as error:
+            yield str(error)
+
+
+def to_wire(full: str) -> repo_paths.WirePath:
+    return repo_paths.to_wire(repo_paths.from_bytes(os.fsencode(full)))
+
+
+def _state(root: str, paths: Sequence[str]) -> object | None:
+    """A value that changes when work arrives in the worktree, also at ``paths`` that Git ignores. None if unknown."""
+    try:
+        status = git.output(root, "status", "--porcelain", "--untracked-files=all")
+    except CheckoutError:
+        return None
+    return status, _stamps(root, paths)
+
+
+def _stamps(root: str, paths: Sequence[str]) -> list[files.Stamp]:
+    return [files.stamp(f"{root}/{index.argument(path)}") for path in paths]
+
+
+def _listed(paths: Sequence[str]) -> str:
+    return texts.few([*map(repo_paths.show, paths)], _MOST_NAMED)
