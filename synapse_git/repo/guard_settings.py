@@ -106,7 +106,7 @@ def read(here: Checkout) -> Settings:
         if not settings.is_wrong(key, value):
             continue
         text = f"{describe_mistake(key, value)} "
-        text += f"See where it is set: synapse-git doctor    If that is this repository: {correction(key)}"
+        text += f"See where it is set: synapse-git doctor    If that is this repository: {correction(key, value)}"
         if settings.refuses_commits(key, value):
             errors.append(text)
         elif key in settings.ALL:
@@ -130,15 +130,26 @@ def describe_mistake(key: str, value: str) -> str:
     return f"{setting.key} = {texts.said(value)} in Git's configuration is not {setting.kind.value}."
 
 
-def correction(key: str, file: str = "") -> str:
+def correction(key: str, value: str, file: str = "") -> str:
     """The command that corrects a wrong entry in ``file``, by default in the repository's configuration."""
     config = f"git config --file {texts.shell(file)}" if file else "git config"
     setting = settings.ALL.get(key.lower())
     if setting is None:
         return f"{config} --unset-all {texts.shell(key)}"
-    example = "20m" if setting.kind is Kind.DURATION else setting.default or setting.words[-1]
     # Git tells the letter case of the middle part apart.
-    return f"{config} --replace-all {setting.key if key.islower() else key} {example}"
+    return f"{config} --replace-all {setting.key if key.islower() else key} {_likely_value(setting, value)}"
+
+
+def _likely_value(setting: Setting, invalid: str) -> str:
+    import difflib
+
+    if setting.kind is Kind.DURATION:
+        return "20m"
+    if close := difflib.get_close_matches(invalid.lower(), setting.words, n=1):
+        return close[0]
+    if setting is settings.LAND_BY:  # a wrong guess must not move main
+        return "pr"
+    return setting.default or setting.words[-1]
 
 
 def _word(setting: Setting, given: object) -> str | None:

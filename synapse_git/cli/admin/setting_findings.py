@@ -36,7 +36,7 @@ def _mistakes(config: Config, root: str) -> Iterator[Finding]:
         if not settings.is_wrong(entry.key, entry.value):
             continue
         what = guard_settings.describe_mistake(entry.key, entry.value)
-        fix = guard_settings.correction(entry.key, os.path.join(root, entry.file))
+        fix = guard_settings.correction(entry.key, entry.value, os.path.join(root, entry.file))
         if entry.name in settings.ALL and entry != config.last(entry.name):
             yield Finding(None, f"{what} A later value overrides it here.", fix)
         elif entry.name in settings.ALL or settings.refuses_commits(entry.key, entry.value):

@@ -47,7 +47,7 @@ class FirstVisits:
         # By session and root. Each pair is decided once.
         self._visited: dict[tuple[str, str], None] = {}
 
-    def protect(self, event: AgentEvent, hook: HookCall | None = None) -> list[str]:
+    def protect(self, event: AgentEvent, hook: HookCall) -> list[str]:
         """Returns what the person is to be told."""
         if event.moment not in (Moment.START, Moment.PROMPT, Moment.BEFORE) or not setup_scope.is_set_up(self._env):
             return []
@@ -60,8 +60,7 @@ class FirstVisits:
                     continue
                 self._visited[event.session, root] = None
                 trim(self._visited, _MAX_VISITS)
-                if hook:
-                    git_settings.follow_agent(hook, root, also_unguarded=True)
+                git_settings.follow_agent(hook, root, also_unguarded=True)
                 lines.append(self._visit(event, root, is_home=root == home))
         return [f"synapse-git: {line}" for line in lines if line]
 

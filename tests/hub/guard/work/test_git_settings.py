@@ -21,3 +21,76 @@ def test_a_changed_setting_is_seen_at_once(box, repo, place):
     assert "typo" not in agent.heard_by_next_call()
     box.done("sh", "-c", CHANGES[place])
     assert "typo" in agent.heard_by_next_call()
+
+
+PLACES = {
+    "global": ({"GIT_CONFIG_GLOBAL": "{}/moved"}, "moved"),
+    "system": ({"GIT_CONFIG_SYSTEM": "{}/moved", "GIT_CONFIG_NOSYSTEM": "0"}, "moved"),
+    "xdg": ({"XDG_CONFIG_HOME": "{}/xdg"}, "xdg/git/config"),
+}
+
+
+def moved(box, text, place="global"):
+    """The variables that lead to a configuration with ``text``. The hub runs without them."""
+    variables, file = PLACES[place]
+    box.write(file, text, cwd=box.home)
+    return {name: value.format(box.home) for name, value in variables.items()}
+
+
+def keeps_prompt(box, agent):
+    agent.event("UserPromptSubmit", prompt="Write the secret plan")
+    return "secret plan" in box.done("synapse-git", "status", "--json")
+
+
+def commits(box, **given):
+    box.write("src/a.py", box.done("git", "rev-parse", "HEAD"))
+    return box.git("commit", "-qam", "work", **given).code == 0
+
+
+@pytest.mark.parametrize("place", PLACES)
+def test_a_running_hub_reads_where_the_agents_program_has_the_configuration(box, repo, place):
+    box.done("synapse-git", "status")
+    agent = SimulatedAgent(box, env=moved(box, '[synapse "guard"]\nshowTask = 0x0\n', place))
+    assert not keeps_prompt(box, agent)
+    moved(box, "", place)
+    assert keeps_prompt(box, agent)
+
+
+def test_the_place_from_install_holds_for_a_hub_and_an_agent_without_the_variable(box, repo):
+    env = moved(box, '[synapse "guard"]\nshowTask = no\n[synapse "history"]\nexclude = *.key\n')
+    assert "differ in synapse.guard.showTask" in box.synapse("doctor", env=env).out
+    box.done("synapse-git", "install", env=env)
+    box.stop_hub()
+    box.done("synapse-git", "status")
+    agent = SimulatedAgent(box)
+    assert not keeps_prompt(box, agent)
+    agent.run("echo 1 >a.key; echo 2 >a.txt")
+    box.done("rm", "a.key", "a.txt")
+    for name in ("a.key", "a.txt"):
+        box.synapse("recover", name)
+    assert (repo / "a.txt").exists() and not (repo / "a.key").exists()
+    assert "fixed: the hub reads other" in box.synapse("doctor", "--fix").out
+    assert keeps_prompt(box, agent)
+
+
+def test_an_agents_command_can_only_tighten(box, repo):
+    identity = "[user]\nname = A\nemail = a@example.com\n"
+    env = moved(box, f'{identity}[synapse "guard"]\nunclaimed = refuse\n')
+    assert not commits(box, agent="ana", env=env) and not commits(box, env=env)
+    assert commits(box, agent="ana")
+
+    box.done("git", "config", "--global", "synapse.guard.unclaimed", "refuse")
+    moved(box, f'{identity}[synapse "guard"]\nunclaimed = allow\n')
+    box.stop_hub()
+    box.done("synapse-git", "install", agent="ana", env=env)
+    assert not commits(box, agent="ana", env=env)
+    assert not commits(box, env=env | {"CODEX_SANDBOX": "1"})
+    assert commits(box, env=env)
+
+
+def test_what_an_earlier_release_let_pass_refuses_no_commit(box, repo):
+    env = moved(box, '[include]\npath = ~/.gitconfig\n[synapse "guard"]\nunclaimed = maybe\ntypo = 1\n')
+    box.done("synapse-git", "install", env=env)
+    for key in ("notify", "land.by", "land.timeout", "team.showTask", "land.typo"):
+        box.done("git", "config", f"synapse.{key}", "banana")
+    assert commits(box, env=env) and commits(box, agent="ana", env=env)
