@@ -23,7 +23,11 @@ T = TypeVar("T")
 FOLDER = "synapse"
 HUB = "hub"
 """Under which name it is kept which hub grants."""
+LATER_HUBS = "later-hubs"
+"""The hubs that were bound while the first was out of sight, as in a container. Releases before 0.6.0 ignore them."""
 
+_LATER_FORMAT = "1"
+_MOST_SIDES = 8
 _ID_BYTES = 10
 _MOST_BYTES = 16384
 _LOST_HUB = (
@@ -186,13 +190,34 @@ class Binding(NamedTuple):
     hub_id: str
     socket: str
 
+    def is_elsewhere(self) -> bool:
+        """Is its place missing, or another hub's? So a host's hub looks from a container, and so does a lost one."""
+        if not os.path.exists(self.state or self.socket):
+            return True
+        return bool(self.state) and hub_process.recorded_id(self.state) not in ("", self.hub_id)
+
 
 def read(common_dir: str) -> Binding | None:
-    """That of the repository, None where nobody granted anything yet.
+    """That of the repository on this side of a mount, None where nobody granted anything yet. Raises as `bindings`."""
+    known = bindings(common_dir)
+    if len(known) < 2:
+        return known[0] if known else None
+    return max(reversed(known), key=lambda one: (not one.is_elsewhere(), os.path.exists(one.state)))
 
-    Raises: CheckoutError, where it was written down, and cannot be read.
-    """
-    return recall(common_dir, HUB, _parsed_binding, _LOST_HUB)
+
+def bindings(common_dir: str) -> list[Binding]:
+    """Those of all sides, oldest first. Raises: CheckoutError, where they were written down, and cannot be read."""
+    first = recall(common_dir, HUB, _parsed_binding, _LOST_HUB)
+    if first is None:
+        return []
+    return [first, *(recall(common_dir, LATER_HUBS, _parsed_later, _LOST_HUB) or ())]
+
+
+def _parsed_later(raw: bytes) -> list[Binding] | None:
+    version, *fields = os.fsdecode(raw).split("\0")
+    if version != _LATER_FORMAT or len(fields) % 3:
+        return None
+    return [Binding(*fields[start : start + 3]) for start in range(0, len(fields), 3)]
 
 
 def _parsed_binding(raw: bytes) -> Binding | None:
@@ -214,7 +239,25 @@ def bind(env: Mapping[str, str], common_dir: str, hub_id: str) -> None:
     # A URL is that of the hub whose token lies in the state directory.
     other = chosen and chosen != usual and "://" not in chosen
     bound = Binding("", hub_id, chosen) if other else Binding(state, hub_id, usual)
-    keep(common_dir, HUB, os.fsencode("\0".join(bound)))
+    others = [one for one in bindings(common_dir) if one.hub_id != hub_id and one.is_elsewhere()]
+    first, *later = thinned([*others, bound], lambda one: one.state)
+    keep(common_dir, HUB, os.fsencode("\0".join(first)))
+    if later:
+        keep(common_dir, LATER_HUBS, os.fsencode("\0".join([_LATER_FORMAT, *map("\0".join, later)])))
+    else:
+        drop(common_dir, LATER_HUBS)
+
+
+def thinned(sides: list[T], state_of: Callable[[T], str]) -> list[T]:
+    """Bound a list that grows whenever a container is rebuilt, and keep the host's entry.
+
+    The oldest entry of the most frequent state directory goes, but never the first or the last of all.
+    """
+    if len(sides) <= _MOST_SIDES:
+        return sides
+    states = list(map(state_of, sides))
+    dropped = max(sides[1:-1], key=lambda side: states.count(state_of(side)))
+    return [side for side in sides if side is not dropped]
 
 
 def mend(common_dir: str, git_dir: str) -> None:
@@ -223,6 +266,7 @@ def mend(common_dir: str, git_dir: str) -> None:
         (git_dir, "worktree", _parsed),
         (common_dir, "repository", _parsed),
         (common_dir, HUB, _parsed_binding),
+        (common_dir, LATER_HUBS, _parsed_later),
     ):
         read = [_read(path) for path in copies(folder, name)]
         good = next((raw for raw in read if raw and parsed(raw)), None)
@@ -256,6 +300,6 @@ def under(env: Mapping[str, str], common_dir: str) -> Mapping[str, str]:
             f"claims in this repository are granted by the hub of {place}, which {why}. "
             f"The hub of {hub_process.state_dir(env)} knows nothing of them. "
             "Use the HOME and XDG_STATE_HOME that belong to it, or name its socket: SYNAPSE_HUB=PATH. "
-            "If it is gone for good, have this one grant here: synapse-git install"
+            "If it is gone for good, or one of the two is in a container, use this one here: synapse-git install"
         )
     return led | ({"XDG_STATE_HOME": os.path.dirname(bound.state)} if bound.state else {"SYNAPSE_HUB": bound.socket})
