@@ -2,6 +2,7 @@
 
 import pytest
 
+from synapse_git.agents import agent_tasks
 from tests.simulated_agent.agent import SimulatedAgent
 
 CHANGES = {
@@ -39,7 +40,7 @@ def moved(box, text, place="global"):
 
 def keeps_prompt(box, agent):
     agent.event("UserPromptSubmit", prompt="Write the secret plan")
-    return "secret plan" in box.done("synapse-git", "status", "--json")
+    return "secret plan" in agent_tasks.of(box.env, "claude-1").task
 
 
 def commits(box, **given):
