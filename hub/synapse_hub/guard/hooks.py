@@ -34,7 +34,7 @@ from synapse_hub.guard.calls.open_calls import OpenCalls
 from synapse_hub.guard.calls.records.running_record import RunningRecords
 from synapse_hub.guard.calls.session_events import SessionEvents
 from synapse_hub.guard.calls.tool_call import CallStages
-from synapse_hub.guard.claims import discarded_work, killed_commands
+from synapse_hub.guard.claims import discarded_work
 from synapse_hub.guard.claims.after_adoption import AfterAdoption
 from synapse_hub.guard.claims.after_commit import AfterCommit
 from synapse_hub.guard.claims.after_split import AfterSplit
@@ -48,6 +48,7 @@ from synapse_hub.guard.claims.line_claims import LineClaims
 from synapse_hub.guard.claims.loss_reports import LossReports
 from synapse_hub.guard.claims.presence import Presence
 from synapse_hub.guard.claims.publishing import Publisher
+from synapse_hub.guard.claims.upkeep import ClaimUpkeep
 from synapse_hub.guard.git.change_checks import ChangeChecks
 from synapse_hub.guard.git.git_hooks import GitHooks
 from synapse_hub.guard.rules.scene import Guard
@@ -104,6 +105,7 @@ class Hooks:
         self.after_undo = AfterUndo(sessions, work, claim_ends)
         self.after_split = AfterSplit(sessions, self.after_undo)
         self._claimed_worktrees = ClaimedWorktrees(services, checkouts, after_commit)
+        self._claim_upkeep = ClaimUpkeep(services, event_loop)
         self._after_adoption = AfterAdoption(sessions, work, claims, claim_ends, presence)
         self._guard = guard = Guard(services, checkouts, sessions, work, authorship, presence, claims)
 
@@ -142,7 +144,7 @@ class Hooks:
         self.pipes.announce()  # hooks stay away from a hub that hung
         self.pipes.free()
         self._first_answers.expire()
-        killed_commands.release_names(self._hub)
+        self._claim_upkeep.run()
         self._sessions.tend()
         self.histories.tend()
         threading.Thread(target=self._claimed_worktrees.poll, daemon=True).start()

@@ -12,7 +12,6 @@ from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
 from synapse_hub.checkouts.changed_paths import Paths
 from synapse_hub.checkouts.head_moves import Move
-from synapse_hub.core.claim import tree_key
 from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.verdict import Question
 from synapse_hub.guard.claims.checks import Action
@@ -51,10 +50,8 @@ class MoveNotices:
 
     def committed(self, here: Checkout, commit: Ending) -> None:
         """Tell the holders of claims whose files somebody else has committed."""
-        state, now = self._services.hub.state, self._services.hub.now()
-        trees = {tree_key("", here.tree()), tree_key(here.namespace(), "")}
         head = refs.head(here.git_dir)
-        for claim in (claim for tree in trees for claim in state.live_in(tree, now)):
+        for claim in self._services.claims.around(here.namespace(), here.tree()):
             if claim.owner == commit.agent or not commit.touches(claim):
                 continue
             held = filter(Paths(claim.scope()).touch, sorted(commit.files))
@@ -79,4 +76,4 @@ class MoveNotices:
 
 def is_landing(services: Services, here: Checkout) -> bool:
     """Is a landing under way? It detaches and rebases its own checkout, and reports the result itself."""
-    return any(claim.task_id.startswith(LANDING) for claim in services.hub.claims_in(here.tree()))
+    return any(claim.task_id.startswith(LANDING) for claim in services.claims.in_worktree(here.tree()))

@@ -62,7 +62,7 @@ class Briefing:
     def others_at_work(self, agent: str, home: Checkout, introduced: Collection[str]) -> list[str]:
         """A session begins: what others have claimed there, except by the edits of agents that were ``introduced``."""
         others = defaultdict[str, list[Claim]](list)
-        for claim in self._services.hub.claims_in(home.tree()):
+        for claim in self._services.claims.in_worktree(home.tree()):
             is_known = claim.owner in introduced and claim.task_id.startswith(AUTOMATIC)
             if not is_known and not agent_names.related(claim.owner, agent):
                 others[claim.owner].append(claim)

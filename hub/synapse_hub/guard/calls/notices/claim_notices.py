@@ -31,10 +31,11 @@ class ClaimNotices:
             return False
         if edit := notices.foreign_edit_of(hub.state, sent):
             return self._is_old_edit(edit, sent.to)
+        state = self._guard.services.claims.state()
         if notices.is_about_a_move(sent):
-            claims = [claim for claim in hub.state.owned(sent.to, hub.now()) if notices.is_about(sent, claim)]
+            claims = [claim for claim in state.owned(sent.to, hub.now()) if notices.is_about(sent, claim)]
             return all(self._is_as_left(claim.worktree, path) for claim in claims for path in claim.scope())
-        return notices.is_outdated(hub.state, sent, hub.now())
+        return notices.is_outdated(state, sent, hub.now())
 
     def _is_old_edit(self, edit: ForeignEditSeen, recipient: str) -> bool:
         paths = list(map(from_wire, edit.paths))
