@@ -7,7 +7,6 @@ conflicts with the main branch anyway is not blamed on a neighbour. Uncommitted 
 from __future__ import annotations
 
 import os
-import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from functools import partial
 from itertools import combinations
@@ -16,17 +15,22 @@ from typing import NamedTuple
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history import sharing
-from synapse_git.merging import changelogs, hunks, merged_branches, numbered_files, trial_merge, worktree_changes
+from synapse_git.merging import (
+    branch_refs,
+    changelogs,
+    hunks,
+    merged_branches,
+    numbered_files,
+    trial_merge,
+    worktree_changes,
+)
 from synapse_git.merging.hunks import Hunk
 from synapse_git.merging.trial_merge import Entry, Merger, NewCommit
 from synapse_git.repo import checkout, git, refs, remotes
 from synapse_git.repo.checkout import Checkout
 
-RECENT_S = 14 * 86_400.0
-
 CHANGED, ADDED, DELETED, MOVED, NUMBERED = "changed", "added", "deleted", "moved", "numbered"
 
-_MERGING = ("MERGE_HEAD", "CHERRY_PICK_HEAD", "REVERT_HEAD", "rebase-merge", "rebase-apply")
 _DEADLINE_S = 120.0
 _FILE_MODE = 0o100644
 
@@ -83,49 +87,16 @@ class Found(NamedTuple):
 
 def main_branch(here: Checkout) -> Side:
     """The remote's main, or the local one where that is ahead and branches land on it. Raises: CheckoutError."""
-    remote, local = "refs/remotes/origin/", "refs/heads/"
-    known = {name: (commit, leads_to) for name, commit, _, leads_to in _references(here.root, remote, local)}
-    usual = [known.get(f"{remote}HEAD", ("", ""))[1], f"{remote}main", f"{remote}master"]
-    theirs = next((name for name in usual if name in known), "")
-    own = [local + theirs.removeprefix(remote)] if theirs else [f"{local}main", f"{local}master"]
-    ours = next((name for name in own if name in known), "")
-    upstream = remotes.counterpart(here.root, _short(ours)) if ours else None
-    if upstream and upstream.ref != theirs and (commit := git.commit_id(here.root, upstream.ref)):
-        theirs, known[upstream.ref] = upstream.ref, (commit, "")
-    if theirs and remotes.uses_pull_requests(here.settings):
-        ours = ""
-    if theirs and ours:
-        status, _, _ = git.ask(["-C", here.root, "merge-base", "--is-ancestor", theirs, ours], git.scrubbed(os.environ))
-        ours = "" if status else ours
-    if found := ours or theirs:
-        return Side(_short(found), commit=known[found][0])
-    branch = refs.branch(here.common_dir)
-    if local + branch not in known:
+    mains = branch_refs.mains(here, branch_refs.read(here.root, branch_refs.LOCAL, branch_refs.FETCHED))
+    if mains is None:
         raise CheckoutError("there is no main branch to compare with: neither origin/HEAD nor main nor master")
-    return Side(branch, commit=known[local + branch][0])
+    return Side(mains.target.short, commit=mains.target.commit)
 
 
 def branches(here: Checkout, pattern: str = "") -> list[Side]:
     """The references that ``pattern`` names, as Git's ``for-each-ref`` takes it; '' for recent local branches."""
-    oldest = 0.0 if pattern else time.time() - RECENT_S
-    found = _references(here.root, pattern or "refs/heads/")
-    return [Side(_short(name), commit=commit) for name, commit, at, leads_to in found if at >= oldest and not leads_to]
-
-
-def _references(root: str, *patterns: str) -> Iterator[tuple[str, str, float, str]]:
-    """Name, commit, when that was made, and the reference that it leads to, if it does."""
-    form = "%(refname)%00%(objectname)%00%(committerdate:unix)%00%(symref)"
-    listed = git.run(["-C", root, "for-each-ref", f"--format={form}", "--", *patterns], git.scrubbed(os.environ))
-    for line in listed.splitlines():
-        name, commit, at, leads_to = map(repo_paths.from_bytes, line.split(b"\0"))
-        yield name, commit, float(at or 0), leads_to
-
-
-def _short(reference: str) -> str:
-    for prefix in ("refs/heads/", "refs/remotes/", "refs/"):
-        if reference.startswith(prefix):
-            return reference.removeprefix(prefix)
-    return reference
+    found = branch_refs.read(here.root, pattern or branch_refs.LOCAL).values()
+    return [Side(ref.short, commit=ref.commit) for ref in found if (pattern or ref.is_recent) and not ref.leads_to]
 
 
 def worktree(root: str) -> Side:
@@ -134,7 +105,7 @@ def worktree(root: str) -> Side:
     branch = ""
     try:
         branch = refs.branch(git_dir)
-        if any(refs.exists(git_dir, name) for name in _MERGING):
+        if worktree_changes.is_merging(git_dir):
             return Side(branch, root, problem="it is in the midst of a merge or rebase")
         if head := refs.head(git_dir):
             return Side(branch, root, head, worktree_changes.find(root))

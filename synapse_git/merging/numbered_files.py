@@ -40,6 +40,10 @@ def taken_twice(ours: Mapping[str, str], theirs: Mapping[str, str]) -> list[tupl
     ]
 
 
+def is_numbered(path: str) -> bool:
+    return _place(path) is not None
+
+
 def _place(path: str) -> _Place | None:
     directory, _, name = path.rpartition("/")
     number = _NUMBER.match(name)

@@ -9,6 +9,7 @@ from __future__ import annotations
 import io
 import os
 import shutil
+import sys
 import tempfile
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -18,6 +19,8 @@ from typing import NamedTuple
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import CheckoutError
 from synapse_git.repo import git
+
+DIFF_TREES = ("diff-tree", "--always", "-r", "-z", "--no-renames")
 
 _PREFIX = "synapse-git-merge-"
 _ABANDONED_AFTER_S = 3600.0
@@ -171,16 +174,9 @@ class Merger:
         """For each pair of commits the paths in which they differ, with Git's letter: ``A`` if the second adds it."""
         if not pairs:
             return []
-        command = ["diff-tree", "--stdin", "--always", "-r", "-z", "--no-renames", "--ignore-submodules=none"]
+        command = [*DIFF_TREES, "--stdin", "--ignore-submodules=none"]
         printed = self._start(command, (f"{new} {old}\n".encode() for old, new in pairs)).result()
-        changed: list[dict[str, str]] = []
-        fields = iter(printed.split(b"\0")[:-1])
-        for field in fields:
-            if field.startswith(b":"):
-                changed[-1][repo_paths.from_bytes(next(fields))] = chr(field[-1])
-            else:
-                changed.append({})
-        return changed
+        return parse_diffs(printed)
 
     def read(self, names: Sequence[str]) -> Iterator[bytes | None]:
         """The blobs that ids or ``COMMIT:PATH`` name. None for a missing one, or one with a newline in its name."""
@@ -205,6 +201,18 @@ class Merger:
             file.writelines(given)
             file.seek(0)
             return git.Question([*self._options, *command], self._env, stdin=file)
+
+
+def parse_diffs(printed: bytes) -> list[dict[str, str]]:
+    """Parse the output of `DIFF_TREES`: for each pair of commits, the paths with Git's letter."""
+    changed: list[dict[str, str]] = []
+    fields = iter(printed.split(b"\0")[:-1])
+    for field in fields:
+        if field.startswith(b":"):
+            changed[-1][sys.intern(repo_paths.from_bytes(next(fields)))] = chr(field[-1])
+        else:
+            changed.append({})
+    return changed
 
 
 def _import_stream(commits: Iterable[NewCommit]) -> Iterator[bytes]:

@@ -1,0 +1,129 @@
+"""Ask Git about commits: where branches began, what they change, and what they share. Answers are cached."""
+
+from __future__ import annotations
+
+import os
+import re
+import tempfile
+from collections.abc import Collection, Iterable, Sequence
+from functools import lru_cache
+
+from synapse_git.base.bounded import trim
+from synapse_git.history.recording.git_objects import GitObjects
+from synapse_git.merging import merged_branches, trial_merge
+from synapse_git.merging.outlines.outline import MAX_COMMITS
+from synapse_git.repo import git
+
+_MAX_ANSWERS = 3000
+_MAX_COMMIT_BYTES = 1 << 20
+_MAX_EARLIER_TIPS = 200
+_COMMITTER = re.compile(rb"^committer .*> (\d{1,10}) ", re.MULTILINE)
+
+
+class CommitGraph:
+    """For one repository, and one thread at a time. All commits are ids. Methods may raise `CheckoutError`."""
+
+    def __init__(self, common_dir: str, objects: GitObjects) -> None:
+        self._common_dir = common_dir
+        self._objects = objects
+        self._bases: dict[tuple[str, str], str] = {}
+        self._changes: dict[tuple[str, str], dict[str, str]] = {}
+        self.committed_at = lru_cache(_MAX_ANSWERS)(self._committed_at)
+        self.last_merged = lru_cache(_MAX_ANSWERS)(self._last_merged)
+        self.between = lru_cache(_MAX_ANSWERS)(self._between)
+        self.earlier_tips = lru_cache(_MAX_EARLIER_TIPS)(self._earlier_tips)
+
+    def has(self, commit: str) -> bool:
+        """Is a commit that a peer names in this repository? Call `forget_missing` after a fetch."""
+        return self.committed_at(commit) is not None
+
+    def forget_missing(self) -> None:
+        self.committed_at.cache_clear()
+
+    def base(self, tip: str, other: str) -> str:
+        """The merge base, '' if there is none."""
+        if tip == other:
+            return tip
+        if (tip, other) not in self._bases:
+            trim(self._bases, _MAX_ANSWERS)
+            self._bases[tip, other] = git.output(self._common_dir, "merge-base", tip, other, ok=(0, 1))
+        return self._bases[tip, other]
+
+    def changes(self, old: str, new: str) -> dict[str, str]:
+        """The paths in which two commits differ, each with Git's letter. A rename is a ``D`` and an ``A``."""
+        if old == new:
+            return {}
+        self._load_changes([(old, new)])
+        return self._changes[old, new]
+
+    def preload(self, tips: Collection[str], main: str) -> None:
+        """Find the bases and changes of many branches with two processes, instead of two for each branch."""
+        unknown = {tip for tip in tips if tip != main and (tip, main) not in self._bases}
+        if not unknown:
+            return
+        trim(self._bases, _MAX_ANSWERS)
+        listed = self._run(["rev-list", "--parents", "--topo-order", "--reverse"], [f"^{main}", *unknown])
+        # For each commit that main lacks: the commits of main at which its history enters main's.
+        forks: dict[str, set[str]] = {}
+        for row in listed.decode("ascii").splitlines():
+            commit, *parents = row.split()
+            forks[commit] = set()
+            for parent in parents:
+                forks[commit] |= forks.get(parent, {parent})
+            if len(forks[commit]) > 2:  # only "one or several" matters
+                forks[commit] = set(sorted(forks[commit])[:2])
+        pairs = []
+        for tip in unknown:
+            candidates = forks.get(tip, {tip})
+            if len(candidates) <= 1:
+                self._bases[tip, main] = min(candidates, default="")
+            if (base := self.base(tip, main)) not in ("", tip):
+                pairs.append((base, tip))
+        self._load_changes(pairs)
+
+    def _load_changes(self, pairs: Sequence[tuple[str, str]]) -> None:
+        unknown = [pair for pair in pairs if pair not in self._changes]
+        if not unknown:
+            return
+        trim(self._changes, _MAX_ANSWERS)
+        printed = self._run(
+            [*trial_merge.DIFF_TREES, "--ignore-submodules=all"], (f"{new} {old}" for old, new in unknown)
+        )
+        self._changes.update(zip(unknown, trial_merge.parse_diffs(printed), strict=True))
+
+    def _run(self, command: Sequence[str], lines: Iterable[str]) -> bytes:
+        with tempfile.TemporaryFile() as file:
+            file.writelines(f"{line}\n".encode() for line in lines)
+            file.seek(0)
+            words = ["-C", self._common_dir, *command, "--stdin"]
+            return git.Question(words, git.scrubbed(os.environ), stdin=file).result()
+
+    def _committed_at(self, commit: str) -> float | None:
+        """In Unix seconds. None if the repository has no such commit."""
+        try:
+            raw = self._objects.read(f"{commit}^{{commit}}", _MAX_COMMIT_BYTES)
+        except git.GitFailed:  # in a partial clone, Git gives up when it may not fetch
+            return None
+        if raw is None:
+            return None
+        found = _COMMITTER.search(raw)
+        return float(found[1]) if found else 0.0
+
+    def _last_merged(self, tip: str, main: str) -> str:
+        """Like `base`, but it knows of squashes and rebases, and may take a second."""
+        base = self.base(tip, main)
+        if base in ("", tip, main):
+            return base
+        return merged_branches.merged_part(self._common_dir, tip, main).last
+
+    def _between(self, base: str, tip: str) -> tuple[str, ...]:
+        """The newest commits after ``base``, newest first."""
+        if base == tip:
+            return ()
+        options = ("--topo-order", f"--max-count={MAX_COMMITS}")
+        return tuple(git.output(self._common_dir, "rev-list", *options, f"{base}..{tip}", "--").split())
+
+    def _earlier_tips(self, directory: str, ref: str, _tip: str) -> frozenset[str]:
+        """The commits in a reflog. ``_tip`` is for the cache."""
+        options = ("--walk-reflogs", "--ignore-missing", f"--max-count={_MAX_EARLIER_TIPS}")
+        return frozenset(git.output(directory or self._common_dir, "rev-list", *options, ref, "--").split())

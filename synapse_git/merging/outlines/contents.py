@@ -1,0 +1,103 @@
+"""Read the versions of files from commits and worktrees, and cache the diffs between them."""
+
+from __future__ import annotations
+
+import os
+import stat
+import time
+from functools import lru_cache
+from typing import NamedTuple
+
+from synapse_git.base import files, repo_paths
+from synapse_git.base.bounded import trim
+from synapse_git.history.recording.git_objects import GITLINK, GitObjects
+from synapse_git.merging.outlines import ranges
+from synapse_git.merging.outlines.outline import Span
+
+MAX_FILE_BYTES = 4 << 20
+
+_MAX_DIFFS = 5000
+_MAX_TIMES = 20_000
+# File systems round times, so a file that is younger than this may change again and keep its stamp.
+_RACY_S = 0.02
+
+
+class OnDisk(NamedTuple):
+    """A file in a worktree. ``stamp`` changes with its content."""
+
+    full_path: str
+    is_link: bool
+    written_at: float
+    stamp: tuple[float, ...]
+
+
+Version = str | OnDisk
+"""A blob's id, or a file in a worktree. '' stands for no file."""
+
+
+def on_disk(root: str, path: str) -> Version:
+    full_path = f"{root}/{os.fsdecode(repo_paths.to_bytes(path))}"
+    try:
+        found = os.lstat(full_path)
+    except OSError:
+        return ""
+    is_link = stat.S_ISLNK(found.st_mode)
+    if not is_link and not stat.S_ISREG(found.st_mode):
+        return ""
+    now = time.time()
+    unique = now if abs(now - found.st_ctime) < _RACY_S else 0.0
+    return OnDisk(full_path, is_link, found.st_ctime, (found.st_ino, found.st_size, found.st_mtime_ns, unique))
+
+
+class Contents:
+    """For one repository, and one thread at a time. Methods may raise `CheckoutError`."""
+
+    def __init__(self, objects: GitObjects) -> None:
+        self._objects = objects
+        self._written_at: dict[tuple[str, str, tuple[int, int, int]], float] = {}
+        self.in_commit = lru_cache(_MAX_DIFFS)(self._in_commit)
+        self.diff = lru_cache(_MAX_DIFFS)(self._diff)
+
+    def read(self, version: Version, *, like: bytes | None = None) -> bytes | None:
+        """None if it is missing or too large. Git converts a worktree's CRLF unless the blob ``like`` has it too."""
+        if isinstance(version, str):
+            return self._objects.read(version, MAX_FILE_BYTES) if version else None
+        try:
+            if version.is_link:
+                return os.fsencode(os.readlink(version.full_path))
+            if os.path.getsize(version.full_path) > MAX_FILE_BYTES:
+                return None
+            content = files.read(version.full_path, MAX_FILE_BYTES)
+        except OSError:
+            return None
+        if like is not None and b"\r\n" not in like:
+            return content.replace(b"\r\n", b"\n")
+        return content
+
+    def dated(self, side: str, path: str, spans: tuple[Span, ...], written_at: float) -> tuple[Span, ...]:
+        """Give each span the time that its file had when the span was first seen."""
+        result = []
+        for span in spans:
+            first_seen = self._written_at.setdefault((side, path, span.edit), round(max(written_at, 0.0), 2))
+            result.append(Span(*span.edit, first_seen))
+        trim(self._written_at, _MAX_TIMES)
+        return tuple(result)
+
+    def _in_commit(self, commit: str, path: str) -> str:
+        """The id of the blob at ``path``; '' also for a directory or a submodule."""
+        entry = self._objects.entry(commit, path)
+        if entry is None or entry.mode == GITLINK or stat.S_ISDIR(entry.mode):
+            return ""
+        return entry.id
+
+    def _diff(self, old: str, new: Version) -> ranges.Diff | None:
+        """None if one of the two cannot be read."""
+        if old == new:
+            return ranges.Diff()
+        old_content = self.read(old)
+        new_content = self.read(new, like=old_content)
+        if new_content is None or (old and old_content is None):
+            return None
+        if old_content is not None:
+            self._objects.cache(old, old_content)  # the next edit needs it again
+        return ranges.diff(old_content, new_content)

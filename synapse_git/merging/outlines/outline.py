@@ -1,0 +1,149 @@
+"""An outline: all that a machine tells its team about the unmerged work of one worktree or branch.
+
+It has names, commit ids and line numbers, and no text of any file. A peer's outline is input, so `decode` checks it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Annotated, Literal, NamedTuple
+
+import msgspec
+
+from synapse_git.base import repo_paths
+from synapse_git.base.errors import InvalidScope
+from synapse_git.base.repo_paths import WirePath
+
+MAX_BYTES = 64 << 10
+MAX_FILES = 1000
+MAX_PER_MACHINE = 50
+MAX_AGENTS = 20
+MAX_COMMITS = 50
+MAX_NAME_CHARACTERS = 200
+END_OF_FILE = 1 << 30
+"""Where the range of a file ends that is compared whole, such as a binary one."""
+
+OutlineId = Annotated[str, msgspec.Meta(pattern=r"\A[0-9a-f]{16}\Z")]
+_Commit = Annotated[str, msgspec.Meta(pattern=r"\A([0-9a-f]{40}|[0-9a-f]{64})\Z")]
+_Name = Annotated[str, msgspec.Meta(max_length=MAX_NAME_CHARACTERS)]
+_Line = Annotated[int, msgspec.Meta(ge=0, le=END_OF_FILE)]
+_Time = Annotated[float, msgspec.Meta(ge=0, le=1e11)]
+
+
+class Span(NamedTuple):
+    """The base's lines from ``first`` up to ``after`` are replaced. They count from 0, and are equal for an insertion.
+
+    ``digest``: of the new text. It has only 16 bits, so that it cannot confirm a guess of that text.
+    ``written_at``: in Unix seconds. It tells which of two writers was the later one.
+    """
+
+    first: _Line
+    after: _Line
+    digest: Annotated[int, msgspec.Meta(ge=0, le=0xFFFF)]
+    written_at: _Time = 0.0
+
+    @property
+    def edit(self) -> tuple[int, int, int]:
+        """Equal for two sides that made the same edit."""
+        return self.first, self.after, self.digest
+
+
+class File(msgspec.Struct, frozen=True, omit_defaults=True):
+    """How one file differs from the base. ``spans``: in order; None if the lines are not known.
+
+    A rename is two files, one ``moved`` and one ``added``. Each has the other's path in ``renamed``.
+    """
+
+    path: WirePath
+    kind: Literal["changed", "added", "deleted", "moved"]
+    spans: tuple[Span, ...] | None = None
+    renamed: WirePath = ""
+
+
+class Agent(msgspec.Struct, frozen=True):
+    """``state``: ``working`` or ``idle``, or '' if unknown. ``task``: '' unless ``synapse.team.showTask`` is set."""
+
+    name: _Name
+    state: _Name = ""
+    task: _Name = ""
+
+
+class Outline(msgspec.Struct, frozen=True, kw_only=True):
+    """``id`` stays the same for a worktree or branch. ``branch``: '' for a detached HEAD.
+
+    ``commits``: the newest ones between ``base`` and ``tip``, by which a peer finds those that it shares.
+    ``files_total`` also counts the files that did not fit. ``changed_at``: in Unix seconds.
+    ``other_bases``: for peers that may lack ``base``, the files whose line numbers are different in their base.
+    """
+
+    id: OutlineId
+    branch: _Name
+    agents: Annotated[tuple[Agent, ...], msgspec.Meta(max_length=MAX_AGENTS)] = ()
+    base: _Commit
+    tip: _Commit
+    commits: Annotated[tuple[_Commit, ...], msgspec.Meta(max_length=MAX_COMMITS)] = ()
+    files: Annotated[tuple[File, ...], msgspec.Meta(max_length=MAX_FILES)]
+    files_total: _Line = 0
+    changed_at: _Time = 0.0
+    other_bases: dict[_Commit, tuple[File, ...]] = {}
+
+
+class Machine(msgspec.Struct, frozen=True):
+    """Another machine's outlines in one team. ``heard_at``: its last report, in Unix seconds of this machine."""
+
+    name: str
+    namespace: str
+    heard_at: float
+    outlines: tuple[Outline, ...]
+
+
+def within_limit(outline: Outline) -> Outline:
+    """Make an outline fit into `MAX_BYTES`: first without the other bases, then with only paths, then with fewer."""
+    if _fits(outline):
+        return outline
+    outline = msgspec.structs.replace(outline, other_bases={})
+    paths = tuple(File(file.path, file.kind, None, file.renamed) for file in outline.files)
+    while not _fits(outline):
+        outline = msgspec.structs.replace(outline, files=paths)
+        paths = paths[: len(paths) * 3 // 4]
+    return outline
+
+
+def decode(raw: msgspec.Raw) -> Outline:
+    """Read and check a peer's outline. Raises: ValueError, which says what is wrong."""
+    if len(raw) > MAX_BYTES:
+        raise ValueError(f"it has {len(raw)} bytes, and the limit is {MAX_BYTES}")
+    try:
+        outline = msgspec.json.decode(raw, type=Outline)
+        for files in (outline.files, *outline.other_bases.values()):
+            for file in files:
+                _check_file(file)
+    except (msgspec.MsgspecError, InvalidScope, RecursionError) as error:
+        raise ValueError(str(error)) from None
+    if not all(name.isprintable() for name in _names(outline)):
+        raise ValueError("a name has a control character")
+    if " " in outline.branch:
+        raise ValueError("the name of its branch has a space")
+    return outline
+
+
+def _fits(outline: Outline) -> bool:
+    return len(msgspec.json.encode(outline)) <= MAX_BYTES
+
+
+def _names(outline: Outline) -> Iterator[str]:
+    yield outline.branch
+    for agent in outline.agents:
+        yield from (agent.name, agent.state, agent.task)
+
+
+def _check_file(file: File) -> None:
+    for given in (file.path, file.renamed or file.path):
+        path = repo_paths.from_wire(given)
+        if not path or repo_paths.normalise(path) != path:
+            raise ValueError(f"{path!r} is not the path of a file in a repository")
+    end = 0
+    for span in file.spans or ():
+        if not end <= span.first <= span.after:
+            raise ValueError(f"the line ranges of {file.path!r} are not in order")
+        end = span.after

@@ -1,0 +1,190 @@
+"""The two kinds of side in a comparison: one whose files this machine can read, and a peer's outline."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Iterable, Mapping
+from functools import cached_property, partial
+from typing import NamedTuple
+
+from synapse_git.base.repo_paths import from_wire, to_wire, upwards
+from synapse_git.merging import numbered_files
+from synapse_git.merging.outlines import renames
+from synapse_git.merging.outlines.commit_graph import CommitGraph
+from synapse_git.merging.outlines.conflict import Party
+from synapse_git.merging.outlines.contents import Contents, OnDisk, Version, on_disk
+from synapse_git.merging.outlines.outline import File, Outline, Span
+
+_LETTERS = {"changed": "M", "added": "A", "deleted": "D", "moved": "D"}
+
+
+class Source(NamedTuple):
+    """A branch or a worktree at one time. ``ref``: its branch's full name, or ``HEAD``.
+
+    ``uncommitted``: the paths in a worktree that differ from ``tip``. ``version`` changes with their contents.
+    """
+
+    party: Party
+    ref: str
+    tip: str
+    uncommitted: frozenset[str] = frozenset()
+    version: object = None
+
+    @property
+    def root(self) -> str:
+        return from_wire(self.party.worktree)
+
+
+class _Changes(ABC):
+    """The ``paths`` that differ between the commit ``base`` and a side. ``pending`` is the cache of `Comparison`."""
+
+    def __init__(self, party: Party, base: str, tip: str, paths: frozenset[str]) -> None:
+        self.party = party
+        self.base = base
+        self.tip = tip
+        self.paths = paths
+        self.pending: dict[tuple[str, str, str], File | None] = {}
+
+    @abstractmethod
+    def letter(self, path: str) -> str:
+        """``A`` for one of `paths` that is added, ``D`` for one that is deleted, and another letter otherwise."""
+
+    def meets(self, other: _Changes) -> bool:
+        """Could the two conflict, going by their paths alone?"""
+        if self.numbered and other.numbered:
+            return True
+        return not (self.paths.isdisjoint(other.occupied) and other.paths.isdisjoint(self.occupied))
+
+    @cached_property
+    def occupied(self) -> frozenset[str]:
+        """`paths`, and the directories above them."""
+        parents = {path.rpartition("/")[0] for path in self.paths}
+        return self.paths.union(*map(upwards, parents))
+
+    @cached_property
+    def numbered(self) -> Mapping[str, str]:
+        """The letters of the paths that have a sequence number."""
+        return {path: self.letter(path) for path in self.paths if numbered_files.is_numbered(path)}
+
+
+class LocalSide(_Changes):
+    """What a source has changed since the commit ``base``. Files are read when first asked for.
+
+    Methods may raise `CheckoutError`.
+    """
+
+    def __init__(self, graph: CommitGraph, contents: Contents, source: Source, base: str) -> None:
+        self.source = source
+        self._graph = graph
+        self._contents = contents
+        self._committed = graph.changes(base, source.tip)
+        super().__init__(source.party, base, source.tip, source.uncommitted.union(self._committed))
+        self._versions: dict[str, Version] = {}
+        self._files: dict[str, File | None] = {}
+        self._on_other_bases: dict[str, LocalSide] = {}
+
+    def since(self, base: str) -> LocalSide:
+        if base == self.base:
+            return self
+        if base not in self._on_other_bases:
+            self._on_other_bases[base] = LocalSide(self._graph, self._contents, self.source, base)
+        return self._on_other_bases[base]
+
+    def version(self, path: str) -> Version:
+        if path not in self.source.uncommitted:
+            return self._contents.in_commit(self.source.tip, path)
+        if path not in self._versions:
+            self._versions[path] = on_disk(self.source.root, path)
+        return self._versions[path]
+
+    def file(self, path: str) -> File | None:
+        """None if the content is that of the base."""
+        if path not in self._files:
+            self._files[path] = self._read_file(path)
+        return self._files[path]
+
+    def lines(self, file: File, spans: Iterable[Span]) -> tuple[tuple[int, int], ...]:
+        """The first and last line of each span in the file as it is now, counted from 1."""
+        old = self._contents.in_commit(self.base, from_wire(file.path))
+        diff = self._contents.diff(old, self.version(from_wire(file.renamed or file.path)))
+        if diff is None or not diff.places:
+            return ()
+        wanted = {span.edit for span in spans}
+        lines = []
+        for span, (start, end) in zip(diff.spans, diff.places, strict=True):
+            if span.edit in wanted:
+                lines.append((start + 1, max(end, start + 1)))
+        return tuple(lines)
+
+    def written_at(self, path: str) -> float:
+        """When the file was last written, or else when the tip was committed, in Unix seconds."""
+        if self.source.root and isinstance(found := on_disk(self.source.root, path), OnDisk):
+            return found.written_at
+        return self._graph.committed_at(self.source.tip) or 0.0
+
+    def letter(self, path: str) -> str:
+        if path not in self.source.uncommitted:
+            return self._committed[path]
+        was_there, is_there = bool(self._contents.in_commit(self.base, path)), bool(self.version(path))
+        if was_there == is_there:
+            return "M"
+        return "A" if is_there else "D"
+
+    @cached_property
+    def _added(self) -> list[str]:
+        return [path for path in self.paths if self.letter(path) == "A"]
+
+    @cached_property
+    def _deleted(self) -> list[str]:
+        return [path for path in self.paths if self.letter(path) == "D"]
+
+    def _read_file(self, path: str) -> File | None:
+        in_base = partial(self._contents.in_commit, self.base)
+        old, new = in_base(path), self.version(path)
+        if old == new:
+            return None
+        if not old:
+            origin = renames.counterpart(self._contents, path, new, self._deleted, in_base)
+            return File(to_wire(path), "added", self._spans(old, path), to_wire(origin))
+        if new:
+            spans = self._spans(old, path)
+            return None if spans == () else File(to_wire(path), "changed", spans)
+        if target := renames.counterpart(self._contents, path, old, self._added, self.version):
+            return File(to_wire(path), "moved", self._spans(old, target), to_wire(target))
+        return File(to_wire(path), "deleted", ())
+
+    def _spans(self, old: str, path: str) -> tuple[Span, ...] | None:
+        diff = self._contents.diff(old, self.version(path))
+        if diff is None:
+            return None
+        return self._contents.dated(self.party.id, path, diff.spans, self.written_at(path))
+
+
+class PeerSide(_Changes):
+    """Another machine's outline."""
+
+    def __init__(self, machine: str, outline: Outline) -> None:
+        agents = tuple(agent.name for agent in outline.agents)
+        party = Party("outline", f"{machine}/{outline.id}", outline.branch, machine=machine, agents=agents)
+        self.outline = outline
+        self._files = {from_wire(file.path): file for file in outline.files}
+        super().__init__(party, outline.base, outline.tip, frozenset(self._files))
+
+    def file(self, path: str) -> File | None:
+        return self._files.get(path)
+
+    def file_on(self, base: str, path: str) -> File:
+        """One of `paths` as its machine has mapped it to ``base``; without lines if it has not."""
+        file = self._files[path]
+        if base not in self.outline.other_bases:
+            return File(file.path, file.kind, None, file.renamed)
+        for mapped in self.outline.other_bases[base]:
+            if mapped.path == file.path:
+                return mapped
+        return file
+
+    def letter(self, path: str) -> str:
+        return _LETTERS[self._files[path].kind]
+
+
+Side = LocalSide | PeerSide

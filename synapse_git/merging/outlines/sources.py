@@ -1,0 +1,150 @@
+"""Find a repository's worktrees and branches, and read each again only when it has changed."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import time
+from collections.abc import Callable, Collection, Iterator
+from contextlib import suppress
+from typing import Literal, NamedTuple
+
+from synapse_git.base import files, repo_paths
+from synapse_git.base.errors import CheckoutError
+from synapse_git.merging import branch_refs, worktree_changes
+from synapse_git.merging.branch_refs import Ref
+from synapse_git.merging.outlines.conflict import Party
+from synapse_git.merging.outlines.contents import on_disk
+from synapse_git.merging.outlines.sides import Source
+from synapse_git.repo import checkout, refs
+from synapse_git.repo.checkout import Checkout
+
+MAX_BRANCHES = 1000
+MAX_UNCOMMITTED = 10_000
+
+# Branches are also read without any sign of a change, since they age.
+_BRANCHES_KEPT_S = 300.0
+# A worktree that nobody records costs a `git status`. That runs seldom, and takes a small share of the time at most.
+_STATUS_KEPT_S = 10.0
+_STATUS_SHARE = 200
+
+
+class Recorded(NamedTuple):
+    """What a watcher knows of a worktree. ``paths`` lists the files that differ from ``head``, without ignored ones."""
+
+    head: str
+    version: object
+    paths: Callable[[], Collection[str]]
+
+
+Records = Callable[[str], Recorded | None]
+"""By a worktree's root. None if it is not being recorded."""
+
+
+class Branches(NamedTuple):
+    """``local``, ``fetched``: the recent ones. ``remote_main``: ``main``, unless the local one is ahead."""
+
+    main: Source
+    remote_main: Source
+    local: list[Source]
+    fetched: list[Source]
+    refs: dict[str, Ref]
+
+
+class _Reading(NamedTuple):
+    source: Source | None
+    stamp: object
+    expires_at: float
+
+
+class Sources:
+    """For one repository, and one thread at a time. Methods may raise `CheckoutError`."""
+
+    def __init__(self, common_dir: str, records: Records) -> None:
+        self._common_dir = common_dir
+        self._records = records
+        self._main_root = checkout.work_tree(common_dir, os.environ)
+        self._ref_files: list[str] = []
+        self._branches: tuple[object, Branches | None] = None, None
+        self._readings: dict[str, _Reading] = {}
+
+    def branches(self, here: Checkout) -> Branches | None:
+        """None if there is no main branch. The result is the same object until a ref changes."""
+        if self._branches[0] != self._refs_stamp(here):
+            self._ref_files = [*self._find_ref_files()]
+            stamp = self._refs_stamp(here)
+            self._branches = stamp, self._read_branches(here)
+        return self._branches[1]
+
+    def worktrees(self) -> list[Source]:
+        """Those that can be compared: not one that is gone, or in the middle of a merge."""
+        readings = {}
+        for git_dir in checkout.every(self._common_dir):
+            with suppress(OSError):
+                root = self._main_root if git_dir == self._common_dir else checkout.linked(git_dir)
+                if os.path.lexists(f"{root}/.git"):
+                    readings[root] = self._read_worktree(root, git_dir)
+        self._readings = readings
+        return [reading.source for reading in readings.values() if reading.source]
+
+    def _refs_stamp(self, here: Checkout) -> object:
+        return [*map(files.stamp, self._ref_files)], here.settings, time.monotonic() // _BRANCHES_KEPT_S
+
+    def _find_ref_files(self) -> Iterator[str]:
+        """Git writes a ref by a rename, which changes the time of its directory."""
+        for name in ("packed-refs", "reftable/tables.list", "refs", "config"):
+            yield f"{self._common_dir}/{name}"
+        for name in (branch_refs.LOCAL, branch_refs.FETCHED):
+            for directory, _, _ in os.walk(f"{self._common_dir}/{name}"):
+                yield directory
+
+    def _read_branches(self, here: Checkout) -> Branches | None:
+        known = branch_refs.read(self._common_dir, branch_refs.LOCAL, branch_refs.FETCHED)
+        mains = branch_refs.mains(here, known)
+        if mains is None:
+            return None
+        local, fetched = [], []
+        for ref in sorted(known.values(), key=lambda ref: -ref.committed_at)[:MAX_BRANCHES]:
+            if not ref.is_recent or ref.leads_to or ref in mains:
+                continue
+            if ref.name.startswith(branch_refs.LOCAL):
+                local.append(self._of_ref(ref, "branch"))
+            else:
+                fetched.append(self._of_ref(ref, "fetched"))
+        return Branches(self._of_ref(mains.target, "main"), self._of_ref(mains.remote, "main"), local, fetched, known)
+
+    def _of_ref(self, ref: Ref, kind: Literal["branch", "main", "fetched"]) -> Source:
+        identity = "main" if kind == "main" else _id_of(f"{self._common_dir}/{ref.name}")
+        return Source(Party(kind, identity, repo_paths.show(ref.short)), ref.name, ref.commit)
+
+    def _read_worktree(self, root: str, git_dir: str) -> _Reading:
+        recorded, began = self._records(root), time.monotonic()
+        # The git dir's time changes with HEAD, the index, and the start and end of a merge.
+        stamp = files.stamp(git_dir), recorded and (recorded.head, recorded.version)
+        known = self._readings.get(root)
+        if known and known.stamp == stamp and began < known.expires_at:
+            return known
+        try:
+            source = _worktree(root, git_dir, recorded)
+        except CheckoutError:  # `status` and `conflicts` name a worktree that Git cannot read
+            source = None
+        return _Reading(source, stamp, began + max(_STATUS_KEPT_S, _STATUS_SHARE * (time.monotonic() - began)))
+
+
+def _worktree(root: str, git_dir: str, recorded: Recorded | None) -> Source | None:
+    head = refs.head(git_dir)
+    if not head or worktree_changes.is_merging(git_dir):
+        return None
+    if recorded and recorded.head == head:
+        paths = [*recorded.paths()][:MAX_UNCOMMITTED]
+        version = recorded.version
+    else:
+        paths = [change.path for change in worktree_changes.find(root)][:MAX_UNCOMMITTED]
+        version = hash(tuple(on_disk(root, path) for path in paths))
+    branch = refs.branch(git_dir)
+    party = Party("worktree", _id_of(root), branch and repo_paths.show(branch), repo_paths.to_wire(root))
+    return Source(party, branch_refs.LOCAL + branch if branch else "HEAD", head, frozenset(paths), version)
+
+
+def _id_of(path: str) -> str:
+    return hashlib.sha256(os.fsencode(path)).hexdigest()[:16]
