@@ -55,7 +55,6 @@ from synapse_hub.service.services import Services
 from synapse_hub.service.splitting import Splitting
 from synapse_hub.service.undoing import Undoing
 from synapse_hub.team.membership import Membership
-from synapse_hub.watch.supervisor import WatcherProcess
 from synapse_hub.writer import Hub
 
 if TYPE_CHECKING:
@@ -212,7 +211,9 @@ def _run(state: str) -> bool:
         listening = Listening(state, app, services, server)
         undoing = Undoing(hooks.histories, hooks.checkout_at, hooks.after_undo.follow)
         splitting = Splitting(hooks.histories, hooks.checkout_at, hooks.after_split.follow)
-        host = Host(hooks, undoing, splitting, listening.open_for_peers, WebPage(services, server).link)
+        host = Host(
+            hooks, hooks.conflicts, undoing, splitting, listening.open_for_peers, WebPage(services, server).link
+        )
         add_host_routes(app, services, host)
 
         async def started() -> None:
@@ -224,7 +225,6 @@ def _run(state: str) -> bool:
             await asyncio.to_thread(announce, state, path)
             log.info("hub %s %s serves %s from event %d", hub.hub_id[:8], __version__, path, hub.state.seq)
 
-        watcher = WatcherProcess(os.environ, path)
         with asyncio.Runner(loop_factory=lambda: loop) as runner:
             runner.run(
                 serve(
@@ -232,7 +232,7 @@ def _run(state: str) -> bool:
                     services,
                     listener,
                     histories=hooks.histories,
-                    watcher=watcher,
+                    conflicts=hooks.conflicts,
                     started=started,
                     round_=round_,
                     stopping=hooks.pipes.close,

@@ -6,6 +6,7 @@ from collections.abc import Awaitable, Callable
 from typing import NamedTuple, Protocol
 
 from synapse_git.changes.work import adoption
+from synapse_hub.service.conflict_watch import ConflictWatch
 from synapse_hub.service.splitting import Splitting
 from synapse_hub.service.teams import OpenForPeers
 from synapse_hub.service.undoing import Undoing
@@ -41,6 +42,7 @@ class Host(NamedTuple):
     """``link_to_page`` opens the listener for browsers, and returns a link that works once."""
 
     hooks: HookAnswers
+    conflicts: ConflictWatch
     undoing: Undoing
     splitting: Splitting
     open_for_peers: OpenForPeers

@@ -18,10 +18,10 @@ from starlette.types import ASGIApp
 from synapse_git.base import files, hub_process
 from synapse_hub.api.listeners import open_listener
 from synapse_hub.core.events import Event
+from synapse_hub.service.conflict_watch import ConflictWatch
 from synapse_hub.service.services import Services
 from synapse_hub.service.watching import keep_watching
 from synapse_hub.watch.histories import Histories
-from synapse_hub.watch.supervisor import WatcherProcess
 
 _BACKLOG = 1024
 
@@ -162,7 +162,7 @@ async def serve(
     listener: socket.socket,
     *,
     histories: Histories,
-    watcher: WatcherProcess,
+    conflicts: ConflictWatch,
     started: Callable[[], Awaitable[None]],
     round_: Callable[[], None],
     stopping: Callable[[], None],
@@ -196,13 +196,17 @@ async def serve(
 
     services.hub.subscribe(wake)
     services.peer_feeds.expect_news()
-    tasks = [asyncio.create_task(rounds()), asyncio.create_task(keep_watching(services, histories, watcher))]
+    tasks = [
+        asyncio.create_task(rounds()),
+        asyncio.create_task(keep_watching(services, histories, conflicts)),
+        asyncio.create_task(services.outline_sender.run()),
+    ]
     try:
         await server.serve(sockets=[])
     finally:
         await asyncio.to_thread(stopping)
         for task in tasks:
             task.cancel()
-        await asyncio.to_thread(watcher.stop)
+        conflicts.close()
         await asyncio.to_thread(histories.close)
         services.hub.unsubscribe(wake)

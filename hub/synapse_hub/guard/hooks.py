@@ -27,6 +27,7 @@ from synapse_hub.guard.calls.checks.edit_claims import EditClaims
 from synapse_hub.guard.calls.checks.foreseen_commits import ForeseenCommits
 from synapse_hub.guard.calls.checks.shared_files import SharedFiles
 from synapse_hub.guard.calls.notices.briefing import Briefing
+from synapse_hub.guard.calls.notices.conflict_notices import ConflictNotices
 from synapse_hub.guard.calls.notices.line_notices import LineNotices
 from synapse_hub.guard.calls.notices.moved_branches import MovedBranches
 from synapse_hub.guard.calls.notices.news import News
@@ -64,6 +65,7 @@ from synapse_hub.guard.work import adoption
 from synapse_hub.guard.work.authorship import Authorship
 from synapse_hub.guard.work.checkouts import Checkouts
 from synapse_hub.guard.work.work_owners import WorkOwners
+from synapse_hub.service.conflict_watch import ConflictWatch
 from synapse_hub.service.services import Services
 from synapse_hub.threads import in_thread
 from synapse_hub.watch.histories import Histories
@@ -93,6 +95,9 @@ class Hooks:
         line_claims = LineClaims(services, sessions)
         publisher = Publisher(services, event_loop, checkouts, self._reports, line_claims, self._follow_changes)
         self.histories = Histories(state, os.environ, publisher.publish)
+        self.conflicts = ConflictWatch(
+            services, self.histories, event_loop.post, checkouts.at, sessions.present_in, state_env
+        )
         work, authorship = WorkOwners(self.histories), Authorship(self.histories, sessions)
 
         presence = Presence(services, event_loop)
@@ -114,6 +119,7 @@ class Hooks:
             SharedFiles(guard, passing),
             Briefing(guard),
         )
+        conflict_notices = ConflictNotices(guard, self.conflicts)
         stages = CallStages(
             guard,
             CommitHooks(),
@@ -124,13 +130,14 @@ class Hooks:
             claim_ends,
             MovedBranches(guard),
             briefing,
+            conflict_notices,
             running,
             guard_log,
         )
         calls = OpenCalls(stages)
         session_ends = SessionEnds(services, event_loop, sessions, running.forget)
         self._sessions = SessionEvents(sessions, session_ends, self.histories, calls, claim_ends)
-        news = News(guard, briefing, self._reports, publisher)
+        news = News(guard, briefing, conflict_notices, self._reports, publisher)
         self._agent_hooks = AgentHooks(guard, after_commit, self._sessions, calls, news, guard_log)
         self._git_hooks = GitHooks(guard, change_checks, after_commit, guard_log, calls.mark_running)
 

@@ -4,11 +4,12 @@ conflicts with.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 
 import msgspec
 
 from synapse_git.base.bounded import trim
+from synapse_git.merging.outlines.conflict import Conflict
 from synapse_hub.core.activity import Activity
 from synapse_hub.core.claim import TreeKey
 
@@ -38,6 +39,8 @@ class CheckoutMemory:
         self._viewed_at: dict[str, float] = {}
         # The branch that each worktree was on when it was last looked at.
         self.branches: dict[str, str] = {}
+        # By the git dir of each repository that is surveyed: its conflicts with every kind of side.
+        self.predicted: dict[str, Sequence[Conflict]] = {}
         self._conflicts: dict[tuple[str, str], dict[str, float]] = {}
 
     # ---- who is at work ----
@@ -76,8 +79,6 @@ class CheckoutMemory:
         self._watched.pop(worktree, None)
         if state.state != "off" or state.reason:
             self._watched[worktree] = state
-        if state.state == "off":
-            self.compare([worktree], {}, state.at)
         trim(self._watched, _MAX_CHECKOUTS)
 
     def watched(self, worktree: str) -> WatchState:

@@ -27,6 +27,8 @@ from synapse_hub.team.forwarding import Forwarder, Reports, RequestOrder
 from synapse_hub.team.joining import Tokens
 from synapse_hub.team.lease_cache import LeaseCache, Moment
 from synapse_hub.team.membership import Membership
+from synapse_hub.team.outline_board import OutlineBoard
+from synapse_hub.team.outline_sender import OutlineSender
 from synapse_hub.team.transfer import Transfers
 from synapse_hub.waiting_claims import Patience
 from synapse_hub.writer import Answered, Hub
@@ -50,13 +52,23 @@ class Services:
         self._wall = wall
         self.team = team or Membership(hub)
         self.leases = LeaseCache(self.team, self.moment())
-        self.feed = Feed(hub, self.team)
+        self.outlines = OutlineBoard(self.team)
+        self.feed = Feed(hub, self.team, self.outlines)
         self.transfers = Transfers(hub, self.team, self.leases, self.feed, self)
         self.forwarder = Forwarder(hub, self.team, self.leases, self.moment, self.transfers.follow)
         self.claims = MachineClaims(hub, self.team, self.leases, self.forwarder)
         self.reports = Reports(hub, self.team, self.transact, self.forwarder)
+        self.outline_sender = OutlineSender(self.outlines, self.team, self.forwarder, self.feed.wake)
         follower = partial(
-            Follower, hub, self.team, self.leases, self.forwarder, self.reports, self.transfers, self.moment
+            Follower,
+            hub,
+            self.team,
+            self.leases,
+            self.forwarder,
+            self.reports,
+            self.transfers,
+            self.outline_sender,
+            self.moment,
         )
         self.peer_feeds = PeerFeeds(self.team, self.leases, self.transfers, follower)
         self._watching_standbys: asyncio.Task[None] | None = None
@@ -95,6 +107,7 @@ class Services:
     def team_changed(self) -> None:
         """Go by what hub.toml says now."""
         self.peer_feeds.keep_up()
+        self.outlines.prune()
         self.feed.wake()
         if self.team.owners and self._watching_standbys is None:
             self._watching_standbys = asyncio.create_task(self.team.watch_standbys(self.feed.wake))

@@ -11,10 +11,11 @@ import time
 
 from synapse_git.base.repo_paths import from_wire, to_bytes
 from synapse_hub.service.checkout_memory import WatchState
+from synapse_hub.service.conflict_watch import ConflictWatch
+from synapse_hub.service.scratch_worktrees import is_scratch
 from synapse_hub.service.services import Services
 from synapse_hub.service.worktrees import GUARD, in_use
 from synapse_hub.watch.histories import Histories
-from synapse_hub.watch.supervisor import WatcherProcess, Worktrees
 from synapse_hub.watch.watched_checkout import WatchedCheckout
 
 # How often to look without any news, and how long to rest after each look, in seconds.
@@ -26,7 +27,7 @@ _HOOK_S = 0.05
 _ASLEEP_S = 5.0
 
 
-async def keep_watching(services: Services, histories: Histories, watcher: WatcherProcess) -> None:
+async def keep_watching(services: Services, histories: Histories, conflicts: ConflictWatch) -> None:
     """Have every worktree watched that has the guard and somebody at work in it, until cancelled."""
     known = set[str]()
     looked_at = 0.0
@@ -34,33 +35,21 @@ async def keep_watching(services: Services, histories: Histories, watcher: Watch
         if not has_news and time.monotonic() < looked_at + _ASLEEP_S and histories.are_asleep():
             continue
         looked_at = time.monotonic()
-        while True:
-            await asyncio.sleep(_HOOK_S)
-            roots = {
-                worktree: os.fsdecode(to_bytes(from_wire(entry.root)))
-                for worktree, entry in sorted(services.hub.state.worktrees.items())
-                if GUARD in entry.layers and in_use(services, entry)
-            }
-            for worktree in known - roots.keys():
-                services.checkouts.say(worktree, WatchState("off"))
-            known = set(roots)
-            histories.keep(roots)
-            wanted: Worktrees = {}
-            for worktree, root in roots.items():
-                one = histories.watching(root)
-                services.checkouts.say(worktree, _state(one, histories.failures.get(root, ""), services.hub.now()))
-                wanted[worktree] = services.hub.state.worktrees[worktree].root, one.version if one else 0
-            await asyncio.to_thread(watcher.keep, wanted, conflicts_likely=_conflicts_likely(services, wanted))
-            await asyncio.sleep(_REST_S)
-            if not wanted or watcher.settled(wanted):
-                break
-
-
-def _conflicts_likely(services: Services, wanted: Worktrees) -> bool:
-    """Not if each repository has one worktree in use, and that is on its main branch."""
-    entries = [services.hub.state.worktrees[worktree] for worktree in wanted]
-    branches = {services.checkouts.branches.get(entry.worktree, entry.branch) for entry in entries}
-    return len({entry.repository for entry in entries}) < len(entries) or not branches <= {"main", "master"}
+        await asyncio.sleep(_HOOK_S)
+        guarded = [entry for _, entry in sorted(services.hub.state.worktrees.items()) if GUARD in entry.layers]
+        used = [entry for entry in guarded if in_use(services, entry)]
+        roots = {entry.worktree: os.fsdecode(to_bytes(from_wire(entry.root))) for entry in used}
+        for worktree in known - roots.keys():
+            services.checkouts.say(worktree, WatchState("off"))
+        known = set(roots)
+        histories.keep(roots)
+        for worktree, root in roots.items():
+            state = _state(histories.watching(root), histories.failures.get(root, ""), services.hub.now())
+            services.checkouts.say(worktree, state)
+        # A team hears of unmerged work also after its writer has gone.
+        in_teams = [entry for entry in guarded if services.team.edits(entry.namespace) and not is_scratch(entry)]
+        conflicts.keep({entry.repository for entry in (*used, *in_teams)} - {""})
+        await asyncio.sleep(_REST_S)
 
 
 def _state(one: WatchedCheckout | None, failure: str, now: float) -> WatchState:

@@ -21,6 +21,8 @@ from synapse_hub.core.events import ClaimGranted, Event, TaskHandedOff
 from synapse_hub.core.messages import Message
 from synapse_hub.core.state import State
 from synapse_hub.team.membership import Membership
+from synapse_hub.team.outline_board import OutlineBoard
+from synapse_hub.team.outline_relay import OutlineRelay
 from synapse_hub.writer import Hub
 
 _PAGE = 500
@@ -63,6 +65,12 @@ class Letter(Line, frozen=True, tag="letter"):
     body: str
 
 
+class Outlines(Line, frozen=True, tag="outlines"):
+    """An update of `outline_relay`. Releases before 0.6.0 skip it."""
+
+    update: msgspec.Raw
+
+
 class UpTo(Line, frozen=True, tag="up_to"):
     """Everything up to event ``seq`` is told, and was so when the lease clock showed ``now``.
 
@@ -80,7 +88,7 @@ class UpTo(Line, frozen=True, tag="up_to"):
     edits: dict[str, str] = {}
 
 
-AnyLine = Snapshot | Claimed | Freed | Letter | UpTo
+AnyLine = Snapshot | Claimed | Freed | Letter | Outlines | UpTo
 _KINDS = {line.__struct_config__.tag for line in get_args(AnyLine)}
 
 
@@ -105,8 +113,9 @@ class Listener:
     ``letters``: the number of the last message that was told.
     """
 
-    def __init__(self, state: State) -> None:
+    def __init__(self, state: State, outlines: OutlineRelay) -> None:
         self.state = state
+        self.outlines = outlines
         self.changed: set[TaskKey] | None = None
         self.now = 0.0
         self.letters = 0
@@ -117,7 +126,8 @@ class Listener:
 class Feed:
     """On the event loop only."""
 
-    def __init__(self, hub: Hub, team: Membership) -> None:
+    def __init__(self, hub: Hub, team: Membership, outlines: OutlineBoard) -> None:
+        self._outlines = outlines
         self._hub = hub
         self._team = team
         self._listeners: set[Listener] = set()
@@ -138,7 +148,7 @@ class Feed:
             listener.news.set()
 
     def wake(self) -> None:
-        """The team has changed: tell now who owns what."""
+        """The team or its outlines have changed: send a batch now."""
         for listener in self._listeners:
             listener.news.set()
 
@@ -149,7 +159,7 @@ class Feed:
 
     def listen(self, state: State) -> Listener:
         """Somebody who has heard nothing yet, in a hub that knows ``state``."""
-        listener = Listener(state)
+        listener = Listener(state, OutlineRelay(self._outlines, self._team))
         self._listeners.add(listener)
         return listener
 
@@ -193,6 +203,8 @@ class Feed:
         for message in self._letters(peer, state, listener.letters):
             listener.letters = max(listener.letters, message.seq)
             yield self._letter(peer, message)
+        for namespace in shared:
+            yield from map(Outlines, listener.outlines.updates(peer, namespace))
         edits: dict[str, str] = {name: self._team.edits(name) for name in shared}
         yield UpTo(state.seq, now, owned, self._team.rollback.stamp(), self._team.urls, moved, edits)
 

@@ -32,10 +32,12 @@ from synapse_hub.core.claim import Claim
 from synapse_hub.core.commands import SendMessage
 from synapse_hub.core.notices import lost_claim
 from synapse_hub.core.refusals import Refusal
-from synapse_hub.team.feed import AnyLine, Claimed, Freed, Letter, Snapshot, UpTo, decode_line
+from synapse_hub.team import outline_relay
+from synapse_hub.team.feed import AnyLine, Claimed, Freed, Letter, Outlines, Snapshot, UpTo, decode_line
 from synapse_hub.team.forwarding import Forwarder, Reports
 from synapse_hub.team.lease_cache import CachedClaim, ClaimIndex, LeaseCache, Moment, OwnerClaims, OwnerClock
 from synapse_hub.team.membership import Membership
+from synapse_hub.team.outline_sender import OutlineSender
 from synapse_hub.team.peer_client import JSON, VERSION, Unreachable, connection_errors, read_reply
 from synapse_hub.team.signatures import SignedRequest
 from synapse_hub.team.transfer import Transfers
@@ -121,6 +123,7 @@ class Follower:
         forwarder: Forwarder,
         reports: Reports,
         transfers: Transfers,
+        outlines: OutlineSender,
         moment: Callable[[], Moment],
         name: str,
     ) -> None:
@@ -132,6 +135,7 @@ class Follower:
         self._forwarder = forwarder
         self._transact = partial(transact, hub)
         self._transfers = transfers
+        self._outlines = outlines
         self._now = moment
         self.following = False
         self.began_at = self._hub.now()
@@ -200,6 +204,10 @@ class Follower:
                 batch = None if line is None else reader.take(line)
             except (ValueError, msgspec.MsgspecError) as error:
                 raise Unreachable(f"it sends what this version does not understand: {error}") from error
+            if isinstance(line, Snapshot):
+                self._outlines.send_again(self._name)
+            elif isinstance(line, Outlines):
+                outline_relay.receive(self._outlines.board, self._team, self._name, line.update)
             if batch is not None and not self._hub.behind:
                 await self._follow(batch)
                 now = self._now()

@@ -8,15 +8,21 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import click
+import msgspec
 
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import EXIT_CHECKOUT, EXIT_REFUSED, SynapseError, UsageError
+from synapse_git.cli.common import output
 from synapse_git.cli.common.command import command, text
 from synapse_git.cli.common.context import Context
+from synapse_git.cli.worktrees import remote_conflicts
+from synapse_git.cli.worktrees.remote_conflicts import Remote
 from synapse_git.client import hub_client
 from synapse_git.merging import conflicts as merging
 from synapse_git.merging.conflicts import Conflict, File, Side
+from synapse_git.merging.outlines import wording
+from synapse_git.merging.outlines.conflict import Party
 from synapse_git.repo import checkout, git
 from synapse_git.views.reader import Reader
 
@@ -35,17 +41,18 @@ _People = Mapping[str, list[str]]
 @command()
 @click.option("--refs", metavar="PATTERN", type=text, help="Compare these references instead of recent branches.")
 @click.option("--only", metavar="REF", type=text, help="Only what concerns this branch, reference or worktree.")
-def conflicts(context: Context, refs: str | None, only: str | None) -> int:
+@click.option("--all-hosts", is_flag=True, help="Also count fetched branches and other machines for the exit status.")
+def conflicts(context: Context, refs: str | None, only: str | None, all_hosts: bool) -> int:
     """Show which worktrees and branches would conflict if they were merged now.
 
-    It compares all worktrees of this repository, with what is not committed in them, local branches of the last two
-    weeks, and the main branch. Nothing of yours is changed. The exit status is 1 if there are conflicts, 4 if nobody
-    can tell about all of them.
+    It compares all worktrees of this repository with their uncommitted changes, the local branches of the last two
+    weeks, and the main branch. It changes nothing. The exit status is 1 if they conflict, and 4 if some could not be
+    compared. It also lists their conflicts with fetched branches and with your team's other machines.
 
     \b
       synapse-git conflicts                             # in this repository
       synapse-git conflicts --only login                # of the branch login
-      synapse-git conflicts --refs refs/remotes/origin  # with what others have pushed
+      synapse-git conflicts --refs refs/remotes/origin  # also between pushed branches
     """
     here = context.checkout
     with ThreadPoolExecutor(_AT_ONCE) as pool:
@@ -61,7 +68,9 @@ def conflicts(context: Context, refs: str | None, only: str | None) -> int:
     def is_wanted(side: Side) -> bool:
         return not only or side.root == only_root or f"{side.branch}/".startswith(f"{only}/")
 
-    if only and not any(map(is_wanted, (main, *sides))):
+    remote = _remote(context, sides, is_required=all_hosts) if all_hosts or not refs else Remote()
+    elsewhere = [one for one in remote.conflicts if any(is_wanted(_as_side(party)) for party in (one.ours, one.theirs))]
+    if only and not elsewhere and not any(map(is_wanted, (main, *sides))):
         _check_exists(here.root, only)
     # `land` takes only local branches, so a forge will merge all others.
     are_remote = bool(refs) and not str(refs).startswith("refs/heads")
@@ -72,9 +81,29 @@ def conflicts(context: Context, refs: str | None, only: str | None) -> int:
         "looked_at": len(sides),
         "conflicts": [_document(one, people) for one in found.conflicts],
         "unknown": [{"branch": side.branch, "worktree": _place(side), "why": side.problem} for side in found.unknown],
+        "elsewhere": msgspec.to_builtins(elsewhere),
     }
-    context.answer(document, "\n\n".join(_paragraphs(context, found, people, len(sides))))
-    return EXIT_REFUSED if found.conflicts else EXIT_CHECKOUT if found.unknown else 0
+    paragraphs = _paragraphs(context, found, people, len(sides), has_more=bool(elsewhere))
+    paragraphs += [remote_conflicts.paragraph(one, remote.machines) for one in elsewhere]
+    context.answer(document, "\n\n".join(paragraphs))
+    if found.conflicts or (all_hosts and any(one.certain for one in elsewhere)):
+        return EXIT_REFUSED
+    return EXIT_CHECKOUT if found.unknown else 0
+
+
+def _remote(context: Context, sides: Sequence[Side], *, is_required: bool) -> Remote:
+    """Unless ``is_required``, a failure does not change the exit status."""
+    try:
+        return remote_conflicts.find(context, sides)
+    except SynapseError as error:
+        if is_required:
+            raise
+        output.message(f"note: fetched branches and other machines were not compared: {error}")
+        return Remote()
+
+
+def _as_side(party: Party) -> Side:
+    return Side(party.branch, repo_paths.from_wire(party.worktree))
 
 
 def _check_exists(root: str, name: str) -> None:
@@ -127,7 +156,10 @@ def _place(side: Side) -> object:
     return repo_paths.to_wire(side.root) if side.root else None
 
 
-def _paragraphs(context: Context, found: merging.Found, people: _People, looked_at: int) -> list[str]:
+def _paragraphs(
+    context: Context, found: merging.Found, people: _People, looked_at: int, *, has_more: bool
+) -> list[str]:
+    """``has_more``: conflicts with remote sides follow, so nothing is said to merge cleanly."""
     paragraphs, reader = [], Reader.of(context)
     for conflict in found.conflicts:
         first, second = (_with_people(side, people, reader) for side in conflict.sides)
@@ -146,7 +178,7 @@ def _paragraphs(context: Context, found: merging.Found, people: _People, looked_
         paragraphs.append("\n".join(["Nobody can tell about", *rows]))
     concerned = {side[:2] for conflict in found.conflicts for side in conflict.sides if side is not found.main}
     clean = looked_at - len(found.unknown) - len(concerned)
-    if clean or not paragraphs:
+    if not has_more and (clean or not paragraphs):
         other = " other" if paragraphs else ""
         one = "1 other worktree or branch merges" if other else "The only worktree merges"
         several = f"{'' if other else 'All '}{clean}{other} worktrees and branches merge"
@@ -160,10 +192,7 @@ def _what(file: File, names: Sequence[str]) -> str:
         return f"has the same number as {repo_paths.show(os.path.basename(file.other))} of {names[1]}"
     if not all(file.lines):
         return _KINDS[file.kind]
-    parts = [
-        f"{texts.few([f'{first}–{last}' if last > first else str(first) for first, last in lines])} of {name}"
-        for lines, name in zip(file.lines, names, strict=True)
-    ]
+    parts = [f"{wording.ranges(lines)} of {name}" for lines, name in zip(file.lines, names, strict=True)]
     return f"lines {', '.join(parts)}"
 
 

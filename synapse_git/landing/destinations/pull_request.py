@@ -15,6 +15,7 @@ from synapse_git.landing.destinations import (
     proposal,
     pushed_commits,
     pushing,
+    rival_branches,
 )
 from synapse_git.landing.destinations.push_target import Target
 from synapse_git.landing.destinations.remote_view import LiveRemoteView, RemoteView
@@ -145,6 +146,7 @@ class PullRequest:
             outcome.notes.append(f"no pull request was opened: {answer.problem}")
         elif not answer.is_new and self._options != proposal.Options():
             outcome.notes.append("the pull request was open already, so --title, --body-file and --draft had no effect")
+        outcome.notes += rival_branches.notes(self._here, self._invocation.caller.hub, branch, candidate.commit)
         return True
 
     def _track(self, candidate: Candidate, target: Target, outcome: Outcome) -> None:

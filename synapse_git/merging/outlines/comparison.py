@@ -34,11 +34,13 @@ class Comparison:
             return
         ours = self.unmerged(ours)
         if isinstance(theirs, PeerSide):
-            shared = self._shared_commit(ours, (theirs.tip, *theirs.outline.commits))
-            yield from self._compare(ours, theirs, shared)
+            known = next(filter(self._graph.has, (theirs.tip, *theirs.outline.commits)), "")
+            for clash in self._compare(ours, theirs, self._shared_commit(ours, known)):
+                if not (known and self._is_merged(theirs, known, from_wire(clash.path))):
+                    yield clash
         elif theirs.party.kind == "main":
             yield from self._compare(ours, theirs.since(ours.base))
-        elif shared := self._shared_commit(ours, [theirs.tip]):
+        elif shared := self._shared_commit(ours, theirs.tip):
             yield from self._compare(ours.since(shared), theirs.since(shared))
         else:
             yield from self._compare(ours, self.unmerged(theirs))
@@ -95,17 +97,23 @@ class Comparison:
         spans = ranges.without(file.spans, self._edits(side.base, self.main, path))
         return msgspec.structs.replace(file, spans=spans) if spans else None
 
+    def _is_merged(self, peer: PeerSide, known: str, path: str) -> bool:
+        """Is all of a peer's change to a file in merged commits? This holds also if main has changed it again."""
+        file, last = peer.file(path), self._graph.last_merged(known, self.main)
+        if not (file and file.spans and last and self._graph.has(peer.base)):
+            return False
+        return not ranges.without(file.spans, self._edits(peer.base, last, path))
+
     def _edits(self, old: str, new: str, path: str) -> Sequence[Span]:
         diff = self._contents.diff(self._contents.in_commit(old, path), self._contents.in_commit(new, path))
         return diff.spans if diff else ()
 
-    def _shared_commit(self, ours: LocalSide, their_commits: Sequence[str]) -> str:
-        """The newest unmerged commit that both sides have, or ''. ``their_commits``: newest first.
+    def _shared_commit(self, ours: LocalSide, theirs: str) -> str:
+        """The newest unmerged commit that both sides have, or ''. ``theirs``: their newest one that we know.
 
         An earlier tip of our branch counts too: the other side is a copy of our work from before an amend or a rebase.
         """
         source = ours.source
-        theirs = next(filter(self._graph.has, their_commits), "")
         if not theirs or ours.base == source.tip or self._graph.base(theirs, self.main) == theirs:
             return ""
         if theirs in self._graph.earlier_tips(source.root, source.ref, source.tip):

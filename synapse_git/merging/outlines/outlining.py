@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Mapping, Sequence
 
 from synapse_git.merging import branch_refs
 from synapse_git.merging.outlines import outline
@@ -15,11 +15,11 @@ from synapse_git.merging.outlines.survey import Survey
 _MAX_OTHER_BASES = 20
 
 
-def outlines(survey: Survey, agents_in: Callable[[str], Sequence[Agent]]) -> list[Outline]:
-    """``agents_in``: by a worktree's root. Raises: CheckoutError, OSError."""
+def outlines(survey: Survey, agents: Mapping[str, Sequence[Agent]]) -> list[Outline]:
+    """``agents``: by a worktree's root. Raises: CheckoutError, OSError."""
     found = []
     for source in survey.own():
-        made = of(survey, source, agents_in(source.root) if source.root else ())
+        made = of(survey, source, agents.get(source.root, ()))
         if made and made.changed_at > time.time() - branch_refs.RECENT_S:
             found.append(made)
     return found

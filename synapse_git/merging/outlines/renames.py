@@ -25,7 +25,7 @@ def counterpart(
     name = "/" + os.path.basename(path)
 
     def distance(candidate: str) -> tuple[bool, int, str]:
-        return not f"/{candidate}".endswith(name), -len(os.path.commonprefix([path, candidate])), candidate
+        return not f"/{candidate}".endswith(name), -len(os.path.commonpath([path, candidate])), candidate
 
     best, best_similarity = "", 0.0
     for candidate in sorted(candidates, key=distance)[:_MAX_CANDIDATES]:

@@ -51,7 +51,9 @@ class _Changes(ABC):
 
     def meets(self, other: _Changes) -> bool:
         """Could the two conflict, going by their paths alone?"""
-        if self.numbered and other.numbered:
+        if not other.paths:
+            return False
+        if other.numbered and self.numbered:
             return True
         return not (self.paths.isdisjoint(other.occupied) and other.paths.isdisjoint(self.occupied))
 

@@ -76,8 +76,13 @@ class Sources:
             self._branches = stamp, self._read_branches(here)
         return self._branches[1]
 
-    def worktrees(self) -> list[Source]:
-        """Those that can be compared: not one that is gone, or in the middle of a merge."""
+    def worktrees(self, *, thorough: bool) -> list[Source]:
+        """Those that can be compared: not one that is gone, or in the middle of a merge.
+
+        ``thorough``: those that nobody records are read now, however recently that was done.
+        """
+        if thorough:
+            self._readings = {}
         readings = {}
         for git_dir in checkout.every(self._common_dir):
             with suppress(OSError):

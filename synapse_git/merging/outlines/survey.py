@@ -52,10 +52,13 @@ class Survey:
         """End the Git process that reads objects. The next question starts another."""
         self._objects.close()
 
-    def refresh(self, here: Checkout, machines: Sequence[Machine] = ()) -> None:
-        """Take up all changes. ``here``: any checkout of the repository, with its present settings."""
+    def refresh(self, here: Checkout, machines: Sequence[Machine] = (), *, thorough: bool = False) -> None:
+        """Take up all changes. ``here``: any checkout of the repository, with its present settings.
+
+        ``thorough``: see `Sources.worktrees`.
+        """
         self._here = here
-        branches, worktrees = self._sources.branches(here), self._sources.worktrees()
+        branches, worktrees = self._sources.branches(here), self._sources.worktrees(thorough=thorough)
         if branches is self._branches and worktrees == self._worktrees and machines is self._machines:
             return
         if branches is not self._branches:

@@ -18,6 +18,7 @@ from synapse_hub.team.feed import AnyLine, Claimed, Feed, Letter, Snapshot, UpTo
 from synapse_hub.team.feed_client import FeedReader
 from synapse_hub.team.lease_cache import Moment, OwnerClaims
 from synapse_hub.team.membership import Membership
+from synapse_hub.team.outline_board import OutlineBoard
 from tests.hub.services import Rig, give, running, take
 
 SHARED = "acme/api"
@@ -30,7 +31,7 @@ class Teller:
         self.rig = rig
         self.team = Membership(rig.hub)
         self.share(SHARED)
-        self.feed = Feed(rig.hub, self.team)
+        self.feed = Feed(rig.hub, self.team, OutlineBoard(self.team))
         self.listener = self.feed.listen(rig.hub.state)
         self.claims = OwnerClaims("b", Moment(0.0, 0.0))
         now = rig.clock.at

@@ -24,6 +24,7 @@ from synapse_hub.guard.calls.checks.shared_files import SharedFile, SharedFiles
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent.call_intent import Intent, read_intent, without_command
 from synapse_hub.guard.calls.notices.briefing import Briefing
+from synapse_hub.guard.calls.notices.conflict_notices import ConflictNotices
 from synapse_hub.guard.calls.notices.line_notices import LineNotices
 from synapse_hub.guard.calls.notices.moved_branches import BranchTips, MovedBranches
 from synapse_hub.guard.calls.records import transcripts
@@ -57,6 +58,7 @@ class CallStages:
     claim_ends: ClaimEnds
     moved_branches: MovedBranches
     briefing: Briefing
+    conflicts: ConflictNotices
     running: RunningRecords
     log: GuardLog
 
@@ -302,6 +304,9 @@ class ToolCall:
         for here in run.home_and(edited):
             stages.line_notices.after_call(self.agent, here, self.began)
         stages.briefing.after_call(run, intent.edits, named)
+        stages.conflicts.note_writes(self.agent, [here for here, _ in run.checkouts.locate(named)])
+        if intent.commits_or_pushes:
+            stages.conflicts.tell_again(self.agent)
         if intent.discards and run.home:
             stages.claim_ends.clean_up(self.agent, run.home)
         for tips in self._branch_tips:

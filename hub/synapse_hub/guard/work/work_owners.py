@@ -118,18 +118,6 @@ class WorkOwners:
         known = self.checkout(here).named
         return [path for path in paths if known.get(path) == agent]
 
-    def elsewhere(self, here: Checkout, path: str) -> Iterator[tuple[Recorder, FileState]]:
-        """The other worktrees of the repository that have recent uncommitted work in the same file, each with that."""
-        own = self.checkout(here)
-        for one in self.histories.of(here).discover():
-            tree = one.recorder.tree
-            sibling = one is not own and tree.objects is own.recorder.tree.objects
-            if sibling and changed_lately(tree.full(path)):
-                one.sync_files(also=[path])
-                state = one.recorder.store.file(one.recorder.id, path)
-                if state and not state.ignored:
-                    yield one.recorder, state
-
     def _owners(self, here: Checkout, one: WatchedCheckout, path: str) -> Writers:
         store, worktree = one.recorder.store, one.recorder.id
         state = store.file(worktree, path)

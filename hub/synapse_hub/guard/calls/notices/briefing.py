@@ -13,12 +13,12 @@ from synapse_git.base.constants import AUTOMATIC
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history.storage import upkeep
 from synapse_git.isolation.prepare import missing, ports, servers
-from synapse_git.repo import checkout, guard_settings
+from synapse_git.repo import guard_settings
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
 from synapse_hub.core.claim import Claim
 from synapse_hub.guard.calls.hook_run import HookRun
-from synapse_hub.guard.calls.notices.worktree_notices import WorktreeNotices
+from synapse_hub.guard.calls.notices import worktree_notices
 from synapse_hub.guard.rules.scene import Guard
 
 # What a session hears of at its start.
@@ -32,23 +32,19 @@ class Briefing:
         self._services = guard.services
         self._notices = guard.sessions.notices
         self._work = guard.work
-        self._worktrees = WorktreeNotices(guard)
 
     def after_call(self, run: HookRun, edits: Sequence[str], named: Sequence[str]) -> None:
         """``edits``: the absolute paths that an edit has changed; ``named``: those that the call has named."""
         for here, _ in run.checkouts.locate(edits):
-            if len(checkout.every(here.common_dir)) > 1:
-                self._worktrees.edited(run.agent, here, edits)
             if here is not run.home:
                 self.worktrees(run.agent, here)
         for here, _ in run.checkouts.locate(named):
             self._uncopied(run.agent, here, named)
 
     def worktrees(self, agent: str, here: Checkout) -> None:
-        """Say once what the worktree lacks, that there is `land`, and which files will conflict."""
+        """Say once what the worktree lacks, and that there is `land`."""
         self._environment(agent, here.outer)
-        self._worktrees.mention_land(agent, here)
-        self._worktrees.lasting_conflicts(agent, here)
+        worktree_notices.mention_land(self._notices, agent, here)
 
     def problems(self, agent: str, here: Checkout) -> None:
         """Say once what makes the guard protect less than it should."""

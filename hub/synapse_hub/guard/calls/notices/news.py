@@ -11,6 +11,7 @@ from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.notices import failed_edits, wording
 from synapse_hub.guard.calls.notices.briefing import Briefing
 from synapse_hub.guard.calls.notices.claim_notices import ClaimNotices
+from synapse_hub.guard.calls.notices.conflict_notices import ConflictNotices
 from synapse_hub.guard.calls.notices.neighbours import Neighbours
 from synapse_hub.guard.claims.loss_reports import LossReports
 from synapse_hub.guard.claims.publishing import Publisher
@@ -24,9 +25,12 @@ _EDIT_WAS_MADE = "Your edit was made."
 
 
 class News:
-    def __init__(self, guard: Guard, briefing: Briefing, reports: LossReports, publisher: Publisher) -> None:
+    def __init__(
+        self, guard: Guard, briefing: Briefing, conflicts: ConflictNotices, reports: LossReports, publisher: Publisher
+    ) -> None:
         self._guard = guard
         self._briefing = briefing
+        self._conflicts = conflicts
         self._neighbours = Neighbours(guard)
         self._reports = reports
         self._publisher = publisher
@@ -90,6 +94,7 @@ class News:
                 self._publisher.publish(work.histories.of(home), watched)
             self._briefing.worktrees(run.agent, home)
             self._briefing.problems(run.agent, home)
+        self._conflicts.tell(run)
 
     def _messages(self, run: HookRun, room: int) -> list[str]:
         """A session also gets the answers that come too late for its subagents. ``room``: in tokens."""

@@ -1,0 +1,152 @@
+"""Tell an agent that its lines conflict with another branch, while it can still move them.
+
+Nothing is queued: each hook asks for the conflicts as they are, so one that has ended is never told.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable, Sequence
+
+import msgspec
+
+from synapse_git.agents import agent_names
+from synapse_git.base import texts
+from synapse_git.base.bounded import trim
+from synapse_git.base.repo_paths import from_wire, show
+from synapse_git.merging.outlines import wording
+from synapse_git.merging.outlines.conflict import Clash, Conflict
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.calls.hook_run import HookRun
+from synapse_hub.guard.dialects.agent_event import Moment
+from synapse_hub.guard.rules.scene import Guard
+from synapse_hub.service.conflict_watch import ConflictWatch
+
+_KEY = "conflict "
+_MAX_SIDES = 3
+_MAX_FILES = 3
+# Fewer than the keys that are remembered for an agent, or the forgotten ones would be told again at every call.
+_MAX_KEYS = 300
+_MAX_AGENTS = 1000
+_MAX_PLACES = 3
+
+
+class ConflictNotices:
+    """Each file is told once for each other side while the conflict lasts. Methods may raise `CheckoutError`."""
+
+    def __init__(self, guard: Guard, watch: ConflictWatch) -> None:
+        self._guard = guard
+        self._notices = guard.sessions.notices
+        self._watch = watch
+        # By agent: the roots of the worktrees in which it last wrote.
+        self._places: dict[str, dict[str, None]] = {}
+
+    def note_writes(self, agent: str, checkouts: Iterable[Checkout]) -> None:
+        for here in checkouts:
+            places = self._places.setdefault(agent, {})
+            places[here.outer.root] = None
+            trim(places, _MAX_PLACES)
+        trim(self._places, _MAX_AGENTS)
+
+    def tell_again(self, agent: str) -> None:
+        """The agent commits or pushes."""
+        for key in self._notices.told_keys(agent, _KEY):
+            self._notices.forget_key(agent, key)
+
+    def tell(self, run: HookRun) -> None:
+        """Put what is new into the answer to this hook."""
+        if run.event.moment is Moment.START:  # perhaps under the name of an earlier session
+            self._places.pop(run.agent, None)
+        home = run.home.outer if run.home else None
+        if home:
+            self._tell_of(run.agent, home, "Your work")
+        for root in list(self._places.get(run.agent, ())):
+            if (home and root == home.root) or not os.path.lexists(f"{root}/.git"):
+                continue
+            if here := run.checkouts.around(root):
+                self._tell_of(run.agent, here, f"Your work in {show(root)}")
+
+    def _tell_of(self, agent: str, here: Checkout, subject: str) -> None:
+        conflicts = self._watch.of(here.common_dir).conflicts_of(here)
+        if conflicts is None:
+            return
+        prefix = f"{_KEY}{here.tree()} "
+        told = set(self._notices.told_keys(agent, prefix))
+        lasting = {prefix + _key(found, clash) for found in conflicts for clash in found.files}
+        for key in told - lasting:
+            self._notices.forget_key(agent, key)
+        if len(told & lasting) >= _MAX_KEYS:
+            return
+        news, keys = [], list[str]()
+        for found in conflicts:
+            untold = [clash for clash in found.files if prefix + _key(found, clash) not in told]
+            if files := tuple(clash for clash in untold if self._is_own(agent, here, clash)):
+                news.append(msgspec.structs.replace(found, files=files))
+                keys += [prefix + _key(found, clash) for clash in files]
+        if news:
+            self._notices.say(agent, self._text(agent, subject, news), keys[:_MAX_KEYS])
+
+    def _is_own(self, agent: str, here: Checkout, clash: Clash) -> bool:
+        """Committed work concerns everybody on the branch, and an uncommitted file only its writers."""
+        recorder = self._guard.work.checkout(here).recorder
+        state = recorder.store.file(recorder.id, from_wire(clash.path))
+        return state is None or any(owner.may_be(agent) for owner in state.ownership.owners)
+
+    def _text(self, agent: str, subject: str, conflicts: Sequence[Conflict]) -> str:
+        """Those that the agent can do something about come first."""
+        conflicts = sorted(conflicts, key=lambda found: not _to_act_on(found))
+        lines = []
+        for found in conflicts[:_MAX_SIDES]:
+            lines += self._describe(agent, subject, found)
+        if len(conflicts) > _MAX_SIDES:
+            lines.append(f"For {len(conflicts) - _MAX_SIDES} more:  synapse-git conflicts")
+        return "\n".join([*lines, *_advice(conflicts[:_MAX_SIDES])])
+
+    def _describe(self, agent: str, subject: str, found: Conflict) -> list[str]:
+        theirs = found.theirs
+        other = f"branch {wording.name(theirs)}" if theirs.branch else wording.name(theirs)
+        there = theirs.agents
+        if theirs.worktree:
+            present = self._guard.sessions.present_in(from_wire(theirs.worktree))
+            there = tuple(name for name in present if not agent_names.related(name, agent))
+        if there:
+            other += f" ({texts.few([texts.said(name, most=40) for name in there], 2)})"
+        if not found.certain:
+            paths = texts.few([*map(wording.path_of, found.files)])
+            return [f"synapse-git: The work of {other} also changes {paths}. The lines cannot be compared yet."]
+        lines = [f"synapse-git: {subject} will conflict with {other} when they are merged:"]
+        to_act_on = _to_act_on(found)
+        for clash in sorted(found.files, key=lambda clash: clash not in to_act_on)[:_MAX_FILES]:
+            line = f"  {wording.place(clash)}: {wording.what(clash)}"
+            if clash.kind != "unknown" and clash not in to_act_on:
+                line += ". Yours came first"
+            lines.append(line)
+        if len(found.files) > _MAX_FILES:
+            lines.append(f"  and {len(found.files) - _MAX_FILES} more:  synapse-git conflicts")
+        return lines
+
+
+def _key(found: Conflict, clash: Clash) -> str:
+    """A file that "also changes" is told again once it is known to conflict."""
+    return f"{found.theirs.id} {clash.kind == 'unknown':d} {wording.path_of(clash)}"
+
+
+def _to_act_on(found: Conflict) -> list[Clash]:
+    """Of two writers who are both told, only the later one acts. If both moved their lines, they might meet again."""
+    both_are_told = found.theirs.kind in ("worktree", "outline")
+    return [clash for clash in found.certain if not (both_are_told and clash.ours_first)]
+
+
+def _advice(conflicts: Sequence[Conflict]) -> list[str]:
+    sentences = []
+    for found in conflicts:
+        for clash in _to_act_on(found):
+            if clash.kind == "numbered":
+                sentences.append(wording.RENUMBER)
+            elif found.theirs.kind == "main":
+                sentences.append(f"Commit, then merge or rebase on {wording.name(found.theirs)}.")
+            elif clash.kind == "inserted":
+                sentences.append(f"Where you only add lines: {wording.MOVE_LINES}")
+            else:
+                sentences.append("Where the task needs this change, go on, and tell the user about the conflict.")
+    return [*dict.fromkeys(sentences)] or ["You need not do anything."]

@@ -1,0 +1,146 @@
+"""Look for conflicts in the repositories that are in use or in a team, and hand the results to views and team."""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Callable, Collection, Mapping, Sequence
+from functools import partial
+
+from synapse_git.agents import agent_names, agent_tasks
+from synapse_git.base import texts
+from synapse_git.base.repo_paths import from_wire
+from synapse_git.history.storage.store import FileSet
+from synapse_git.merging.outlines.conflict import Conflict
+from synapse_git.merging.outlines.outline import MAX_NAME_CHARACTERS, Agent, Machine
+from synapse_git.merging.outlines.sources import Recorded
+from synapse_git.repo import settings
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.service.services import Services
+from synapse_hub.watch.histories import Histories
+from synapse_hub.watch.surveyed_repository import Findings, SurveyedRepository
+
+# A repository that nobody needs any more is surveyed for this long, so that a repeated `status` finds it cached.
+_LINGER_S = 60.0
+
+
+class ConflictWatch:
+    """The `Surroundings` of all surveys.
+
+    ``post`` runs a function on the event loop. ``present_in``: the live agents in a worktree, by its root.
+    """
+
+    def __init__(
+        self,
+        services: Services,
+        histories: Histories,
+        post: Callable[[Callable[[], object]], None],
+        checkout_at: Callable[[str], Checkout],
+        present_in: Callable[[str], Sequence[str]],
+        state_env: Mapping[str, str],
+    ) -> None:
+        self._services = services
+        self._histories = histories
+        self._post = post
+        self._checkout_at = checkout_at
+        self._present_in = present_in
+        self._state_env = state_env
+        self._lock = threading.Lock()
+        self._running: dict[str, SurveyedRepository] = {}
+        services.outlines.subscribe(self._wake_teams)
+
+    def of(self, common_dir: str) -> SurveyedRepository:
+        """From any thread."""
+        with self._lock:
+            if common_dir not in self._running:
+                self._running[common_dir] = SurveyedRepository(common_dir, self)
+            found = self._running[common_dir]
+            found.used_at = time.monotonic()
+        return found
+
+    # ---- on the event loop ----
+
+    def keep(self, wanted: Collection[str]) -> None:
+        """Have these repositories polled once more, and stop the surveys that nobody needs."""
+        for common_dir in wanted:
+            self.of(common_dir)
+        with self._lock:
+            for common_dir, repository in list(self._running.items()):
+                if repository.findings.namespace or repository.used_at > time.monotonic() - _LINGER_S:
+                    repository.wake()
+                else:
+                    self._running.pop(common_dir).close()
+                    self.publish(common_dir, Findings())
+
+    def close(self) -> None:
+        for repository in list(self._running.values()):
+            repository.close()
+
+    def _wake_teams(self) -> None:
+        for repository in list(self._running.values()):
+            if repository.findings.namespace:
+                repository.wake()
+
+    def _store(self, common_dir: str, findings: Findings) -> None:
+        services = self._services
+        services.outlines.set_own(common_dir, findings.namespace, findings.outlines)
+        if services.checkouts.predicted.get(common_dir, ()) == findings.conflicts:
+            return
+        services.checkouts.predicted[common_dir] = findings.conflicts
+        entries = [entry for entry in services.hub.state.worktrees.values() if entry.repository == common_dir]
+        ids = {from_wire(entry.root): entry.worktree for entry in entries}
+        services.checkouts.compare(ids.values(), _by_pair(findings.conflicts, ids), services.hub.now())
+        services.changes.announce()
+
+    # ---- for the surveys ----
+
+    def checkout_at(self, root: str) -> Checkout:
+        return self._checkout_at(root)
+
+    def team_of(self, here: Checkout) -> str:
+        team = self._services.team
+        project = here.project() if team.settings.namespaces else None
+        return project.namespace if project and team.edits(project.namespace) else ""
+
+    def machines(self, namespace: str) -> Sequence[Machine]:
+        return self._services.outlines.machines(namespace)
+
+    def recorded(self, root: str) -> Recorded | None:
+        for history in self._histories.running():
+            watched = history.started(root)
+            if watched and watched.synced_at:
+                recorder = watched.recorder
+                paths = partial(recorder.store.paths, recorder.id, FileSet.NOT_IGNORED)
+                return Recorded(recorder.head, (id(watched), watched.version), paths)
+        return None
+
+    def agents_in(self, here: Checkout, root: str) -> Sequence[Agent]:
+        """A task is the start of a prompt, so it is included only if the user has asked for that."""
+        shares_task = settings.TEAM_SHOW_TASK.is_on(here.settings)
+        agents = []
+        for name in sorted({name.partition(agent_names.SUBAGENT)[0] for name in self._present_in(root)}):
+            turn = agent_tasks.of(self._state_env, name)
+            if turn is None:
+                agents.append(Agent(_as_name(name)))
+            else:
+                task = _as_name(turn.shown) if shares_task else ""
+                agents.append(Agent(_as_name(name), "working" if turn.working else "idle", task))
+        return agents
+
+    def publish(self, common_dir: str, findings: Findings) -> None:
+        self._post(partial(self._store, common_dir, findings))
+
+
+def _as_name(text: str) -> str:
+    return texts.said(text)[:MAX_NAME_CHARACTERS]
+
+
+def _by_pair(conflicts: Sequence[Conflict], ids: Mapping[str, str]) -> dict[tuple[str, str], list[str]]:
+    """The conflicts between registered worktrees and with main, as `CheckoutMemory.compare` takes them."""
+    pairs = {}
+    for found in conflicts:
+        ours = ids.get(from_wire(found.ours.worktree))
+        theirs = "" if found.theirs.kind == "main" else ids.get(from_wire(found.theirs.worktree))
+        if ours and theirs is not None and found.certain:
+            pairs[min(ours, theirs), max(ours, theirs)] = [from_wire(clash.path) for clash in found.certain]
+    return pairs

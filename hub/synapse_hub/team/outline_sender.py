@@ -1,0 +1,92 @@
+"""Pass outlines on as they change: a member posts its own to the owner, and the owner wakes its feed."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass, field
+
+import msgspec
+
+from synapse_git.base.constants import MAX_BODY_BYTES
+from synapse_git.merging.outlines import outline
+from synapse_git.merging.outlines.outline import Outline
+from synapse_hub.core.refusals import Refusal
+from synapse_hub.team.forwarding import Forwarder
+from synapse_hub.team.membership import Membership
+from synapse_hub.team.outline_board import OutlineBoard, Report, not_among
+
+ROUTE = "/v2/team/outlines"
+
+_HEARTBEAT_S = 30.0
+_RETRY_S = 5.0
+# Changes are batched for this long, so that a large team does not cost the owner a write to each member for each edit.
+_BATCH_S = 0.1
+_BATCH_PER_PEER_S = 0.01
+_PER_REQUEST = MAX_BODY_BYTES // outline.MAX_BYTES - 1
+
+
+@dataclass
+class _Link:
+    """What one owner has of this machine's outlines. ``due_at``: the monotonic time of the next heartbeat or retry."""
+
+    sent: dict[str, Outline] = field(default_factory=dict)
+    due_at: float = 0.0
+    has_failed: bool = False
+
+
+class OutlineSender:
+    """Belongs to the event loop."""
+
+    def __init__(
+        self, board: OutlineBoard, team: Membership, forwarder: Forwarder, wake_feed: Callable[[], None]
+    ) -> None:
+        self.board = board
+        self._team = team
+        self._forwarder = forwarder
+        self._wake_feed = wake_feed
+        self._links: dict[str, _Link] = {}
+        self._posting: dict[str, asyncio.Task[None]] = {}
+        self._changed = asyncio.Event()
+        board.subscribe(self._changed.set)
+
+    def send_again(self, peer: str) -> None:
+        """The feed of ``peer`` has begun anew, so it may have restarted."""
+        for namespace in self._team.shared_with(peer):
+            self._links.pop(namespace, None)
+        self._changed.set()
+
+    async def run(self) -> None:
+        """Until cancelled."""
+        while True:
+            with suppress(TimeoutError):
+                await asyncio.wait_for(self._changed.wait(), _RETRY_S)
+                self._wake_feed()
+            self._changed.clear()
+            self.board.prune()
+            for namespace, entry in self._team.settings.namespaces.items():
+                running = self._posting.get(namespace)
+                if entry.edits and entry.owner != self._team.id and (running is None or running.done()):
+                    self._posting[namespace] = asyncio.create_task(self._post_changes(namespace, entry.owner))
+            await asyncio.sleep(_BATCH_S + _BATCH_PER_PEER_S * len(self._team.peers))
+
+    async def _post_changes(self, namespace: str, owner: str) -> None:
+        """Post until the owner has all, or does not answer."""
+        while True:
+            link, own = self._links.setdefault(namespace, _Link()), self.board.own(namespace)
+            new = not_among(own, [*link.sent.values()])[:_PER_REQUEST]
+            has_changed = bool(new) or len(own) != len(link.sent)
+            if time.monotonic() < link.due_at and (link.has_failed or not has_changed):
+                return
+            report = Report.of(namespace, own, new)
+            reply = await self._forwarder.ask(owner, ROUTE, msgspec.json.encode(report))
+            if isinstance(reply, Refusal) or reply.reason:  # `team status` says why the owner cannot be reached
+                link.sent, link.has_failed, link.due_at = {}, True, time.monotonic() + _RETRY_S
+                return
+            # Only the answer to a heartbeat asks for what is missing, or refused outlines would be sent without end.
+            missing = () if new else reply.document.get("missing", ())
+            kept = {name: item for name, item in link.sent.items() if name in report.ids and name not in missing}
+            link.sent = kept | {item.id: item for item in new}
+            link.has_failed, link.due_at = False, time.monotonic() + _HEARTBEAT_S

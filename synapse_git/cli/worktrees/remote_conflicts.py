@@ -1,0 +1,60 @@
+"""The part of `conflicts` about fetched branches and other machines."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Sequence
+from contextlib import closing
+from functools import partial
+from typing import NamedTuple
+
+from synapse_git.base import texts
+from synapse_git.cli.common.context import Context
+from synapse_git.merging.conflicts import Side
+from synapse_git.merging.outlines import from_hub, wording
+from synapse_git.merging.outlines.conflict import Conflict
+from synapse_git.merging.outlines.outline import Machine
+from synapse_git.merging.outlines.sources import Recorded
+from synapse_git.merging.outlines.survey import Survey
+
+_SHOWN_FILES = 20
+# A machine that is online reports twice a minute.
+_STALE_S = 90.0
+
+
+class Remote(NamedTuple):
+    conflicts: Sequence[Conflict] = ()
+    machines: Sequence[Machine] = ()
+
+
+def find(context: Context, worktrees: Sequence[Side]) -> Remote:
+    """``worktrees``: as they have just been read. Only a team's member needs a hub. Raises: SynapseError."""
+    here = context.checkout
+    project = here.project() if here.outer is here else None
+    machines = from_hub.machines(context.hub, project.namespace) if project else []
+    records = {side.root: Recorded(side.commit, None, partial(_uncommitted, side)) for side in worktrees}
+    with closing(Survey(here, records.get)) as survey:
+        survey.refresh(here, machines)
+        return Remote(survey.remote_conflicts(), machines)
+
+
+def paragraph(conflict: Conflict, machines: Sequence[Machine]) -> str:
+    ours, theirs = wording.name(conflict.ours), wording.name(conflict.theirs)
+    if conflict.theirs.agents:
+        theirs += f" (with {texts.few([*map(texts.said, conflict.theirs.agents)])})"
+    if conflict.certain:
+        lines = [f"{ours} and {theirs} conflict in {texts.count(len(conflict.certain), 'file')}"]
+    else:
+        lines = [f"{theirs} also changes {texts.count(len(conflict.files), 'file')} of {ours}"]
+    lines += [f"  {wording.place(clash)}: {wording.what(clash)}" for clash in conflict.files[:_SHOWN_FILES]]
+    if len(conflict.files) > _SHOWN_FILES:
+        lines.append(f"  and {len(conflict.files) - _SHOWN_FILES} more: synapse-git conflicts --json")
+    for machine in machines:
+        age_s = time.time() - machine.heard_at
+        if machine.name == conflict.theirs.machine and age_s > _STALE_S:
+            lines.append(f"  {texts.said(machine.name)} last reported {texts.span(age_s)} ago.")
+    return "\n".join([*lines, f"  {wording.advice(conflict)}"])
+
+
+def _uncommitted(side: Side) -> list[str]:
+    return [change.path for change in side.changes]

@@ -1,0 +1,39 @@
+"""Name the unmerged branches that a pushed commit conflicts with. The push is not held back for them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import closing
+
+from synapse_git.base import texts
+from synapse_git.base.errors import SynapseError
+from synapse_git.landing.model.branches import Branch
+from synapse_git.merging.outlines import from_hub, wording
+from synapse_git.merging.outlines.conflict import Party
+from synapse_git.merging.outlines.sides import Source
+from synapse_git.merging.outlines.survey import Survey
+from synapse_git.repo import git
+from synapse_git.repo.checkout import Checkout
+
+_MAX_NAMED = 5
+_TIMEOUT_S = 20.0
+
+
+def notes(here: Checkout, hub: Mapping[str, str], branch: Branch, commit: str) -> list[str]:
+    """``commit``: what was pushed of ``branch``. ``hub``: the environment in which to find the hub."""
+    pushed = Source(Party("branch", "pushed", branch.name), branch.ref, commit)
+    try:
+        project = here.project()
+        with git.deadline(_TIMEOUT_S), closing(Survey(here)) as survey:
+            survey.refresh(here, from_hub.machines(hub, project.namespace) if project else ())
+            conflicts = survey.conflicts(pushed)
+    except (SynapseError, OSError) as error:
+        return [f"it was not compared with other branches: {texts.said(error)}"]
+    lines = []
+    for found in conflicts:
+        if found.certain and found.theirs.kind != "main":
+            paths = texts.few([*map(wording.path_of, found.certain)])
+            lines.append(f"it will conflict with {wording.name(found.theirs)} in {paths}")
+    if len(lines) > _MAX_NAMED:
+        lines[_MAX_NAMED:] = [f"and with {len(lines) - _MAX_NAMED} more: synapse-git conflicts"]
+    return lines
