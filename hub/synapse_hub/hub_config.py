@@ -8,7 +8,6 @@ from __future__ import annotations
 import os
 import re
 import shutil
-import socket
 import tomllib
 from contextlib import suppress
 from typing import Any, Literal
@@ -47,12 +46,6 @@ class Place(msgspec.Struct, frozen=True):
 
     def __str__(self) -> str:
         return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
-
-
-def url_of(place: Place) -> str:
-    """Where others reach a listener at ``place``: by this machine's name if it listens everywhere. May ask a server."""
-    host = socket.getfqdn() if place.host in ANYWHERE else place.host
-    return f"https://{Place(host, place.port)}"
 
 
 class Peer(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

@@ -119,6 +119,7 @@ HOST_ROUTES: tuple[tuple[str, str, Callable[[Host, Services, Request], Awaitable
     ("POST", "/v2/split", split.ask),
     ("POST", "/v2/web", web_page.web),
     ("POST", "/v2/team/init", teams.init),
+    ("POST", "/v2/team/invite", teams.invite),
     ("POST", "/v2/team/join", teams.join),
 )
 SESSION = "/v2/session"

@@ -8,8 +8,8 @@ from typing import NamedTuple, Protocol
 from synapse_git.changes.work import adoption
 from synapse_hub.service.conflict_watch import ConflictWatch
 from synapse_hub.service.splitting import Splitting
-from synapse_hub.service.teams import OpenForPeers
 from synapse_hub.service.undoing import Undoing
+from synapse_hub.team.joining import OpenForPeers
 
 
 class Receipt(Protocol):

@@ -25,6 +25,7 @@ from synapse_hub.api.responses import problem
 from synapse_hub.core.refusals import Refusal, Rejected
 from synapse_hub.hub_config import Place
 from synapse_hub.service.services import Services
+from synapse_hub.team import addresses
 from synapse_hub.team.rollback_check import HEARD, STAMP
 from synapse_hub.team.signatures import SeenNonces, SignedRequest, verify
 
@@ -135,7 +136,9 @@ class Listening:
         self._services = services
         self._team = services.team
         self._server = server
-        self._open: set[str] = set()
+        self._open: dict[str, tuple[Place, asyncio.Server]] = {}
+        # Kept when the listener moves, since it remembers the nonces.
+        self._signed: Signed | None = None
         self._turn = asyncio.Lock()
         self._reloading: asyncio.Future[None] | None = None
 
@@ -164,45 +167,64 @@ class Listening:
         self._services.team_changed()
 
     async def open_for_peers(self) -> Place:
-        """Where peers come in, from now on if they did not before. Raises: Rejected."""
+        """Open or move the listener for peers as hub.toml says, and return where it listens. Raises: Rejected."""
         try:
             await self._ensure("listen")
+            self._team.closed = {name: why for name, why in self._team.closed.items() if name != "listen"}
         except (OSError, ValueError) as error:
             where, why = self._team.settings.listen, getattr(error, "strerror", None) or str(error)
+            self._team.closed = {**self._team.closed, "listen": why}  # so that it is retried
             raise Rejected(
                 "INVALID_REQUEST",
-                f"peers cannot be listened for at {where}: {why}",
-                "Name another place, at an address of this machine: --listen HOST:PORT",
+                f"cannot listen at {where}: {why}",
+                "Name an address of this machine and a free port: --listen HOST:PORT",
             ) from None
         if (place := self._team.settings.listen) is None:
-            raise Rejected("INVALID_REQUEST", "no place to listen at is known", "Name one: --listen HOST:PORT")
+            raise Rejected(
+                "INVALID_REQUEST",
+                "this hub does not listen for other machines",
+                "Name an address: synapse-git team init NAMESPACE --listen HOST:PORT",
+            )
         return place
 
     async def _ensure(self, name: str) -> None:
-        """Raises: OSError, ValueError."""
+        """Open the listener where hub.toml says, and close it elsewhere. Raises: OSError, ValueError."""
         async with self._turn:
             place: Place | None = getattr(self._team.settings, name)
-            if place is None or name in self._open:
+            if place is None:
                 return
-            port = await (self._open_loopback if name == "loopback" else self._open_peers)(place)
-            self._open.add(name)
-        log.info("listening at %s:%d (%s)", place.host, port, name)
-        if not place.port:
-            file = msgspec.structs.replace(self._team.settings, **{name: Place(place.host, port)})
-            await asyncio.to_thread(self._team.change, file)
+            if name in self._open:
+                present, server = self._open[name]
+                if present == place:
+                    return
+                # Close it first, since the new address may overlap. Open connections stay.
+                server.close()
+                self._server.servers.remove(server)
+                del self._open[name]
+            opened, server = await (self._open_loopback if name == "loopback" else self._open_peers)(place)
+            self._open[name] = (opened, server)
+            log.info("listening at %s (%s)", opened, name)
+            if opened != place:
+                file = msgspec.structs.replace(self._team.settings, **{name: opened})
+                await asyncio.to_thread(self._team.change, file)
 
-    async def _open_loopback(self, place: Place) -> int:
+    async def _open_loopback(self, place: Place) -> tuple[Place, asyncio.Server]:
         secret = await asyncio.to_thread(token, hub_process.token_file(self._state))
         listener, port = await asyncio.to_thread(bind, place)
-        await open_listener(self._server, listener, Loopback(self._app, self._services, secret, port))
-        return port
+        server = await open_listener(self._server, listener, Loopback(self._app, self._services, secret, port))
+        return Place(place.host, port), server
 
-    async def _open_peers(self, place: Place) -> int:
+    async def _open_peers(self, place: Place) -> tuple[Place, asyncio.Server]:
         identity = await asyncio.to_thread(self._team.load_identity)
+        secured = await asyncio.to_thread(identity.server_context)
         listener, port = await asyncio.to_thread(bind, place)
-        app = Signed(self._app, self._services)
-        await open_listener(self._server, listener, app, await asyncio.to_thread(identity.server_context))
-        return port
+        opened, has_moved = Place(place.host, port), self._signed is not None
+        self._signed = self._signed or Signed(self._app, self._services)
+        server = await open_listener(self._server, listener, self._signed, secured)
+        if has_moved:
+            self._team.new_url = await asyncio.to_thread(addresses.url_of, opened)
+            self._services.feed.wake()
+        return opened, server
 
 
 # ---- requests of other hubs ----

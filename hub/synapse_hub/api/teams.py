@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from urllib.parse import unquote
 
+from msgspec.structs import asdict
 from starlette.requests import Request
 from starlette.responses import Response, StreamingResponse
 
@@ -12,11 +13,12 @@ from synapse_hub.api.claims import DEFAULT_PAGE, LARGEST_PAGE, cursor, write_cur
 from synapse_hub.api.host import Host
 from synapse_hub.api.requests import number, other_hub, own_user, peer, read
 from synapse_hub.core.refusals import Rejected
-from synapse_hub.service import team_status, teams
+from synapse_hub.service import team_admission, team_joining, team_status, teams
 from synapse_hub.service.services import Services
 from synapse_hub.team.joining import (
     TeamAdmitBody,
     TeamInitBody,
+    TeamInviteBody,
     TeamJoinBody,
     TeamLeaveBody,
     TeamRemoveBody,
@@ -28,35 +30,40 @@ async def init(host: Host, services: Services, request: Request) -> Response:
     """``POST /v2/team/init``"""
     body = await read(request, TeamInitBody)
     own_user(request)
-    return responses.current(services.hub, await teams.init(services, body, host.open_for_peers))
+    return responses.current(services.hub, asdict(await teams.init(services, body, host.open_for_peers)))
+
+
+async def invite(host: Host, services: Services, request: Request) -> Response:
+    """``POST /v2/team/invite``"""
+    body = await read(request, TeamInviteBody)
+    own_user(request)
+    return responses.current(services.hub, asdict(await team_admission.invite(services, body, host.open_for_peers)))
 
 
 async def join(host: Host, services: Services, request: Request) -> Response:
     """``POST /v2/team/join``"""
     body = await read(request, TeamJoinBody)
     own_user(request)
-    return responses.current(services.hub, await teams.join(services, body, host.open_for_peers))
+    return responses.current(services.hub, asdict(await team_joining.join(services, body, host.open_for_peers)))
 
 
 async def admit(services: Services, request: Request) -> Response:
     """``POST /v2/team/admit``"""
-    return responses.current(services.hub, await teams.admit(services, await read(request, TeamAdmitBody)))
+    body = await read(request, TeamAdmitBody)
+    return responses.current(services.hub, asdict(await team_admission.admit(services, body)))
 
 
 async def status(services: Services, request: Request) -> Response:
     """``GET /v2/team``"""
     own_user(request)
-    return responses.current(services.hub, team_status.status(services))
+    return responses.current(services.hub, asdict(team_status.status(services)))
 
 
 async def leave(services: Services, request: Request) -> Response:
-    """``POST /v2/team/leave``: have no part in a namespace any more: `{namespace, owner, told, ended, id}`.
-
-    ``told``: does the owner know, or whoever says that it owns what this hub does? ``ended``: tasks held until now.
-    """
+    """``POST /v2/team/leave``"""
     body = await read(request, TeamLeaveBody)
     own_user(request)
-    return responses.document(await teams.leave(services, body.namespace), services.hub.state.seq, services.hub.now())
+    return responses.current(services.hub, asdict(await teams.leave(services, body.namespace)))
 
 
 async def remove(services: Services, request: Request) -> Response:
@@ -71,7 +78,7 @@ async def remove(services: Services, request: Request) -> Response:
         await services.transfers.forget_member(body.namespace, body.hub, body.followed_term)
         return responses.document({"released": []}, services.hub.state.seq, services.hub.now())
     return responses.current(
-        services.hub, await teams.remove(services, body.namespace, body.hub, leaves=bool(peer(request)))
+        services.hub, asdict(await teams.remove(services, body.namespace, body.hub, leaves=bool(peer(request))))
     )
 
 
@@ -79,7 +86,7 @@ async def depart(services: Services, request: Request) -> Response:
     """``POST /v2/team/depart``: `remove`, of the member that asks."""
     body = await read(request, TeamLeaveBody)
     return responses.current(
-        services.hub, await teams.remove(services, body.namespace, other_hub(request), leaves=True)
+        services.hub, asdict(await teams.remove(services, body.namespace, other_hub(request), leaves=True))
     )
 
 

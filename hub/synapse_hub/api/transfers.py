@@ -6,6 +6,7 @@ import msgspec
 from starlette.requests import Request
 from starlette.responses import Response
 
+from synapse_git.views.replies.teams import Transferred
 from synapse_hub.api import responses
 from synapse_hub.api.requests import other_hub, own_user, read
 from synapse_hub.core.refusals import Rejected
@@ -15,7 +16,7 @@ from synapse_hub.team.transfer import TeamInheritBody, TeamTransferBody
 
 
 async def transfer(services: Services, request: Request) -> Response:
-    """``POST /v2/team/transfer``: `{namespace, owner, term, claims, uninformed}`."""
+    """``POST /v2/team/transfer``"""
     body = await read(request, TeamTransferBody)
     own_user(request)
     if body.from_dead and body.to != services.team.id:
@@ -26,14 +27,14 @@ async def transfer(services: Services, request: Request) -> Response:
         claims = await take_over(services, body.namespace)
     else:
         claims = await services.transfers.give(body.namespace, body.to)
-    document = {
-        "namespace": body.namespace,
-        "owner": body.to,
-        "term": services.transfers.entry(body.namespace).term,
-        "claims": claims,
-        "uninformed": [] if body.from_dead else await services.transfers.uninformed(body.namespace, connected),
-    }
-    return responses.document(document, services.hub.state.seq, services.hub.now())
+    reply = Transferred(
+        namespace=body.namespace,
+        owner=body.to,
+        term=services.transfers.entry(body.namespace).term,
+        claims=claims,
+        uninformed=[] if body.from_dead else await services.transfers.uninformed(body.namespace, connected),
+    )
+    return responses.current(services.hub, msgspec.structs.asdict(reply))
 
 
 async def inherit(services: Services, request: Request) -> Response:

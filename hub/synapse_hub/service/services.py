@@ -24,7 +24,6 @@ from synapse_hub.service.roster import Roster
 from synapse_hub.team.feed import Feed
 from synapse_hub.team.feed_client import Follower, PeerFeeds
 from synapse_hub.team.forwarding import Forwarder, Reports, RequestOrder
-from synapse_hub.team.joining import Tokens
 from synapse_hub.team.lease_cache import LeaseCache, Moment
 from synapse_hub.team.membership import Membership
 from synapse_hub.team.outline_board import OutlineBoard
@@ -72,7 +71,6 @@ class Services:
         )
         self.peer_feeds = PeerFeeds(self.team, self.leases, self.transfers, follower)
         self._watching_standbys: asyncio.Task[None] | None = None
-        self.tokens = Tokens()
         self.order = RequestOrder()
         self.socket_path = socket_path
         self.journal_path = journal_path

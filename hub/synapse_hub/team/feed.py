@@ -77,6 +77,7 @@ class UpTo(Line, frozen=True, tag="up_to"):
     ``owns``: the namespaces that this hub says it owns (Spec: INV-CR-4); ``stamp``: see `RollbackCheck`;
     ``urls``: where it is found, if that may change; ``moved``: namespaces of the listener that it has transferred;
     ``edits``: that setting of each namespace in which the listener is a member. Releases before 0.6.0 send none.
+    ``new_url``: where this hub has moved its listener.
     """
 
     seq: int
@@ -86,6 +87,7 @@ class UpTo(Line, frozen=True, tag="up_to"):
     urls: tuple[str, ...] = ()
     moved: tuple[str, ...] = ()
     edits: dict[str, str] = {}
+    new_url: str = ""
 
 
 AnyLine = Snapshot | Claimed | Freed | Letter | Outlines | UpTo
@@ -206,7 +208,9 @@ class Feed:
         for namespace in shared:
             yield from map(Outlines, listener.outlines.updates(peer, namespace))
         edits: dict[str, str] = {name: self._team.edits(name) for name in shared}
-        yield UpTo(state.seq, now, owned, self._team.rollback.stamp(), self._team.urls, moved, edits)
+        yield UpTo(
+            state.seq, now, owned, self._team.rollback.stamp(), self._team.urls, moved, edits, self._team.new_url
+        )
 
     def _claimed(self, peer: str, claim: Claim) -> Claimed:
         host = self._team.names.host(claim.owner)

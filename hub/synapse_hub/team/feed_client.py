@@ -142,6 +142,7 @@ class Follower:
         self.heard_at: float | None = None
         # The addresses of the hubs that stand by for it, as it last said; None: it has not said.
         self.standbys: tuple[str, ...] | None = None
+        self._new_url = ""
         # Why it cannot be followed.
         self.problem = ""
         # Set once it has answered or failed to.
@@ -214,7 +215,7 @@ class Follower:
                 if abs((now.wall - sent.wall) - (now.lease - sent.lease)) > _CLOCK_STEP_S:
                     raise TimeoutError("a clock of this machine was set")
                 if self._team.peers.get(self._name) != addresses:
-                    raise TimeoutError("with standbys, silence has a shorter timeout")
+                    raise TimeoutError("its addresses have changed")
 
     async def _follow(self, batch: Batch) -> None:
         """What follows from a batch, beside what the lease cache knows now."""
@@ -232,6 +233,9 @@ class Follower:
         for to in dict.fromkeys(letter.to for letter in batch.letters):
             await self._deliver(to, [letter for letter in batch.letters if letter.to == to])
         await self._team.hear_urls(self._name, batch.end.urls)
+        if batch.end.new_url not in ("", self._new_url):
+            await self._team.hear_new_url(self._name, batch.end.new_url)
+            self._new_url = batch.end.new_url
         self.standbys = batch.end.urls[1:]
         self._team.rollback.hear(self._name, batch.end.stamp)
         self._transfers.hear(self._name, batch.end.moved)

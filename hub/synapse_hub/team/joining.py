@@ -1,28 +1,33 @@
-"""How hubs come into a team: tokens, the exchange with the owner, and hub.toml before and after."""
+"""How hubs come into a team: the requests, the exchange with the owner, and hub.toml before and after."""
 
 from __future__ import annotations
 
 import asyncio
 import base64
-import binascii
+import getpass
 import hashlib
 import re
-import secrets
-import socket
 import ssl
-from typing import Literal
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
+from typing import Annotated, Literal
 from urllib.parse import urlsplit
 
 import msgspec
 
 from synapse_git.base import texts
 from synapse_git.base.constants import JOIN_TOKEN_SECONDS, OWNER_DEADLINE_SECONDS
+from synapse_git.views.replies.teams import MAX_INVITATION_S, MAX_INVITATION_USES
 from synapse_hub.core.commands import Body
-from synapse_hub.hub_config import Edits, HubFile, Namespace, Peer, edits_from_peer
+from synapse_hub.hub_config import Edits, HubFile, Namespace, Peer, Place, edits_from_peer
+from synapse_hub.team.invitations import is_of
 from synapse_hub.team.peer_client import JSON, Unreachable, client_context, connection_errors, read_reply, reason_of
 
-_SECRET_BYTES = 16
-_FINGERPRINT_BYTES = 32
+# Opens the listener for peers as hub.toml says, and returns where it listens. Raises: Rejected.
+OpenForPeers = Callable[[], Awaitable[Place]]
+
+# Joining hubs recognise the refusal by these words, which earlier releases send too.
+_NAME_TAKEN = "another hub of the team is called"
 
 
 class CannotJoin(Exception):
@@ -57,6 +62,13 @@ class TeamInitBody(Body, frozen=True, kw_only=True):
     convert: bool = False
 
 
+class TeamInviteBody(Body, frozen=True, kw_only=True):
+    namespace: str
+    uses: Annotated[int, msgspec.Meta(ge=1, le=MAX_INVITATION_USES)] = 1
+    ttl_s: Annotated[float, msgspec.Meta(gt=0, le=MAX_INVITATION_S)] = JOIN_TOKEN_SECONDS
+    revoke: bool = False
+
+
 class TeamJoinBody(Body, frozen=True, kw_only=True):
     url: str
     token: str
@@ -76,6 +88,8 @@ class TeamAdmitBody(Body, frozen=True, kw_only=True, forbid_unknown_fields=False
     certificate: str = ""
     # Only tell what the token opens, without using it up.
     look: bool = False
+    # The hub will try another name if this one is refused.
+    renamable: bool = False
 
 
 class TeamRemoveBody(Body, frozen=True, kw_only=True, forbid_unknown_fields=False):
@@ -88,53 +102,6 @@ class TeamRemoveBody(Body, frozen=True, kw_only=True, forbid_unknown_fields=Fals
 
 class TeamLeaveBody(Body, frozen=True, kw_only=True):
     namespace: str
-
-
-# ---- tokens ----
-
-
-class Tokens:
-    """Those that this hub has given out: each lets one hub in, for ten minutes. In memory, so a restart voids them."""
-
-    def __init__(self) -> None:
-        # Digest of the secret → namespace, and until when.
-        self._known: dict[bytes, tuple[str, float]] = {}
-
-    def issue(self, namespace: str, certificate: bytes, now: float) -> str:
-        """A token for ``namespace``. It also tells which certificate this hub will show."""
-        self._known = {digest: entry for digest, entry in self._known.items() if entry[1] > now}
-        secret = secrets.token_bytes(_SECRET_BYTES)
-        self._known[_digest(secret)] = (namespace, now + JOIN_TOKEN_SECONDS)
-        return base64.urlsafe_b64encode(_digest(certificate) + secret).decode().rstrip("=")
-
-    def namespace(self, secret: bytes, now: float) -> str:
-        """The namespace that the secret opens, '' if none."""
-        namespace, until = self._known.get(_digest(secret), ("", 0.0))
-        return namespace if until > now else ""
-
-    def use(self, secret: bytes) -> None:
-        """It opens nothing any more."""
-        self._known.pop(_digest(secret), None)
-
-
-def read_token(token: str) -> tuple[bytes, bytes]:
-    """The fingerprint of the certificate to expect, and the secret. Raises: ValueError."""
-    try:
-        raw = base64.urlsafe_b64decode(token + "=" * (-len(token) % 4))
-    except binascii.Error as error:
-        raise ValueError("a character is missing, or one too many") from error
-    if len(raw) != _FINGERPRINT_BYTES + _SECRET_BYTES:
-        raise ValueError("it has another length than a token")
-    return raw[:_FINGERPRINT_BYTES], raw[_FINGERPRINT_BYTES:]
-
-
-def is_of(fingerprint: bytes, certificate: bytes) -> bool:
-    """Does ``fingerprint`` come from this certificate?"""
-    return secrets.compare_digest(_digest(certificate), fingerprint)
-
-
-def _digest(data: bytes) -> bytes:
-    return hashlib.sha256(data).digest()
 
 
 # ---- the exchange with the owner ----
@@ -151,19 +118,36 @@ class Admission(msgspec.Struct, frozen=True):
     urls: tuple[str, ...] = ()
     term: int = 0
     edits: str = ""
+    wall: float = 0.0
+
+
+def _host_and_port(url: str) -> tuple[str, int] | None:
+    with suppress(ValueError):
+        parts = urlsplit(url)
+        if parts.scheme == "https" and parts.hostname and parts.port and parts.path in ("", "/"):
+            return parts.hostname, parts.port
+    return None
+
+
+async def answers_at(url: str, peer: Peer) -> bool:
+    """Does a hub with the peer's certificate listen at ``url``?"""
+    try:
+        await certificate_at(url, hashlib.sha256(base64.b64decode(peer.certificate)).digest())
+    except CannotJoin:
+        return False
+    return True
 
 
 async def certificate_at(url: str, fingerprint: bytes) -> str:
     """The certificate of the hub at ``url``, base64, if it is the one that the token names. Raises: CannotJoin."""
-    parts = urlsplit(url)
-    if parts.scheme != "https" or not parts.hostname or not parts.port or parts.path not in ("", "/"):
+    place = _host_and_port(url)
+    if place is None:
         raise CannotJoin(
-            f"{url} is no address of a hub. It is https://HOST:PORT, as team init printed it", "INVALID_REQUEST"
+            f"{url} is no address of a hub. It is https://HOST:PORT, as the owner printed it", "INVALID_REQUEST"
         )
     try:
-        place = (parts.hostname, parts.port)
         found = await asyncio.to_thread(ssl.get_server_certificate, place, timeout=OWNER_DEADLINE_SECONDS)
-    except OSError as error:
+    except (OSError, UnicodeError) as error:
         raise CannotJoin(
             f"no hub answers at {url}: {reason_of(error)}. On the owner, synapse-git team status says whether it runs "
             "and where it listens; a firewall may be in between",
@@ -173,9 +157,23 @@ async def certificate_at(url: str, fingerprint: bytes) -> str:
     if not is_of(fingerprint, certificate):
         raise CannotJoin(
             f"the hub at {url} is not the hub that gave the token out. Nothing was sent to it. "
-            "Get a new token: synapse-git team init NAMESPACE, on the owner"
+            "Get a new token, on the owner: synapse-git team invite"
         )
     return base64.b64encode(certificate).decode()
+
+
+async def apply_under_a_free_name(
+    url: str, certificate: str, application: TeamAdmitBody, names: Sequence[str]
+) -> tuple[str, Admission]:
+    """Apply under the first of ``names`` that the owner accepts. A refusal does not use the token. Raises: CannotJoin."""
+    *preferred, last = names
+    for name in preferred:
+        try:
+            return name, await apply_at(url, certificate, msgspec.structs.replace(application, id=name, renamable=True))
+        except CannotJoin as error:
+            if error.reason != "NAME_OWNED" and not str(error).startswith(_NAME_TAKEN):
+                raise
+    return last, await apply_at(url, certificate, msgspec.structs.replace(application, id=last))
 
 
 async def apply_at(url: str, certificate: str, application: TeamAdmitBody) -> Admission:
@@ -202,18 +200,23 @@ async def apply_at(url: str, certificate: str, application: TeamAdmitBody) -> Ad
 # ---- hub.toml before and after ----
 
 
-def default_name(hub_id: str) -> str:
-    """A name for this hub: the machine's, and a few characters of the journal's id."""
-    host = re.sub(r"[^A-Za-z0-9-]+", "-", socket.gethostname().partition(".")[0]).strip("-") or "hub"
-    return f"{host[:40]}-{hub_id[:4]}"
+def user_name() -> str:
+    """The user's login name, spelled as a hub's name."""
+    try:
+        login = getpass.getuser()
+    except (KeyError, OSError):  # a container's uid may have no name
+        login = ""
+    return re.sub(r"[^A-Za-z0-9._-]+", "-", login).strip("._-")[:40] or "user"
 
 
 def with_member(file: HubFile, namespace: str, name: str, peer: Peer) -> HubFile:
     """``file`` with the hub called ``name`` in the team of ``namespace``. Raises: CannotJoin."""
     known = file.peers.get(name)
-    if name == file.id or (known is not None and known.key != peer.key):
+    if name == file.id:
+        raise CannotJoin(f"{_NAME_TAKEN} {name}: its owner. Join under another name: --name NAME")
+    if known is not None and known.key != peer.key:
         raise CannotJoin(
-            f"another hub of the team is called {name}. If it is this one, which lost its key, remove it first, on the "
+            f"{_NAME_TAKEN} {name}. If it is this one, which lost its key, remove it first, on the "
             f"owner: synapse-git team remove {texts.shell_operand(namespace)} {name}. "
             "Else join under another name: --name NAME"
         )

@@ -16,13 +16,15 @@ import msgspec
 from synapse_git.base import files, hub_process
 from synapse_git.repo import checkout
 from synapse_hub import hub_config
+from synapse_hub.core.claim import peer_of
 from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.events import NamespaceGoverned, OwnershipContested, OwnershipSettled
 from synapse_hub.core.namespace_owners import Governed, Team, contested, in_transit, with_ownership
 from synapse_hub.core.refusals import Refusal
 from synapse_hub.hub_config import Edits, HubFile, Namespace, Peer
 from synapse_hub.journal.sqlite_store import StoreError
-from synapse_hub.team.joining import with_entry
+from synapse_hub.team.invitations import Invitations
+from synapse_hub.team.joining import answers_at, with_entry
 from synapse_hub.team.peer_client import PeerClient, Unreachable
 from synapse_hub.team.rollback_check import RollbackCheck
 from synapse_hub.team.signatures import Signer
@@ -100,6 +102,9 @@ class Membership:
         # The release that each peer last stated, since this process started.
         self.versions: dict[str, str] = {}
         self.rollback = RollbackCheck(hub, lambda: bool(self.owned()))
+        self.invitations = Invitations(directory, owners, hub.now)
+        # Where this hub listens, if that has changed since it started.
+        self.new_url = ""
         # Held by whoever changes the file.
         self.lock = asyncio.Lock()
 
@@ -109,12 +114,15 @@ class Membership:
         """Read the file, and write down what it says for the journal and for clients."""
         if not self._directory:
             return
+        id_before = self.id
         try:
             file = hub_config.read(self._directory)
             self.file, self.problem = file and self.caught_up(file), ""
         except hub_config.HubFileBroken as error:
             log.error("%s", error)
             self.file, self.problem = None, str(error)
+        if self.id != id_before:
+            self._clients = {}  # they sign with the name
         if self.peers_at_start is None:
             self.peers_at_start = frozenset(self.peers)
         for name, entry in self.settings.namespaces.items():
@@ -191,13 +199,26 @@ class Membership:
         peer = self.peers.get(name)
         if peer is None or not urls or set(urls) | {peer.url} == set(peer.urls):
             return
+        await self._change_peer(name, also=tuple(url for url in urls if url != peer.url))
+
+    async def hear_new_url(self, name: str, url: str) -> None:
+        """The peer ``name`` has moved its listener. Keep its known address if that still works, as a tunnel's may."""
+        peer = self.peers.get(name)
+        if peer is None or url in peer.urls:
+            return
+        if not await answers_at(peer.url, peer) and await answers_at(url, peer):
+            await self._change_peer(name, url=url.rstrip("/"))
+
+    async def _change_peer(self, name: str, **fields: object) -> None:
         async with self.lock:
-            found = msgspec.structs.replace(peer, also=tuple(url for url in urls if url != peer.url))
-            file = msgspec.structs.replace(self.settings, peers={**self.peers, name: found})
+            if name not in self.peers:
+                return
+            peer = msgspec.structs.replace(self.peers[name], **fields)
+            file = msgspec.structs.replace(self.settings, peers={**self.peers, name: peer})
             try:
                 await asyncio.to_thread(self.change, file)
             except (OSError, StoreError, ValueError) as error:
-                log.warning("hub.toml, which is to say where %s is, cannot be written: %s", name, error)
+                log.warning("cannot write the address of %s to hub.toml: %s", name, error)
 
     async def hear_edits(self, peer: str, namespace: str, value: str) -> None:
         """Store the setting ``edits`` that ``peer`` reports, if it owns the namespace.
@@ -313,6 +334,13 @@ class Membership:
         """``warn`` or ``lock``; '' outside of a team, and in one that has not chosen and therefore locks."""
         entry = self.settings.namespaces.get(namespace)
         return entry.edits if entry else ""
+
+    def has_agent_called(self, name: str) -> bool:
+        """Does an agent of this machine hold a claim under ``name``? Then a hub of that name would be taken for it."""
+        for claim in self._hub.state.claims.values():
+            if claim.owner.partition("/")[0] == name and not peer_of(claim.principal):
+                return True
+        return False
 
     def is_member(self, peer: str, namespace: str) -> bool:
         """May agents of ``peer`` ask for claims in ``namespace``, which this hub owns? Spec: INV-MH-3."""

@@ -52,11 +52,11 @@ class Unreachable(Exception):
 
     def refusal(self, peer: str) -> Refusal:
         """For whoever waits for the answer of ``peer``."""
-        more = ". It may have been done all the same, so repeat it to be sure" if self.sent else ""
+        more = ". It may have been done all the same" if self.sent else ""
         return Refusal(
             "OWNER_UNREACHABLE",
             f"{peer} cannot be reached: {self}{more}",
-            f"Wait until {peer} is back, or see what is wrong: synapse-git team status",
+            f"Try again when {peer} is back, or see what is wrong: synapse-git team status",
         )
 
 

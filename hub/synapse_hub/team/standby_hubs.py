@@ -14,6 +14,7 @@ from psycopg.conninfo import conninfo_to_dict
 
 from synapse_git import __version__
 from synapse_git.base import files
+from synapse_git.views.replies.teams import DatabaseState, OwnerHub
 from synapse_hub import hub_config
 from synapse_hub.clock import LeaseClock
 from synapse_hub.core.claim import Claim
@@ -22,6 +23,7 @@ from synapse_hub.journal import export_and_repair
 from synapse_hub.journal.journal import Journal
 from synapse_hub.journal.postgres_store import Database, PostgresStore, check_format, create_tables, holder
 from synapse_hub.journal.sqlite_store import StoreError, open_reader
+from synapse_hub.team import addresses
 from synapse_hub.team.peer_client import UNREPORTED_VERSION
 
 _TEAM = "team"
@@ -42,33 +44,10 @@ FROM synapse_hubs AS hubs LEFT JOIN synapse_leader AS leader USING (holder)
 WHERE hubs.seen > clock_timestamp() - make_interval(secs => %s) ORDER BY leader.since, hubs.name"""
 _SAVE = """INSERT INTO synapse_files VALUES (%s, %s) ON CONFLICT (name) DO UPDATE
 SET body = excluded.body WHERE synapse_files.body = %s"""
+_WRITE = "INSERT INTO synapse_files VALUES (%s, %s) ON CONFLICT (name) DO UPDATE SET body = excluded.body"
 _LOOK = """SELECT current_setting('synchronous_standby_names'), extract(epoch FROM clock_timestamp())::double precision,
     coalesce((SELECT ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()), FALSE)
     OR inet_server_addr() IS NULL OR inet_server_addr() <<= '127.0.0.0/8' OR inet_server_addr() = '::1'"""
-
-
-class DatabaseState(msgspec.Struct, frozen=True):
-    """``write_s``: how long a write takes; ``waits_for``: the standbys that have each write before it counts;
-    ``ahead_s``: of this machine's clock; ``private``: can nobody read along?
-    """
-
-    write_s: float
-    waits_for: str
-    ahead_s: float
-    private: bool
-
-
-class OwnerHub(msgspec.Struct, frozen=True):
-    """``since``: when it began to lead, in Unix seconds, None for one that stands by; ``behind``: how many events its
-    copy of the journal lacked when it was last seen, ``age_s`` ago.
-    """
-
-    name: str
-    url: str
-    since: float | None
-    behind: int
-    age_s: float
-    version: str
 
 
 class OwnerHubs:
@@ -112,9 +91,21 @@ class OwnerHubs:
         with self.lock:
             self.known = [OwnerHub(*row) for row in self._database.run(_HEAR, UNREPORTED_VERSION, _FORGOTTEN_S)]
 
+    def read_file(self, name: str) -> bytes:
+        """A file that the hubs share; empty if there is none. Raises: StoreError."""
+        with self.lock:
+            row = self._database.run("SELECT body FROM synapse_files WHERE name = %s", name).fetchone()
+        return bytes(row[0]) if row else b""
+
+    def write_file(self, name: str, content: bytes) -> None:
+        """Raises: StoreError."""
+        with self.lock:
+            check_format(self._database)
+            self._database.run(_WRITE, name, content)
+
     def announce(self, file: HubFile) -> None:
         """Publish this hub's address and version, and how far its copy of the journal is. Raises: StoreError."""
-        url = hub_config.url_of(file.listen) if file.listen and file.listen.port else ""
+        url = addresses.url_of(file.listen)
         seq = 0
         with suppress(StoreError), closing(open_reader(os.path.join(self._directory, "journal.db"))) as copy:
             (seq,) = copy.execute("SELECT coalesce(max(seq), 0) FROM events").fetchone()

@@ -1,9 +1,9 @@
-"""What the other machines of a team have claimed."""
+"""The other machines of this one's teams: whether they are connected, and which claims they have reported."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from synapse_git.base import texts
 from synapse_git.cli.common import output
@@ -11,54 +11,89 @@ from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.output import Claim
 from synapse_git.client import hub_client
 
+if TYPE_CHECKING:
+    from synapse_git.views.replies.teams import PeerStatus, TeamStatus
+
+
+def team_status(context: Context) -> TeamStatus:
+    """Ask the hub for its teams and peers."""
+    from synapse_git.views.replies import decoding, teams  # `claim` starts sooner without msgspec
+
+    return decoding.decode(context.query("/v2/team").document, teams.TeamStatus)
+
 
 def other_machines(context: Context) -> list[dict[str, Any]]:
-    """Each other hub as ``{host, url, standing, heard_at, age_s, detail, claims}``, with what it said its agents have.
+    """The ``hosts`` of ``status --json``: each peer, with the claims that it last reported."""
+    status = team_status(context)
+    machines = []
+    for peer in status.peers:
+        machine = {
+            "host": peer.id,
+            "age_s": peer.heard_at and max(status.now - peer.heard_at, 0.0),
+            "url": peer.url,
+            "standing": peer.standing,
+            "heard_at": peer.heard_at,
+            "detail": peer.detail,
+            "connected": peer.connected,
+            "claims": _reported_claims(context, peer, status.id),
+        }
+        machines.append(machine)
+    return machines
 
-    Whoever grants there may have gone on since.
-    """
-    reply = context.query("/v2/team").document
-    found = []
-    for peer in reply["peers"]:
-        claims = hub_client.claims(context.hub, "/v2/observed", peer=peer["id"], limit="1000") if peer["claims"] else []
-        found.append(
-            {"host": peer["id"], "age_s": peer["heard_at"] and max(reply["now"] - peer["heard_at"], 0.0)}
-            | {name: peer[name] for name in ("url", "standing", "heard_at", "detail", "connected")}
-            | {"claims": [one for one in claims if one["host"] != reply["id"]]}
-        )
-    return found
+
+def _reported_claims(context: Context, peer: PeerStatus, own_id: str) -> list[Claim]:
+    """Only an owner reports claims: its own and those of its members."""
+    if not peer.claims:
+        return []
+    claims = hub_client.claims(context.hub, "/v2/observed", peer=peer.id, limit="1000")
+    return [claim for claim in claims if claim["host"] != own_id]
 
 
 def claim_elsewhere(context: Context, task: str) -> Claim | None:
-    """The claim on ``task`` that an agent of another machine has, as far as its hub told."""
-    told = [one for machine in other_machines(context) for one in machine["claims"] if one["task_id"] == task]
-    here = context.checkout_if_any
-    near = [one for one in told if here and one["namespace"] == here.namespace()] or told
-    return near[-1] if near else None
+    """Another machine's claim on ``task``, preferably in the current repository's team."""
+    status, here = team_status(context), context.checkout_if_any
+    found = None
+    for peer in status.peers:
+        for claim in _reported_claims(context, peer, status.id):
+            if claim["task_id"] != task:
+                continue
+            if here and claim["namespace"] == here.namespace():
+                return claim
+            found = claim
+    return found
 
 
-def show_other_machines(found: Sequence[Mapping[str, Any]], now: float) -> None:
-    """For people: what their agents have, then how fresh that is."""
-    told = {(one["namespace"], one["task_id"]): one for machine in found for one in machine["claims"]}
+def show_other_machines(machines: Sequence[Mapping[str, Any]], now: float) -> None:
+    """Print the claims of `other_machines`, and whether each is connected.
+
+    No claims here does not mean that nothing is held: an owner lists its members' claims with its own, and in a team
+    that warns, the holds of agents are not reported.
+    """
+    from synapse_git.views.replies import decoding, teams  # as above
+
     output.result("")
-    if told:
-        output.claims_table([*told.values()], lambda one: f"on {one['host']}", now)
-    elif found:
-        output.result("nothing is claimed on other machines, as far as they told")
-    else:
-        output.result("this machine is in no team: synapse-git team init NAMESPACE, or synapse-git team join URL")
-    for machine in found:
-        output.result(f"{machine['host']} {reachability(machine, now)}")
+    if not machines:
+        output.result("no other machine is in a team with this one. See: synapse-git team status")
+    claims = {}
+    for machine in machines:
+        for claim in machine["claims"]:
+            claims[claim["namespace"], claim["task_id"]] = claim
+    if claims:
+        output.claims_table([*claims.values()], lambda claim: f"on {claim['host']}", now)
+    for machine in machines:
+        fields = {**machine, "id": machine["host"], "claims": len(machine["claims"])}
+        output.result(describe_peer(decoding.decode(fields, teams.PeerStatus), now))
 
 
-def reachability(peer: Mapping[str, Any], now: float) -> str:
-    ago = f"last heard {texts.span(now - peer['heard_at'])} ago" if peer["heard_at"] else "never heard"
-    match peer["standing"]:
-        case "following":
-            return f"can be reached, {ago}"
-        case "silent":
-            connected = "is connected" if peer["connected"] else "is not connected"
-            return f"{connected}, and tells what its agents claim only when they ask, since it listens nowhere"
-        case "starting":
-            return "is being asked"
-    return f"cannot be reached ({peer['detail']}), {ago}"
+def describe_peer(peer: PeerStatus, now: float) -> str:
+    """One line, such as ``m2: connected``."""
+    heard = ""
+    if peer.heard_at:
+        heard = f", last heard {texts.span(max(now - peer.heard_at, 0.0))} ago"
+    if peer.standing == "unreachable":
+        return f"{peer.id}: cannot be reached ({texts.said(peer.detail, most=None)}){heard}"
+    if peer.standing == "following" or peer.connected:
+        return f"{peer.id}: connected{heard}"
+    if peer.standing == "starting":
+        return f"{peer.id}: connecting"
+    return f"{peer.id}: not connected"

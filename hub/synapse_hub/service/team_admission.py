@@ -1,0 +1,130 @@
+"""The owner's side of joining: make and revoke invitations, and admit a hub. Functions raise `Rejected`."""
+
+from __future__ import annotations
+
+import asyncio
+import base64
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from synapse_git.base import texts
+from synapse_git.views.replies.teams import Invitation, Revoked
+from synapse_hub import hub_config
+from synapse_hub.core.refusals import Rejected
+from synapse_hub.hub_config import HubFile, Namespace, Peer, Place
+from synapse_hub.journal.sqlite_store import StoreError
+from synapse_hub.service.services import Services
+from synapse_hub.team import addresses, joining
+from synapse_hub.team.invitations import OpenInvitation
+from synapse_hub.team.joining import Admission, OpenForPeers, TeamAdmitBody, TeamInviteBody
+
+
+async def invite(services: Services, body: TeamInviteBody, open_for_peers: OpenForPeers) -> Invitation | Revoked:
+    """Make an invitation to a team that this hub owns, or revoke all of them."""
+    async with services.team.lock:
+        _owned(services, body.namespace)
+        if body.revoke:
+            return Revoked(body.namespace, await revoke(services, body.namespace))
+        return await issue(services, body, await open_for_peers())
+
+
+async def issue(services: Services, body: TeamInviteBody, place: Place) -> Invitation:
+    """Make an invitation to the listener at ``place``. The caller holds the team's lock."""
+    term = _owned(services, body.namespace).term
+    invitation = OpenInvitation(body.namespace, term, services.hub.now() + body.ttl_s, body.uses)
+    with _storage_errors():
+        identity = await asyncio.to_thread(services.team.load_identity)
+        token = await asyncio.to_thread(services.team.invitations.issue, invitation, identity.certificate)
+    url, *others = await asyncio.to_thread(addresses.urls_of, place)
+    return Invitation(
+        url=url, token=token, namespace=body.namespace, uses=body.uses, ttl_s=body.ttl_s, other_urls=others
+    )
+
+
+async def revoke(services: Services, namespace: str, used_by: str = "") -> int:
+    """As `Invitations.revoke`. The caller holds the team's lock."""
+    with _storage_errors():
+        return await asyncio.to_thread(services.team.invitations.revoke, namespace, used_by)
+
+
+def _owned(services: Services, namespace: str) -> Namespace:
+    entry = services.team.settings.namespaces.get(namespace)
+    if entry is None:
+        detail = services.team.problem or f"this machine is in no team called {namespace}"
+        raise Rejected("INVALID_REQUEST", detail, "See its teams: synapse-git team status")
+    if entry.owner != services.team.id:
+        raise Rejected(
+            "INVALID_REQUEST",
+            f"{namespace} is owned by {entry.owner}, which manages its invitations",
+            f"Type the command on {texts.said(entry.owner)}",
+        )
+    return entry
+
+
+async def admit(services: Services, body: TeamAdmitBody) -> Admission:
+    """Add a hub to the team for which it has a token."""
+    team = services.team
+    try:
+        secret = base64.b64decode(body.secret, validate=True)
+    except ValueError:
+        secret = b""
+    async with team.lock:
+        namespace, entry = await _invited_to(services, secret)
+        identity = await asyncio.to_thread(team.load_identity)
+        file = _with_applicant(services, namespace, body)
+        if not body.look:
+            # Count the use first, so that a crash cannot admit more machines than were invited.
+            with _storage_errors():
+                await asyncio.to_thread(team.invitations.use, secret, body.key)
+            await services.change_team(file)
+    return Admission(
+        id=team.id,
+        key=identity.public,
+        namespace=namespace,
+        remotes=entry.remotes,
+        exclusion=entry.exclusion,
+        urls=team.urls,
+        term=entry.term,
+        edits=entry.edits,
+        wall=time.time(),
+    )
+
+
+async def _invited_to(services: Services, secret: bytes) -> tuple[str, Namespace]:
+    with _storage_errors():
+        invitation = await asyncio.to_thread(services.team.invitations.find, secret)
+    if invitation and invitation.namespace in services.team.owned():
+        entry = services.team.settings.namespaces[invitation.namespace]
+        if entry.term == invitation.term:
+            return invitation.namespace, entry
+    raise Rejected(
+        "NOT_AUTHORISED",
+        "the token is used up, expired or revoked",
+        "Get a new one, on the owner: synapse-git team invite",
+    )
+
+
+def _with_applicant(services: Services, namespace: str, body: TeamAdmitBody) -> HubFile:
+    from synapse_hub.team.identity import public_key  # slow to import, and a lone hub never needs it
+
+    if body.renamable and services.team.has_agent_called(body.id):
+        raise Rejected("NAME_OWNED", f"an agent on {services.team.id} is called {body.id}", "Add: --name NAME")
+    try:
+        public_key(body.key)
+        applicant = Peer(key=body.key, url=body.url, certificate=body.certificate)
+        file = joining.with_member(services.team.settings, namespace, body.id, applicant)
+        hub_config.parse(hub_config.render(file))
+    except joining.CannotJoin as error:
+        raise Rejected(error.reason, str(error)) from None
+    except ValueError as error:
+        raise Rejected("INVALID_REQUEST", str(error)) from None
+    return file
+
+
+@contextmanager
+def _storage_errors() -> Iterator[None]:
+    try:
+        yield
+    except (OSError, StoreError, ValueError) as error:
+        raise Rejected("INVALID_REQUEST", f"the owner cannot read or store its invitations: {error}") from None

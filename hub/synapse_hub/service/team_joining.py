@@ -1,0 +1,136 @@
+"""Join another hub's team with a token. Functions raise `Rejected`."""
+
+from __future__ import annotations
+
+import asyncio
+import base64
+from urllib.parse import urlencode
+
+from msgspec.structs import replace
+
+from synapse_git.base import texts
+from synapse_git.base.constants import OWNER_DEADLINE_SECONDS
+from synapse_git.views.replies.teams import Joined
+from synapse_hub.core.refusals import Rejected
+from synapse_hub.hub_config import HubFile, Namespace
+from synapse_hub.service import teams
+from synapse_hub.service.services import Services
+from synapse_hub.team import addresses, invitations, joining
+from synapse_hub.team.joining import Admission, OpenForPeers, TeamAdmitBody, TeamJoinBody
+from synapse_hub.team.peer_client import Unreachable
+
+
+async def join(services: Services, body: TeamJoinBody, open_for_peers: OpenForPeers) -> Joined:
+    """Ask the hub at ``body.url`` for admission, and store it as the owner of its namespace."""
+    team, url = services.team, body.url.rstrip("/")
+    identity = await asyncio.to_thread(team.load_identity)
+    fingerprint, secret = _read_token(body, identity.certificate)
+    names = teams.possible_names(services, body.name)
+    if body.listen:
+        await _listen(services, names[0], body.listen, open_for_peers)
+    own_url = await asyncio.to_thread(addresses.url_of, team.settings.listen)
+    application = TeamAdmitBody(
+        secret=base64.b64encode(secret).decode(),
+        id=names[0],
+        key=identity.public,
+        url=own_url,
+        certificate=base64.b64encode(identity.certificate).decode() if own_url else "",
+    )
+    try:
+        certificate = await joining.certificate_at(url, fingerprint)
+        if team.peers:
+            preview = await joining.apply_at(url, certificate, replace(application, look=True))
+            _check_owner_name(team.settings, preview)
+        name, admission = await joining.apply_under_a_free_name(url, certificate, application, names)
+    except joining.CannotJoin as error:
+        raise Rejected(error.reason, str(error)) from None
+    namespace = admission.namespace
+    was_member = namespace in team.settings.namespaces
+    await _store(services, name, url, certificate, admission)
+    try:
+        converted = await teams.convert_claims(services, body, namespace)
+    except Rejected as error:
+        if was_member:
+            raise
+        await teams.leave(services, namespace)
+        fix = "This hub has not joined. Release that claim or leave out --convert, and join with a new token"
+        raise Rejected(error.refusal.reason, error.refusal.detail, fix) from None
+    return Joined(
+        owner=admission.id,
+        namespace=namespace,
+        id=name,
+        edits=team.edits(namespace),
+        exclusion=admission.exclusion,
+        converted=converted,
+    )
+
+
+def _read_token(body: TeamJoinBody, own_certificate: bytes) -> tuple[bytes, bytes]:
+    try:
+        fingerprint, secret = invitations.read_token(body.token.strip())
+    except ValueError as error:
+        raise Rejected("INVALID_REQUEST", f"that is no token: {error}", "Paste it as the owner printed it") from None
+    if invitations.is_of(fingerprint, own_certificate):
+        raise Rejected(
+            "INVALID_REQUEST",
+            "the token was made on this machine, and lets another one in",
+            f"Type it on the other machine: synapse-git team join {texts.shell(body.url)}",
+        )
+    return fingerprint, secret
+
+
+async def _listen(services: Services, name: str, listen: str, open_for_peers: OpenForPeers) -> None:
+    """Open the listener before joining, since the application names its address."""
+    async with services.team.lock:
+        before = services.team.settings
+        await services.change_team(replace(teams.named(services, name), listen=teams.place_to_listen(before, listen)))
+        try:
+            await open_for_peers()
+        except Rejected:
+            await teams.restore(services, before, open_for_peers)
+            raise
+
+
+def _check_owner_name(file: HubFile, admission: Admission) -> None:
+    """Refuse an owner that has the name of a hub in another team, whose key it would replace."""
+    known = file.peers.get(admission.id)
+    if known is None or known.key == admission.key:
+        return
+    entry = file.namespaces.get(admission.namespace)
+    if entry and entry.owner == admission.id:
+        return  # the owner has a new key
+    raise Rejected(
+        "INVALID_REQUEST",
+        f"the owner of {admission.namespace} is called {admission.id}, like another hub that this machine knows",
+        "One of the two must leave its teams, and start or join them again with --name NAME",
+    )
+
+
+async def _store(services: Services, name: str, url: str, certificate: str, admission: Admission) -> None:
+    async with services.team.lock:
+        before = teams.named(services, name)
+        known = before.namespaces.get(admission.namespace)
+        file = joining.with_owner(before, url, certificate, admission)
+        if known is not None and known.owner != admission.id:
+            if not await _has_taken_over(services, known, admission):
+                raise Rejected(
+                    "CONTESTED",
+                    f"{admission.namespace} is owned by {known.owner} as far as this hub knows, not by {admission.id}",
+                    f"Join the team of {known.owner}, or leave it first: "
+                    f"synapse-git team leave {texts.shell_operand(admission.namespace)}",
+                )
+            file = joining.without_unused_peers(file)
+            services.leases.of(known.owner).forget(admission.namespace)
+        await services.change_team(file)
+
+
+async def _has_taken_over(services: Services, known: Namespace, admission: Admission) -> bool:
+    """Has the hub that admitted this one taken over from the known owner, which does not grant any more?"""
+    if admission.term <= known.term or known.owner == services.team.id:
+        return False
+    target = f"/v2/team/successor?{urlencode({'namespace': admission.namespace})}"
+    try:
+        reply = await services.team.client(known.owner).ask("GET", target, {}, deadline_s=OWNER_DEADLINE_SECONDS)
+    except Unreachable:
+        return True
+    return not reply.reason

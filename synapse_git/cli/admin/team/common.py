@@ -1,0 +1,66 @@
+"""Options and wording that several ``team`` commands share."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+import click
+
+from synapse_git.base import texts
+from synapse_git.base.errors import UsageError
+from synapse_git.cli.common import output
+from synapse_git.cli.common.command import text
+from synapse_git.views.replies.teams import NamespaceStatus
+
+# Enough to make a key, and for a few requests to another machine.
+TIMEOUT_S = 10.0
+
+listen_option = click.option(
+    "--listen", metavar="HOST:PORT", type=text, help="Where other machines reach this one; port 0: a free one."
+)
+name_option = click.option("--name", metavar="NAME", type=text, help="This machine's name in the team. [your login]")
+convert_option = click.option(
+    "--convert", is_flag=True, hidden=True, help="Move the claims of all its repositories on this machine, or fail."
+)
+
+
+def given(options: Mapping[str, object]) -> dict[str, object]:
+    """The options that were typed."""
+    return {name: value for name, value in options.items() if value is not None}
+
+
+def only_team(teams: Sequence[NamespaceStatus]) -> str:
+    """The team that a command means if it names none. Raises: UsageError, unless there is exactly one."""
+    if not teams:
+        raise UsageError("this machine is in no team. Start one: synapse-git team init NAMESPACE")
+    if len(teams) > 1:
+        raise UsageError(f"name the team: {output.listed([team.namespace for team in teams])}")
+    return teams[0].namespace
+
+
+def describe_edits(edits: str, exclusion: str) -> str:
+    """Say what an agent's edit does in a team with these settings, and what is sent."""
+    if edits == "warn":
+        effect = "Edits warn of conflicts with other machines."
+    elif exclusion == "worktree":
+        effect = "Edits lock their file in their own worktree."
+    else:
+        effect = "Edits lock their file on all machines."
+    if not edits:
+        return effect
+    return f"{effect} Machines share branch names, paths and line numbers, but no code."
+
+
+def describe_listener(listen: str) -> str:
+    """Say where a hub listens, given as ``HOST:PORT``."""
+    host, _, port = listen.rpartition(":")
+    if host in ("0.0.0.0", "[::]"):  # noqa: S104 - compared, not bound
+        return f"on all interfaces ({host}:{port})"
+    return f"at {listen}"
+
+
+def init_command(namespace: str, options: str) -> str:
+    """The command that changes a setting of the team."""
+    if namespace.startswith("-"):
+        return f"synapse-git team init {options} {texts.shell_operand(namespace)}"
+    return f"synapse-git team init {texts.shell(namespace)} {options}"

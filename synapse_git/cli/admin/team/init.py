@@ -1,0 +1,130 @@
+"""``team init``: start a team, or change its settings."""
+
+from __future__ import annotations
+
+import sys
+
+import click
+
+from synapse_git.agents import agent_names
+from synapse_git.base import texts
+from synapse_git.base.errors import UsageError
+from synapse_git.cli.admin.team.common import (
+    TIMEOUT_S,
+    convert_option,
+    describe_edits,
+    describe_listener,
+    given,
+    init_command,
+    listen_option,
+    name_option,
+)
+from synapse_git.cli.admin.team.invite import instructions
+from synapse_git.cli.admin.team.repositories import conversion, note_converted, register_current
+from synapse_git.cli.admin.team.standby import share_journal
+from synapse_git.cli.common import confirmation, other_hosts, output, worktree_setup
+from synapse_git.cli.common.command import command, text
+from synapse_git.cli.common.context import Context
+from synapse_git.views.replies.decoding import decode
+from synapse_git.views.replies.teams import Started
+
+_EDITS = ("warn", "lock")
+_QUESTION = """\
+What should happen when agents on two machines edit the same file?
+  warn  Both go on, and are told if their lines conflict.
+  lock  The second is refused until the first has committed.
+Either way, machines share branch names, paths and line numbers, but no code."""
+
+
+@command()
+@click.argument("namespace", metavar="NAMESPACE", type=text)
+@click.option(
+    "--edits",
+    type=click.Choice(_EDITS),
+    help="warn: agents hear of conflicts with other machines; lock: an edit locks its file on all of them.",
+)
+@listen_option
+@click.option(
+    "--remote", metavar="URL", type=text, multiple=True, help="Add a repository. [for a new team, this one's remotes]"
+)
+@click.option(
+    "--exclusion",
+    type=click.Choice(["repository", "worktree"]),
+    help="repository: a claim counts on all machines (the default); worktree: in one checkout.",
+)
+@name_option
+@click.option("--journal", metavar="URL", type=text, help="A database for the hub's journal: postgresql://HOST/NAME")
+@convert_option
+def init(
+    context: Context, namespace: str, remote: tuple[str, ...], journal: str | None, convert: bool, **options: str | None
+) -> None:
+    """Start a team, or change its settings.
+
+    This machine becomes the owner of NAMESPACE, and grants its claims. Prints an address, and a token for one machine.
+    Without --listen, it listens on all interfaces. Without --edits, it asks on a terminal, and locks in a script.
+    Repeating it changes only what you name. With --journal, other hubs can take over; see `team standby`.
+
+    \b
+      synapse-git team init acme/api --edits warn            # for the remotes of this repository
+      synapse-git team init acme/api --listen 10.0.0.7:8731  # listen at this address only
+    """
+    before = other_hosts.team_status(context)
+    is_new = not any(team.namespace == namespace for team in before.namespaces)
+    body = given(options) | {"namespace": namespace, "remotes": remote}
+    if is_new and not remote and context.checkout_if_any:
+        body["remotes"] = context.checkout.remotes()
+    if is_new and "edits" not in body and _can_ask(context):
+        body["edits"] = _ask_for_edits()
+    if journal:
+        share_journal(context, "share", journal)
+    if convert:
+        body |= conversion(context)
+    started = decode(context.command("/v2/team/init", body, patience_s=TIMEOUT_S).document, Started)
+    context.answer({"url": started.url, "token": started.token, "id": started.id}, _report(started, is_new=is_new))
+    if before.peers and before.listen not in ("", started.listen):
+        output.message(
+            f"note: the address was {before.listen}. Connected machines follow by themselves, from version 0.6.0 on. "
+            "Others that cannot reach this one any more must join again, and keep their claims"
+        )
+    note_converted(namespace, started.converted)
+    here = register_current(context, namespace)
+    if here and not context.json and not worktree_setup.hooks(here.root, context.env).active:
+        output.message("note: commits are not checked here yet: synapse-git install")
+
+
+def _can_ask(context: Context) -> bool:
+    """A script that captures the token may have a terminal too, and must not wait for an answer."""
+    if context.json or not confirmation.is_interactive() or not sys.stdout.isatty():
+        return False
+    return not agent_names.by_agent(context.env)
+
+
+def _ask_for_edits() -> str:
+    """Raises: UsageError, at the end of input."""
+    output.result(_QUESTION)
+    while True:
+        try:
+            answer = input("warn or lock? [warn] ").strip().lower()
+        except EOFError:
+            output.result("")
+            raise UsageError("no team was started. Add --edits warn or --edits lock") from None
+        for choice in _EDITS:
+            if choice.startswith(answer):
+                return choice
+
+
+def _report(started: Started, *, is_new: bool) -> str:
+    lines = [
+        f"This machine, {started.id}, owns {started.namespace}. It listens {describe_listener(started.listen)}.",
+        describe_edits(started.edits, started.exclusion),
+    ]
+    if not started.edits:
+        lines.append(f"To warn instead: {init_command(started.namespace, '--edits warn')}")
+    lines += ["", instructions(started)]
+    if is_new:
+        lines += [
+            "",
+            f"To invite several: synapse-git team invite --uses 5 --ttl 1d {texts.shell_operand(started.namespace)}",
+            "To keep this hub running after a reboot: synapse-git hub install-service",
+        ]
+    return "\n".join(lines)

@@ -1,0 +1,74 @@
+"""``team invite``: make and revoke the tokens with which machines join."""
+
+from __future__ import annotations
+
+import re
+from contextlib import suppress
+
+import click
+
+from synapse_git.base import texts
+from synapse_git.base.errors import CheckoutError, UsageError
+from synapse_git.cli.admin.team.common import TIMEOUT_S, given, init_command, only_team
+from synapse_git.cli.common import other_hosts
+from synapse_git.cli.common.command import command, duration, text
+from synapse_git.cli.common.context import Context
+from synapse_git.views.replies.decoding import decode
+from synapse_git.views.replies.teams import MAX_INVITATION_S, MAX_INVITATION_USES, Invitation, Revoked
+
+_LOOPBACK_URL = re.compile(r"https://(127(\.\d+){3}|localhost|\[::1\]):\d+")
+
+
+@command()
+@click.argument("namespace", metavar="[NAMESPACE]", type=text, required=False)
+@click.option("--uses", metavar="N", type=click.IntRange(1, MAX_INVITATION_USES), help="For so many machines. [1]")
+@click.option("--ttl", metavar="TIME", type=duration, help="How long it is valid, at most a week. [10m]")
+@click.option("--revoke", is_flag=True, help="End all of the team's invitations. Its members stay.")
+def invite(context: Context, namespace: str | None, uses: int | None, ttl: float | None, revoke: bool) -> None:
+    """Make a token with which other machines join.
+
+    Type it on the team's owner. Whoever has the token can join, so pass it on as you would a password.
+
+    \b
+      synapse-git team invite                    # one machine, within ten minutes
+      synapse-git team invite --uses 5 --ttl 1d  # five machines, within a day
+      synapse-git team invite --revoke           # end all invitations
+    """
+    if revoke and (uses or ttl):
+        raise UsageError("--revoke makes no invitation. Leave out --uses and --ttl")
+    if ttl and ttl > MAX_INVITATION_S:
+        raise UsageError("an invitation is valid for a week at most: --ttl 7d")
+    body = given({"namespace": namespace or _meant_team(context), "uses": uses, "ttl_s": ttl, "revoke": revoke})
+    reply = context.command("/v2/team/invite", body, patience_s=TIMEOUT_S)
+    if revoke:
+        ended = decode(reply.document, Revoked)
+        context.answer(reply.body, f"Revoked {texts.count(ended.revoked, 'invitation')} to {ended.namespace}.")
+    else:
+        context.answer(reply.body, instructions(decode(reply.document, Invitation)))
+
+
+def _meant_team(context: Context) -> str:
+    """The current repository's team, else the only one that this machine owns. Raises: UsageError."""
+    status = other_hosts.team_status(context)
+    with suppress(CheckoutError):
+        current = context.checkout.namespace()
+        if any(team.namespace == current for team in status.namespaces):
+            return current
+    owned = [team for team in status.namespaces if team.owner == status.id]
+    return only_team(owned or status.namespaces)
+
+
+def instructions(invitation: Invitation) -> str:
+    """What to do on the invited machines."""
+    times = "once" if invitation.uses == 1 else f"{invitation.uses} times"
+    lines = [
+        f"To join {invitation.namespace}, type in a clone on another machine within {texts.span(invitation.ttl_s)}:",
+        f"  synapse-git team join {texts.shell(invitation.url)}",
+        f"Then paste this token, which counts {times}: {invitation.token}",
+    ]
+    if invitation.other_urls:
+        lines.append(f"This machine's other addresses work too: {texts.few(invitation.other_urls)}")
+    if _LOOPBACK_URL.fullmatch(invitation.url):
+        change = init_command(invitation.namespace, "--listen HOST:PORT")
+        lines.append(f"Other machines reach that address only through a tunnel. To change it: {change}")
+    return "\n".join(lines)

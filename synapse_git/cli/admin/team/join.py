@@ -1,0 +1,82 @@
+"""``team join``: join a team, and guard the current repository."""
+
+from __future__ import annotations
+
+import sys
+
+import click
+
+from synapse_git.base import repo_paths
+from synapse_git.base.errors import SynapseError, UsageError
+from synapse_git.cli.admin import install
+from synapse_git.cli.admin.team.common import (
+    TIMEOUT_S,
+    convert_option,
+    describe_edits,
+    given,
+    listen_option,
+    name_option,
+)
+from synapse_git.cli.admin.team.repositories import conversion, note_converted, register_current
+from synapse_git.cli.common import agent_setup, output, worktree_setup
+from synapse_git.cli.common.command import command, text
+from synapse_git.cli.common.context import Context
+from synapse_git.repo.checkout import Checkout
+from synapse_git.views.replies.decoding import decode
+from synapse_git.views.replies.teams import Joined
+
+_LONGEST_TOKEN = 4096
+
+
+@command()
+@click.argument("url", metavar="URL", type=text)
+@listen_option
+@name_option
+@convert_option
+def join(context: Context, convert: bool, **options: str | None) -> None:
+    """Join a team, and guard this repository.
+
+    Type it in a clone of the team's repository. `team init` and `team invite` print the URL and a token, which is read
+    from standard input. From then on, edits and commits here are checked against the team's claims.
+
+    \b
+      synapse-git team join https://10.0.0.7:8731  # then paste the token
+    """
+    body = given(options) | {"token": _read_token()}
+    if convert:
+        body |= conversion(context)
+    reply = context.command("/v2/team/join", body, patience_s=TIMEOUT_S)
+    joined = decode(reply.document, Joined)
+    summary = f"Joined {joined.namespace} as {joined.id}. Its owner is {joined.owner}."
+    context.answer(reply.body, f"{summary}\n{describe_edits(joined.edits, joined.exclusion)}")
+    note_converted(joined.namespace, joined.converted)
+    if here := register_current(context, joined.namespace):
+        _guard(context, here)
+    elif context.checkout_if_any is None and not context.json:
+        output.message("note: this directory is not in a repository. Type in your clone: synapse-git install")
+
+
+def _read_token() -> str:
+    if sys.stdin.isatty():
+        output.message("Paste the token:")
+    token = sys.stdin.readline(_LONGEST_TOKEN).strip()
+    if not token:
+        raise UsageError("give the token on standard input: synapse-git team join URL < TOKEN_FILE")
+    return token
+
+
+def _guard(context: Context, here: Checkout) -> None:
+    """Install the Git hooks if they are missing. A failure is only a warning: the machine has joined."""
+    if worktree_setup.hooks(here.root, context.env).active:
+        return
+    try:
+        install.check_it_stays(context.env)
+        report = install.guard_repository(context, here)
+    except (SynapseError, OSError) as error:
+        output.message(f"warning: commits here are not checked: {error}\nThen type: synapse-git install")
+        return
+    for note in install.stranded_hooks(report):
+        output.message(note)
+    if not context.json:
+        output.result(f"Installed the Git hooks in {repo_paths.show(here.root)}.")
+        output.result(agent_setup.next_step(here.root, context.env))

@@ -1,0 +1,97 @@
+"""``team status``: this machine's teams, their settings, and which machines are connected."""
+
+from __future__ import annotations
+
+from synapse_git.base import texts
+from synapse_git.cli.admin.team.common import describe_edits, describe_listener, init_command
+from synapse_git.cli.common import other_hosts, output
+from synapse_git.cli.common.command import command
+from synapse_git.cli.common.context import Context
+from synapse_git.views.replies.teams import NamespaceStatus, OwnerHub, PeerStatus, TeamStatus
+
+# Heartbeats come more often than this.
+_SILENT_S = 10.0
+
+
+@command()
+def status(context: Context) -> None:
+    """Show this machine's teams, their settings, and who is connected."""
+    if context.json:
+        output.structure(context.query("/v2/team").body)
+        return
+    found = other_hosts.team_status(context)
+    if found.broken:
+        output.result(found.broken)
+        if not found.id:
+            return
+    if not found.namespaces:
+        output.result(
+            "This machine is in no team, so claims count on this machine only. "
+            "Start one: synapse-git team init NAMESPACE, or join one: synapse-git team join URL"
+        )
+        return
+    output.result(_this_machine(found))
+    for hub in found.hubs:
+        output.result(_owner_hub(hub) + _version(hub))
+    for team in found.namespaces:
+        _show_team(team, is_owner=team.owner == found.id)
+    if found.peers:
+        output.result("")
+    for peer in found.peers:
+        _show_peer(peer, found)
+
+
+def _this_machine(found: TeamStatus) -> str:
+    name = f"This machine is {found.id}." if found.id else "This machine has no name in hub.toml."
+    if not found.listen:
+        return name
+    if found.shut:
+        return f"{name} It cannot listen {describe_listener(found.listen)}, and keeps trying: {found.shut}"
+    return f"{name} It listens {describe_listener(found.listen)}."
+
+
+def _show_team(team: NamespaceStatus, *, is_owner: bool) -> None:
+    other = "lock" if team.edits == "warn" else "warn"
+    switch = init_command(team.namespace, f"--edits {other}")
+    if is_owner:
+        heading = f"{team.namespace} is owned by this machine. Its members: {', '.join(team.members) or 'none yet'}"
+        advice = f"To {other} instead: {switch}"
+    else:
+        heading = f"{team.namespace} is owned by {team.owner}."
+        advice = f"To {other} instead, type on {team.owner}: {switch}"
+    output.result(f"\n{heading}")
+    if team.detail:
+        output.result(f"  {team.ownership.upper()}: {team.detail}")
+        return
+    if team.exclusion == "worktree":
+        output.result("  A claim counts only in its own worktree.")
+    else:
+        output.result("  A claim counts on all machines.")
+    output.result(f"  {describe_edits(team.edits, team.exclusion)}\n  {advice}")
+
+
+def _show_peer(peer: PeerStatus, found: TeamStatus) -> None:
+    output.result(other_hosts.describe_peer(peer, found.now) + _version(peer))
+    is_owner = any(team.owner == peer.id for team in found.namespaces)
+    if is_owner and peer.standbys:
+        output.result(f"  Its standbys: {', '.join(peer.standbys)}")
+    elif is_owner and peer.standing == "unreachable":
+        output.message(
+            f"note: `claim` is refused in its teams until {peer.id} answers again. If it has a new address, join "
+            "again. If it is gone for good: synapse-git team transfer --help"
+        )
+
+
+def _version(hub: OwnerHub | PeerStatus) -> str:
+    return f" (version {hub.version})" if hub.version else ""
+
+
+def _owner_hub(hub: OwnerHub) -> str:
+    name = f"{hub.name} ({hub.url})" if hub.url else hub.name
+    if hub.age_s > _SILENT_S:
+        return f"{name} was last heard {texts.span(hub.age_s)} ago"
+    if hub.since:
+        return f"{name} leads since {texts.moment(hub.since)}"
+    if hub.behind:
+        return f"{name} stands by, {texts.count(hub.behind, 'event')} behind"
+    return f"{name} stands by"
