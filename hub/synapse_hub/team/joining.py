@@ -165,7 +165,7 @@ async def certificate_at(url: str, fingerprint: bytes) -> str:
 async def apply_under_a_free_name(
     url: str, certificate: str, application: TeamAdmitBody, names: Sequence[str]
 ) -> tuple[str, Admission]:
-    """Apply under the first of ``names`` that the owner accepts. A refusal does not use the token. Raises: CannotJoin."""
+    """Apply under the first of ``names`` that the owner accepts. Raises: CannotJoin."""
     *preferred, last = names
     for name in preferred:
         try:

@@ -112,3 +112,9 @@ def edits_of(host: Host) -> str:
     """The team's setting ``edits``, as the host knows it."""
     (namespace,) = host.synapse("team", "status", "--json").json()["namespaces"]
     return namespace["edits"]
+
+
+def invite(owner: Host, *options: str) -> tuple[str, str]:
+    """The url and the token of a new invitation."""
+    document = json.loads(owner.done("synapse-git", "team", "invite", "--json", *options))
+    return document["url"], document["token"]

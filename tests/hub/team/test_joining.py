@@ -66,6 +66,6 @@ def test_who_cannot_tell_the_team_of_a_repository_hears_it_and_has_joined(
     b.done("git", "remote", "add", "fork", "https://host/me/api")
     second = a.synapse("team", "init", "me/api", "--remote", "https://host/me/api", "--json").json()
     joined = join(b, second["url"], second["token"])
-    assert joined.code == 0 and "asks a for claims in me/api" in joined.out and "git config" in joined.err, joined.text
+    assert joined.code == 0 and "Joined me/api as b" in joined.out and "git config" in joined.err, joined.text
     shown = b.synapse("status")
     assert shown.code == 0 and f"git config synapse.namespace {NAMESPACE}" in shown.err, shown.text

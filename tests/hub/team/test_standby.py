@@ -74,7 +74,7 @@ def test_a_member_learns_of_a_new_standby_at_once(tmp_path, leader, database):
         standby.done("synapse-git", "team", "standby", "--listen", "127.0.0.1:0", "--journal", database)
         until(lambda: owner()["standbys"], 3)
         url = "https://" + standby.synapse("team", "status", "--json").json()["listen"]
-        assert f"that this hub knows: {url}\n" in member.synapse("team", "status").out
+        assert f"Its standbys: {url}\n" in member.synapse("team", "status").out
 
 
 def test_tables_of_a_newer_format_are_refused_and_left_alone(tmp_path, leader, database):
