@@ -32,13 +32,13 @@ async def invite(services: Services, body: TeamInviteBody, open_for_peers: OpenF
 async def issue(services: Services, body: TeamInviteBody, place: Place) -> Invitation:
     """Make an invitation to the listener at ``place``. The caller holds the team's lock."""
     term = _owned(services, body.namespace).term
-    invitation = OpenInvitation(body.namespace, term, services.hub.now() + body.ttl_s, body.uses)
+    invitation = OpenInvitation(body.namespace, term, services.hub.now() + body.valid_s, body.uses)
     with _storage_errors():
         identity = await asyncio.to_thread(services.team.load_identity)
         token = await asyncio.to_thread(services.team.invitations.issue, invitation, identity.certificate)
     url, *others = await asyncio.to_thread(addresses.urls_of, place)
     return Invitation(
-        url=url, token=token, namespace=body.namespace, uses=body.uses, ttl_s=body.ttl_s, other_urls=others
+        url=url, token=token, namespace=body.namespace, uses=body.uses, valid_s=body.valid_s, other_urls=others
     )
 
 

@@ -65,7 +65,8 @@ class TeamInitBody(Body, frozen=True, kw_only=True):
 class TeamInviteBody(Body, frozen=True, kw_only=True):
     namespace: str
     uses: Annotated[int, msgspec.Meta(ge=1, le=MAX_INVITATION_USES)] = 1
-    ttl_s: Annotated[float, msgspec.Meta(gt=0, le=MAX_INVITATION_S)] = JOIN_TOKEN_SECONDS
+    # Not `ttl_s`, which every route clamps to the limits of a lease.
+    valid_s: Annotated[float, msgspec.Meta(gt=0, le=MAX_INVITATION_S)] = JOIN_TOKEN_SECONDS
     revoke: bool = False
 
 

@@ -96,7 +96,7 @@ class Invitation(Struct, frozen=True, kw_only=True):
     token: str
     namespace: str
     uses: int
-    ttl_s: float
+    valid_s: float
     other_urls: Sequence[str]
 
 

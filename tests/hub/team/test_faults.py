@@ -164,7 +164,7 @@ def test_inv_mh_1_an_owner_from_a_plain_copy_grants_nothing_twice(between: tuple
     """Its agents are refused what it has forgotten that another holds, until a person says how to go on."""
     a, b, _ = between
     a.stop_hub()
-    shutil.copytree(a.state, a.home / "copy", ignore=shutil.ignore_patterns("hooks"))  # pipes
+    shutil.copytree(a.state, a.home / "copy", ignore=shutil.ignore_patterns("pipes"))
     a.done("synapse-git", "hub", "start")
     until(lambda: b.synapse("claim", "src/a.py", "-t", "login", agent="ben").code == 0, PROMPTLY_S)
     a.stop_hub()

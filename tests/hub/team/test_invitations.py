@@ -78,10 +78,11 @@ def test_limits_are_checked_by_the_command_and_by_the_hub(hosts):
     a, b, *_ = hosts
     for options in (["--ttl", "8d"], ["--ttl", "0"], ["--uses", "0"], ["--revoke", "--uses", "2"]):
         assert a.synapse("team", "invite", *options).code == 2
-    refused = a.ask("/v2/team/invite", {"namespace": NAMESPACE, "ttl_s": 1e9}, key="k")
+    refused = a.ask("/v2/team/invite", {"namespace": NAMESPACE, "valid_s": 1e9}, key="k")
     assert refused["reason"] == "INVALID_REQUEST"
     assert "no team called other" in a.synapse("team", "invite", "other").err
     assert "in no team" in b.synapse("team", "invite").err
+    assert "within 7 d" in a.synapse("team", "invite", "--ttl", "1w").out
     assert "expired" in join(b, *invite(a, "--ttl", "1ms")).err
 
 

@@ -38,7 +38,7 @@ def invite(context: Context, namespace: str | None, uses: int | None, ttl: float
         raise UsageError("--revoke makes no invitation. Leave out --uses and --ttl")
     if ttl and ttl > MAX_INVITATION_S:
         raise UsageError("an invitation is valid for a week at most: --ttl 7d")
-    body = given({"namespace": namespace or _meant_team(context), "uses": uses, "ttl_s": ttl, "revoke": revoke})
+    body = given({"namespace": namespace or _meant_team(context), "uses": uses, "valid_s": ttl, "revoke": revoke})
     reply = context.command("/v2/team/invite", body, patience_s=TIMEOUT_S)
     if revoke:
         ended = decode(reply.document, Revoked)
@@ -62,7 +62,7 @@ def instructions(invitation: Invitation) -> str:
     """What to do on the invited machines."""
     times = "once" if invitation.uses == 1 else f"{invitation.uses} times"
     lines = [
-        f"To join {invitation.namespace}, type in a clone on another machine within {texts.span(invitation.ttl_s)}:",
+        f"To join {invitation.namespace}, type in a clone on another machine within {texts.span(invitation.valid_s)}:",
         f"  synapse-git team join {texts.shell(invitation.url)}",
         f"Then paste this token, which counts {times}: {invitation.token}",
     ]

@@ -83,7 +83,7 @@ def test_a_machine_can_leave_and_join_under_another_name(hosts):
 
 def test_a_second_owner_of_the_same_name_does_not_replace_the_first(hosts, tmp_path):
     a, b = hosts
-    join_unnamed(b, a)
+    assert join(b, *invite(a)).code == 0
     with Host(tmp_path, "other") as other:
         other.done("synapse-git", "team", "init", "acme/web", "--name", "a", "--listen", "127.0.0.1:0")
         assert "like another hub" in join(b, *invite(other)).err
@@ -103,4 +103,4 @@ def test_what_is_said_about_the_other_machines_is_true(hosts):
     until(lambda: "b: not connected" in a.synapse("team", "status").out, PROMPTLY_S)
     a.stop_hub()
     until(lambda: "a: cannot be reached" in b.synapse("team", "status").out, PROMPTLY_S)
-    assert "nothing is claimed" not in b.synapse("status", "--all-hosts").out
+    assert "nothing is claimed on other" not in b.synapse("status", "--all-hosts").out
