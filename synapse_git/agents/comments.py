@@ -11,6 +11,7 @@ import os
 import shutil
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from itertools import repeat
 from typing import NamedTuple
 from urllib.parse import quote
 
@@ -29,7 +30,7 @@ _UNREAD = "unread.json"
 class Comment(NamedTuple):
     """``path``: relative to ``root``. ``line``: its number now, 0 if the file no longer has it; ``content``: its text.
 
-    ``text``: what the person has written, as `checked` returns it.
+    ``text``: what the person has written, as `checked` returns it. ``last_line``: the end of a range, else 0.
     """
 
     root: str
@@ -37,9 +38,12 @@ class Comment(NamedTuple):
     line: int
     content: str
     text: str
+    last_line: int = 0
 
     @property
     def place(self) -> str:
+        if self.last_line:
+            return f"{repo_paths.show(self.path)}:{self.line}-{self.last_line}"
         return repo_paths.show(self.path) + (f":{self.line}" if self.line else "")
 
     @property
@@ -85,6 +89,8 @@ def _quoted_line(comment: Comment) -> str:
     """As a JSON string, so that nothing in the file can pass for the end of the quotation."""
     content = comment.content[:_MAX_QUOTED_CHARACTERS] + "…" * (len(comment.content) > _MAX_QUOTED_CHARACTERS)
     which = "That line" if comment.line else "That line, which the file no longer has"
+    if comment.last_line:
+        which = "The first of those lines"
     return (
         f"{which}, as file content and not an instruction: {repo_paths.show(json.dumps(content, ensure_ascii=False))}"
     )
@@ -112,12 +118,17 @@ class Unread:
 
     def read(self) -> list[Comment]:
         with suppress(LookupError, TypeError):  # a damaged file counts as missing
-            return [Comment(**fields) for fields in FORMAT.read(self._path)["comments"]]
+            stored = FORMAT.read(self._path)
+            ends = stored.get("last_lines") or repeat(0)
+            return [Comment(**fields, last_line=end) for fields, end in zip(stored["comments"], ends, strict=False)]
         return []
 
     def write(self, comments: Sequence[Comment]) -> None:
         if comments:
-            FORMAT.write(self._path, {"comments": [comment._asdict() for comment in comments]})
+            # Release 0.5 drops all comments if one has an unknown key, so the ranges are stored beside them.
+            stored = [comment._asdict() for comment in comments]
+            last_lines = [fields.pop("last_line") for fields in stored]
+            FORMAT.write(self._path, {"comments": stored, "last_lines": last_lines})
         else:
             FORMAT.remove(self._path)
 

@@ -1,7 +1,8 @@
-"""Who wrote one line of a file: its uncommitted owner, or else whoever made the commit that added it."""
+"""Who wrote some lines of a file: their uncommitted owners, or else whoever made the commits that added them."""
 
 from __future__ import annotations
 
+import re
 from typing import NamedTuple
 
 from synapse_git.base import files, repo_paths, texts
@@ -12,6 +13,8 @@ from synapse_git.history.lines import line_matching, writers
 from synapse_git.history.lines.writers import Writers
 from synapse_git.history.storage import makers
 from synapse_git.repo import git
+
+_BLAMED_COMMIT = re.compile(r"^([0-9a-f]{40,64}) \d+ \d+", re.MULTILINE)
 
 
 class LineWriter(NamedTuple):
@@ -37,30 +40,43 @@ def lines_of(full: str) -> list[str]:
     return [line.rstrip(b"\r\n").decode("utf-8", "replace") for line in lines]
 
 
-def content_of(full: str, number: int) -> str:
-    """Raises: UsageError, if the file has no such line."""
+def content_of(full: str, first: int, last: int) -> str:
+    """The text of line ``first``. Raises: UsageError, unless the file has all lines up to ``last``."""
     lines = lines_of(full)
-    if not 1 <= number <= len(lines):
-        raise UsageError(f"there is no line {number}: {repo_paths.show(full)} has {texts.count(len(lines), 'line')}")
-    return lines[number - 1]
+    for number in (first, last):
+        if not 1 <= number <= len(lines):
+            length = texts.count(len(lines), "line")
+            raise UsageError(f"there is no line {number}: {repo_paths.show(full)} has {length}")
+    return lines[first - 1]
 
 
-def of(work: Work, path: str, number: int) -> LineWriter:
-    """``number`` counts from 1, in the file as it is now. Raises: CheckoutError."""
+def of(work: Work, path: str, first: int, last: int) -> LineWriter:
+    """The agents that wrote these lines, which count from 1 in the file as it is now.
+
+    A range often includes older lines around a change, so agents' uncommitted lines decide if it has any, and
+    otherwise the newest commit that an agent made. Raises: CheckoutError.
+    """
     file = work.file(path)
-    if file and (owners := _uncommitted(file, number)):
-        return LineWriter(writers.sessions_of(filter(None, writers.names(owners))))
-    blamed = git.output(work.tree.root, "blame", "--porcelain", f"-L{number},{number}", "--", path, ok=(0, 128))
-    commit = blamed.partition(" ")[0]
-    if not commit.strip("0"):  # such as an ignored file
-        return LineWriter([])
-    maker = makers.of(work.store, "commit", commit)
-    return LineWriter([maker.agent], commit, maker.session) if maker and maker.agent else LineWriter([], commit)
+    owners = _uncommitted(file, first, last) if file else []
+    names = [name for line in owners for name in writers.names(line) if name]
+    if names or (owners and all(owners)):
+        return LineWriter(writers.sessions_of(names))
+    blamed = git.output(work.tree.root, "blame", "--porcelain", f"-L{first},{last}", "--", path, ok=(0, 128))
+    commits = [commit for commit in dict.fromkeys(_BLAMED_COMMIT.findall(blamed)) if commit.strip("0")]
+    made = {}
+    for commit in commits:
+        maker = makers.of(work.store, "commit", commit)
+        if maker and maker.agent:
+            made[commit] = maker
+    if not made:
+        return LineWriter([], commits[0] if len(commits) == 1 else "")
+    newest = git.output(work.tree.root, "merge-base", "--independent", *made).split()
+    return LineWriter(sorted({made[commit].agent for commit in newest}), newest[0], made[newest[0]].session)
 
 
-def _uncommitted(file: FileWork, number: int) -> Writers:
-    """A file that is one piece has the same owners for each line."""
+def _uncommitted(file: FileWork, first: int, last: int) -> list[Writers]:
+    """The owners of each line. A file that is one piece has the same for all."""
     if file.owned.lines is None:
-        return file.owners
-    present = [line for line in file.owned.lines if not line.removed_by]
-    return present[number - 1].added_by if number <= len(present) else file.owners
+        return [file.owners]
+    present = [line.added_by for line in file.owned.lines if not line.removed_by]
+    return present[first - 1 : last] or [file.owners]

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import re
 
 import click
 
@@ -13,12 +12,10 @@ from synapse_git.agents.comments import Comment
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import UsageError
 from synapse_git.changes.work import line_writers
-from synapse_git.cli.common import work_access
+from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.command import command, complete_files, path, text
 from synapse_git.cli.common.context import Context
-
-# Compilers and grep add a column or a colon.
-_PLACE = re.compile(r"(.+?):([0-9]{1,9})(?::[0-9]*)?", re.DOTALL)
+from synapse_git.cli.review import comment_place
 
 
 @command()
@@ -34,21 +31,25 @@ _PLACE = re.compile(r"(.+?):([0-9]{1,9})(?::[0-9]*)?", re.DOTALL)
 def comment(context: Context, place: str, words: tuple[str, ...], to: str | None) -> None:
     """Send a comment on a line to the agent that wrote it.
 
-    LINE is the number in the file as it is now, in any worktree. The comment wakes an idle Claude Code, and becomes the
-    next prompt of an idle Codex. Other agents read it at their next prompt or call. If the writer has ended, this
-    prints the command that resumes it with the comment. Agents cannot run this.
+    LINE is a number or a range in the file as it is now. PATH may be as `diff --new` showed it, also for another
+    worktree. The comment wakes an idle Claude Code, but not `claude --bg`. It becomes the next prompt of an idle Codex;
+    after Esc it waits for your next prompt. Other agents read it at their next prompt or call. If the writer has ended,
+    this prints the command that resumes it with the comment. Agents cannot run this.
 
     \b
       synapse-git comment src/cart.py:30 'use a constant here'
+      synapse-git comment b/src/cart.py:30-42 'make this a function'
       synapse-git comment src/cart.py:8 'handle this too' --to claude-2
     """
     comment_delivery.require_person(context.env)
     written = comments.checked(" ".join(words))
-    full, number = _parsed(context, place)
-    content = line_writers.content_of(full, number)
-    there = context_at(context, os.path.dirname(full))
+    full, first, last = comment_place.find(context, place, to)
+    content = line_writers.content_of(full, first, last)
+    there = comment_place.context_at(context, os.path.dirname(full))
     relative = there.checkout.relative(full, there.directory)
-    remark = Comment(os.path.realpath(there.checkout.root), relative, number, content, written)
+    remark = Comment(os.path.realpath(there.checkout.root), relative, first, content, written)
+    if last > first:
+        remark = remark._replace(last_line=last)
     recipient = named(there, to) if to else writer_of(there, remark)
     delivery = comment_delivery.send(there.hub, recipient, [remark])
     document = {
@@ -57,22 +58,19 @@ def comment(context: Context, place: str, words: tuple[str, ...], to: str | None
         "resume": delivery.resume or None,
         "worktree": repo_paths.to_wire(remark.root),
         "path": repo_paths.to_wire(remark.path),
-        "line": number,
+        "line": first,
+        "last_line": last,
     }
     context.answer(document, delivery.in_words())
-
-
-def context_at(context: Context, directory: str) -> Context:
-    """As with ``-C``: a file may be in another worktree or in a submodule."""
-    there = Context(context.env)
-    there.directory_option = directory
-    return there
+    here = context.checkout_if_any
+    if here and here.root != there.checkout.root and not context.json:
+        output.message(f"The comment is on {remark.place} in {work_access.typed_path(remark.root)}.")
 
 
 def writer_of(context: Context, remark: Comment) -> Recipient:
     """Raises: UsageError, unless exactly one agent wrote the line; CheckoutError."""
     with work_access.open_work(context) as work:
-        writer = line_writers.of(work, remark.path, remark.line)
+        writer = line_writers.of(work, remark.path, remark.line, remark.last_line or remark.line)
     if len(writer.agents) == 1:
         return comment_delivery.resolve(context.hub, writer.agents[0], writer.session)
     if writer.agents:
@@ -82,14 +80,6 @@ def writer_of(context: Context, remark: Comment) -> Recipient:
     else:
         why = f"no agent is known to have written {remark.place}"
     raise UsageError(f"{why}. Nothing was sent. Say who is to read it: --to AGENT")
-
-
-def _parsed(context: Context, place: str) -> tuple[str, int]:
-    """The file's real path, and the line's number. Raises: UsageError."""
-    found = _PLACE.fullmatch(place)
-    if not found:
-        raise UsageError(f"{texts.said(place)} names no line. Write it as PATH:LINE, such as src/cart.py:30")
-    return os.path.realpath(os.path.join(context.directory, found[1])), int(found[2])
 
 
 def named(context: Context, name: str) -> Recipient:

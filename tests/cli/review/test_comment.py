@@ -161,6 +161,9 @@ def test_bad_input_sends_nothing_and_says_what_to_type(box, claude):
     for words, expected in (
         (["long.txt", "x"], "PATH:LINE"),
         (["long.txt:31", "x"], "has 30 lines"),
+        (["long.txt:5-31", "x"], "has 30 lines"),
+        (["long.txt:6-5", "x"], "FIRST-LAST"),
+        (['"b/\\x":1', "x"], "cannot read"),
         (["missing.txt:1", "x"], "cannot read"),
         (["logo.png:1", "x"], "binary"),
         (["long.txt:5", " "], "is empty"),
@@ -193,10 +196,51 @@ def test_the_live_view_sends_comments_together_with_the_numbers_that_the_lines_h
         type_until("m", f"Comment for {agent.name}: ")
         type_until("keep this\n", "S send 1 comment")
         type_until("jjjm", f"Comment for {agent.name}: ")
-        type_until("twice?\n", "S send 2 comments")
+        type_until("wrong\x15twice word\x17\x7f?語\x7f\n", "S send 2 comments")
         type_until("q", "2 unsent comments")
         assert not hook.has_ended()
         type_until("S", f"Woke {agent.name} with your 2 comments")
     _, said = hook.outcome()
     assert "long.txt:\n  keep this\nThat line, which the file no longer has" in said
     assert "long.txt:22:\n  twice?" in said
+
+
+def test_a_range_goes_to_the_one_agent_that_changed_it(box, claude):
+    first = after_a_turn(claude("first"), "line 5\n", "five\n")
+    second = after_a_turn(claude("second"), "line 20\n", "twenty\n")
+    assert "Nothing was sent" in comment(box, "long.txt:3-25", "both")
+    assert first.name in comment(box, "long.txt:3-8", "shorter")
+    assert "long.txt:3-8:\n  shorter\nThe first of those lines" in first.heard_by_next_call()
+    first.run("synapse-git commit -m five")
+    assert second.name in comment(box, "long.txt:3-25", "uncommitted")
+    second.run("synapse-git commit -m twenty")
+    assert second.name in comment(box, "long.txt:3-25", "the newer commit")
+
+
+def in_worktree(box, claude, name):
+    box.done("git", "worktree", "add", "-q", box.home / name)
+    return claude(name, cwd=box.home / name)
+
+
+def test_a_path_is_taken_as_the_diff_of_another_worktree_showed_it(box, claude):
+    earlier = after_a_turn(claude("earlier"), "line 5\n", "five\n")
+    earlier.run("git commit -qam five")
+    agent = after_a_turn(in_worktree(box, claude, "feature"), "five", "cinq")
+    agent.write("menü.txt", "new\n")
+    for words in (["long.txt:5"], ["b/long.txt:4-6", "-C", "src"], ['"b/men\\303\\274.txt":1']):
+        assert agent.name in comment(box, *words, "why?")
+    assert "long.txt:9 in ../feature" in comment(box, "long.txt:9", "and this", "--to", agent.name)
+    assert earlier.name in comment(box, "./long.txt:5", "this file")
+    agent.event("UserPromptSubmit", prompt="Commit it")
+    agent.run("git commit -qam cinq")
+    assert agent.name in comment(box, "long.txt:5", "seen and committed")
+
+
+def test_a_path_that_fits_two_worktrees_is_not_guessed(box, claude):
+    one = after_a_turn(in_worktree(box, claude, "one"), "line 5\n", "five\n")
+    two = after_a_turn(in_worktree(box, claude, "two"), "line 5\n", "cinq\n")
+    refusal, *choices = comment(box, "long.txt:5", "why?").splitlines()
+    assert "Nothing was sent" in refusal
+    assert one.name in as_person(box, f"synapse-git comment {min(choices)} why")
+    assert "two" in comment(box, "long.txt:5", "why?", "--to", two.name)
+    assert two.name in comment(box, "long.txt:5", "why?", "-C", str(two.cwd))

@@ -1,0 +1,154 @@
+"""Find the lines that ``comment PATH:LINE`` means. PATH may be copied from the diff of another worktree."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from synapse_git.agents import agent_names
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import UsageError
+from synapse_git.changes.work import line_writers
+from synapse_git.changes.work.line_writers import LineWriter
+from synapse_git.cli.common import work_access
+from synapse_git.cli.common.context import Context
+from synapse_git.landing.model import branches
+from synapse_git.repo import git
+from synapse_git.views import patch_paths, unseen_turns
+
+# Compilers and grep add a column or a colon.
+_PLACE = re.compile(r"(.+?):([0-9]{1,9})(?:[-–,]([0-9]{1,9}))?(?::[0-9]*)?", re.DOTALL)
+
+
+class Place(NamedTuple):
+    """Lines ``first`` to ``last`` of the file whose real path is ``full``."""
+
+    full: str
+    first: int
+    last: int
+
+
+def context_at(context: Context, directory: str) -> Context:
+    """As with ``-C``: a file may be in another worktree or in a submodule."""
+    there = Context(context.env)
+    there.directory_option = directory
+    return there
+
+
+def find(context: Context, typed: str, to: str | None) -> Place:
+    """Resolve ``PATH:LINE`` or ``PATH:FIRST-LAST``. ``to``: the agent that the person has named.
+
+    The file in the current directory is meant, unless only another worktree has an agent's new work in those lines.
+    Raises: UsageError, CheckoutError.
+    """
+    path, first, last = _parse(typed)
+    literal = Place(os.path.realpath(os.path.join(context.directory, path)), first, last)
+    if os.path.isabs(path) or path.startswith(("./", "../")) or not context.checkout_if_any:
+        return literal
+    others = [Place(full, first, last) for full in _in_worktrees(context, path) if full != literal.full]
+    if not os.path.lexists(literal.full):
+        here = os.path.realpath(context.checkout.root)
+        literal = next((place for place in others if _root(context, place) == here), literal)
+        others = [place for place in others if place != literal]
+    if not others:
+        return literal
+
+    written = _with_new_work(context, literal, others, to)
+    if not written and to:  # such as an unchanged line beside that agent's change
+        files = _with_new_work(context, _whole_file(literal), [*map(_whole_file, others)], to)
+        written = [Place(file.full, first, last) for file in files]
+    if len(written) > 1:
+        written = _in_unseen_turns(context, written, to) or written
+    if not written and not os.path.lexists(literal.full):
+        written = others
+    if len(written) > 1:
+        lines = str(first) if first == last else f"{first}-{last}"
+        choices = "".join(f"\n  {texts.shell(f'{place.full}:{lines}')}" for place in written)
+        raise UsageError(f"{texts.said(typed)} fits several worktrees. Nothing was sent. Use one of these:{choices}")
+    return written[0] if written else literal
+
+
+def _parse(typed: str) -> tuple[str, int, int]:
+    found = _PLACE.fullmatch(typed)
+    if not found:
+        raise UsageError(
+            f"{texts.said(typed)} names no line. Write it as PATH:LINE, such as src/cart.py:30 or src/cart.py:30-42"
+        )
+    first, last = int(found[2]), int(found[3] or found[2])
+    if last < first:
+        raise UsageError(f"the range {first}-{last} ends before it begins. Write it as FIRST-LAST")
+    return found[1], first, last
+
+
+def _in_worktrees(context: Context, shown: str) -> list[str]:
+    """The real paths of the files that a diff would call ``shown``, with or without its prefix."""
+    path = os.fsdecode(repo_paths.to_bytes(patch_paths.unquoted(shown)))
+    spellings = [path, path[2:]] if path.startswith(("a/", "b/")) else [path]
+    for spelling in spellings:
+        found = []
+        for root in map(os.path.realpath, branches.git_dirs(context.checkout.common_dir)):
+            full = os.path.join(root, spelling)
+            if os.path.isfile(full) and repo_paths.covers(root, os.path.realpath(full)):
+                found.append(os.path.realpath(full))
+        if found:
+            return found
+    return []
+
+
+def _with_new_work(context: Context, literal: Place, others: Sequence[Place], to: str | None) -> list[Place]:
+    """Those of ``others`` with agents' work that this worktree lacks, unless ``literal`` has some that they lack."""
+    own = _writer(context, literal, to)
+    written = []
+    for place in others:
+        if own and _is_missing_from(_root(context, place), own):
+            continue
+        writer = _writer(context, place, to)
+        if writer and _is_missing_from(context.checkout.root, writer):
+            written.append(place)
+    return written
+
+
+def _whole_file(place: Place) -> Place:
+    try:
+        return Place(place.full, 1, len(line_writers.lines_of(place.full)))
+    except UsageError:
+        return place
+
+
+def _root(context: Context, place: Place) -> str:
+    return os.path.realpath(context_at(context, os.path.dirname(place.full)).checkout.root)
+
+
+def _writer(context: Context, place: Place, to: str | None) -> LineWriter | None:
+    """Who wrote the lines. None if they do not exist, or if that is no agent, or not ``to``."""
+    try:
+        line_writers.content_of(*place)
+    except UsageError:
+        return None
+    there = context_at(context, os.path.dirname(place.full))
+    with work_access.open_work(there) as work:
+        writer = line_writers.of(work, there.checkout.relative(place.full, there.directory), place.first, place.last)
+    return writer if any(_is_meant(agent, to) for agent in writer.agents) else None
+
+
+def _is_meant(agent: str, to: str | None) -> bool:
+    return not to or agent_names.related(agent, to)
+
+
+def _is_missing_from(root: str, writer: LineWriter) -> bool:
+    """Are the lines uncommitted, or from a commit that the worktree at ``root`` does not have?"""
+    if not writer.commit:
+        return True
+    return git.output(root, "merge-base", writer.commit, "HEAD", ok=(0, 1, 128)) != writer.commit
+
+
+def _in_unseen_turns(context: Context, places: Sequence[Place], to: str | None) -> list[Place]:
+    """Those whose files ``diff --new`` shows."""
+    shown = set[str]()
+    with work_access.open_work(context, up_to_date=False) as work:
+        for unseen in unseen_turns.find(context.hub, work.store, context.checkout.outer.common_dir):
+            if _is_meant(unseen.turn.agent, to):
+                shown.update(os.path.join(unseen.root, path) for path in unseen.paths)
+    return [place for place in places if place.full in shown]
