@@ -18,7 +18,7 @@ _LINE, _LETTER, _MARGIN = 19, 8.43, 18
 _STYLE = """
 svg { font: 14px ui-monospace, SFMono-Regular, Menlo, Consolas, "DejaVu Sans Mono", monospace; }
 text { fill: #1f2328; white-space: pre; } rect { fill: #f6f8fa; stroke: #d1d9e0; }
-.bold { font-weight: 600; } .dim { opacity: 0.62; }
+.bold { font-weight: 600; } .dim { opacity: 0.62; } .underline { text-decoration: underline; }
 .color3 { fill: #9a6700; } .color4 { fill: #0969da; }
 .color1 { fill: #cf222e; } .color2 { fill: #1a7f37; } .color5 { fill: #8250df; } .color6 { fill: #0969da; }
 @media (prefers-color-scheme: dark) {
@@ -73,7 +73,7 @@ def _spans(line: str) -> str:
     for part in text.divide(sorted({at for span in text.spans for at in (span.start, span.end)})):
         styles = [span.style for span in part.spans if not isinstance(span.style, str)]
         names = [f"color{one.color.number}" for one in styles if one.color] + ["bold" for one in styles if one.bold]
-        names += ["dim" for one in styles if one.dim]
+        names += ["dim" for one in styles if one.dim] + ["underline" for one in styles if one.underline]
         found.append(f'<tspan class="{" ".join(names)}">{html.escape(part.plain)}</tspan>')
     return "".join(found)
 

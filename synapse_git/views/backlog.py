@@ -113,7 +113,7 @@ def _finished(repository: str, unseen: list[UnseenTurn]) -> Item:
     agent = last.turn.agent
     paths = sorted({path for turn in unseen for path in turn.paths})
     which = f"turn {last.turn.number}" if len(unseen) == 1 else f"{len(unseen)} turns"
-    verb = "broke off" if last.has_failed else "finished"
+    verb = "stopped during" if last.has_failed else "finished"
     named = texts.few([*map(repo_paths.show, paths[:2])], 2, len(paths))
     return Item(
         Kind.FINISHED,

@@ -80,7 +80,7 @@ def _questions(env: Mapping[str, str], worktrees: Mapping[str, str], reader: Rea
     for call in pending_calls.awaited(env):
         if call.agent not in asking and (root := call.worktree(worktrees)):
             asking |= {call.agent, call.agent.partition(agent_names.SUBAGENT)[0]}
-            text = f"{texts.said(call.agent)} waits for {reader.whose('you')} yes"
+            text = f"{texts.said(call.agent)} is waiting for {reader.whose('you')} approval"
             key = marks.key("call", call.id)
             yield Item(Kind.QUESTION, key, call.at, worktrees[root], root, text, "synapse-git allow", (call.agent,))
     for name, state in agent_states.read(env).known.items():

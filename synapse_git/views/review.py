@@ -18,7 +18,7 @@ from synapse_git.history.storage.store import Store
 from synapse_git.history.storage.turns import Turn
 from synapse_git.landing import branch_review
 from synapse_git.repo import checkout, guard_settings
-from synapse_git.views import unseen_turns
+from synapse_git.views import changed_words, unseen_turns
 from synapse_git.views.replies.review import Diff, ListedTurn
 
 UNCOMMITTED = "uncommitted"
@@ -71,7 +71,8 @@ def patch(env: Mapping[str, str], root: str, writer: str, part: str) -> Diff:
             raw, note = _of_turns(store, root, writer, [turn_review.find(store, writer, int(part))])
         else:
             raise UsageError(f"{texts.said(part)} is neither {UNCOMMITTED}, {BRANCH}, {NEW} nor the number of a turn")
-    return Diff(raw[:_MAX_PATCH_BYTES].decode("utf-8", "replace"), len(raw) > _MAX_PATCH_BYTES, note)
+    text = raw[:_MAX_PATCH_BYTES].decode("utf-8", "replace")
+    return Diff(text, len(raw) > _MAX_PATCH_BYTES, note, changed_words.find(text))
 
 
 def _unseen(env: Mapping[str, str], store: Store, root: str, writer: str) -> list[Turn]:

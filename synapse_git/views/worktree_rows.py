@@ -96,10 +96,20 @@ def agents_by_urgency(agents: Iterable[W]) -> list[W]:
     """Who asks the person comes first. After the agents come uncertain lines, the person, and mere visitors."""
 
     def rank(agent: Writer) -> tuple[bool, bool, bool, bool, str]:
-        padded = re.sub(r"\d+", lambda number: number[0].zfill(9), agent.name)  # claude-10 after claude-9
-        return not agent.asking, agent.is_visitor, agent.name == "you", is_uncertain(agent.name), padded
+        return (
+            not agent.asking,
+            agent.is_visitor,
+            agent.name == "you",
+            is_uncertain(agent.name),
+            natural_key(agent.name),
+        )
 
     return sorted(agents, key=rank)
+
+
+def natural_key(name: str) -> str:
+    """A sort key that puts claude-10 after claude-9."""
+    return re.sub(r"\d+", lambda number: number[0].zfill(9), name)
 
 
 def is_uncertain(writer: str) -> bool:

@@ -44,7 +44,7 @@ _PRIVATE = {
     "Referrer-Policy": "no-referrer",
     "X-Content-Type-Options": "nosniff",
 }
-_OLD = "This link was used before, or is too old. For another one: synapse-git web\n"
+_OLD = "This link has been used or has expired. To get a new one: synapse-git web\n"
 
 
 class WebPage:

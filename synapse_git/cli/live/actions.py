@@ -1,4 +1,4 @@
-"""What the keys of ``status --watch`` do. They run on the normal screen, mostly as commands of our own."""
+"""What the keys of ``status --watch`` do. Most show a preview, ask, and run a command of our own."""
 
 from __future__ import annotations
 
@@ -6,18 +6,19 @@ import glob
 import json
 import os
 import subprocess
-import sys
 from collections.abc import Callable, Sequence
-from contextlib import suppress
+
+from rich.text import Text
 
 from synapse_git.agents import pending_calls
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import EXIT_REFUSED, SynapseError
-from synapse_git.cli.common import output
-from synapse_git.cli.common.confirmation import confirm
 from synapse_git.cli.common.context import Context
+from synapse_git.cli.live.commands import PROGRAM, Commands, command_line
 from synapse_git.cli.live.comments import Drafts
+from synapse_git.cli.live.dialogs import Cancelled, Dialogs, Panel
 from synapse_git.cli.live.selection import Part, Row, Selected, root_of
+from synapse_git.cli.live.terminal import Terminal
 from synapse_git.cli.worktrees.table import operand
 from synapse_git.repo import git
 from synapse_git.views import needs_you
@@ -27,14 +28,17 @@ from synapse_git.views.replies.overview import Agent, Place
 from synapse_git.views.review import BRANCH, NEW
 from synapse_git.views.worktree_rows import is_uncertain
 
-_PROGRAM = (sys.executable, "-I", "-m", "synapse_git")
+_CHECKING = "Checking …"
 _NOTHING_DONE = "Nothing was changed"
 
 
 class Actions:
     """Each action returns a line to show afterwards."""
 
-    def __init__(self, context: Context, drafts: Drafts) -> None:
+    def __init__(self, context: Context, drafts: Drafts, terminal: Terminal, dialogs: Dialogs) -> None:
+        self._terminal = terminal
+        self._dialogs = dialogs
+        self._commands = Commands(context.env, terminal)
         self._context = context
         self._drafts = drafts
         self._on_selected: dict[str, Callable[[Row, Selected], str]] = {
@@ -56,7 +60,7 @@ class Actions:
             if key == "a":
                 return self._allow(worktrees, row.agent if row else None)
             if key == "l":
-                return _losses(worktrees)
+                return self._losses(worktrees)
             if key == "m":
                 return self._drafts.write(selected)
             if key == "S":
@@ -64,14 +68,13 @@ class Actions:
             if key in self._on_agent:
                 return self._on_agent[key](row.agent) if row and row.agent else ""
             return self._on_selected[key](row, selected) if row and row.worktree.root else ""
-        except (EOFError, KeyboardInterrupt):
-            output.result("")
+        except (Cancelled, KeyboardInterrupt):
             return "Cancelled"
         except SynapseError as error:
             return texts.said(error, most=None)
 
     def mark_seen(self, needs: Sequence[ListedItem], selected: Selected, *, everything: bool) -> str:
-        """What has happened since the screen was drawn stays on the list. This asks nothing, so the view stays."""
+        """What has happened since the screen was drawn stays on the list."""
         items = [item for item in (needs if everything else selected.own(needs)) if item.marks]
         if not items:
             return "Nothing new" if everything else "Nothing new here. To mark all as seen, press V"
@@ -87,11 +90,11 @@ class Actions:
         root, agent, part = root_of(row.worktree), row.agent, selected.part
         env = dict(self._context.env) | {"LESS": "R"}  # else it would end at once where all fits on the screen
         if part and part.name == BRANCH:
-            command = _command(row, "diff", "--branch", *_paths(selected))
+            command = command_line(row, "diff", "--branch", *_paths(selected))
         elif part and part.name == NEW:
-            command = _command(row, "diff", row.name, "--new", *_paths(selected))
+            command = command_line(row, "diff", row.name, "--new", *_paths(selected))
         elif part:
-            command = _command(row, "diff", row.name, *_turn("--turn", part), *_paths(selected))
+            command = command_line(row, "diff", row.name, *_turn("--turn", part), *_paths(selected))
         elif agent and agent.tasks and not agent.state:
             # No hooks tell what it wrote, so this shows all changes to what it has claimed.
             env = git.scrubbed(env)
@@ -102,7 +105,8 @@ class Actions:
         # Git starts its pager even for an empty diff.
         if not selected.files and not _has_output(command, env):
             return "No changes"
-        ended = subprocess.run(command, env=env, stderr=subprocess.PIPE, text=True, errors="replace", check=False)
+        with self._terminal.lent():
+            ended = subprocess.run(command, env=env, stderr=subprocess.PIPE, text=True, errors="replace", check=False)
         return _first_line(ended.stderr)
 
     def _commit(self, row: Row, selected: Selected) -> str:
@@ -111,22 +115,15 @@ class Actions:
         part, words = _as_turn(selected.part), _paths(selected)
         if part and part.name == NEW:
             return "Select one of the turns, or the uncommitted changes: press Tab, then the arrows"
+        question = "Commit these changes?"
         if part and part.is_turn:
             words = [*_turn("--turn", part), *words]
-            is_confirmed = self._confirm_turn(row, words, part)
-        else:
-            is_confirmed = self._confirm_uncommitted(row, words, "Commit")
-        if not is_confirmed:
+            question = f"Commit turn {part.name}?"
+        if not self._confirm(row, question, ["diff", "--stat", row.name, *words], "Other changes stay uncommitted."):
             return _NOTHING_DONE
-        message = input("Message (empty opens your editor): ").strip()
-        return self._run(row, "commit", f"--of={row.name}", *([f"-m{message}"] if message else []), *words)
-
-    def _confirm_turn(self, row: Row, words: Sequence[str], turn: Part) -> bool:
-        output.result(f"\nTurn {turn.name} of {texts.said(row.name)} changed this:")
-        if self._preview(row, "diff", "--stat", row.name, *words):
-            _pause()
-            return False
-        return _confirm(row, f"Commit turn {turn.name}? All other changes stay uncommitted.")
+        if message := self._dialogs.ask("Message (empty opens your editor): "):
+            words = [f"-m{message}", *words]
+        return self._commands.run_on_terminal(row, "commit", f"--of={row.name}", *words)
 
     def _undo(self, row: Row, selected: Selected) -> str:
         part, paths = _as_turn(selected.part), _paths(selected)
@@ -137,66 +134,68 @@ class Actions:
         if part.name == NEW:
             return "Select one of the turns: press Tab, then the arrows"
         if part.is_turn:
-            return self._undo_turns(row, [*_turn("--turn", part), *paths], f"turn {part.name}")
-        return (
-            self._run(row, "undo", row.name, *paths) if self._confirm_uncommitted(row, paths, "Undo") else _NOTHING_DONE
-        )
+            return self._confirm_and_undo(row, [*_turn("--turn", part), *paths], f"turn {part.name}")
+        return self._confirm_and_undo(row, paths, "these changes")
 
     def _undo_since(self, row: Row, selected: Selected) -> str:
         part = _as_turn(selected.part)
         if part is None or not part.is_turn:
             return "Select the first turn to undo: press Tab, then the arrows"
         words = [*_turn("--since", part), *_paths(selected)]
-        return self._undo_turns(row, words, f"turn {part.name} and all later ones")
+        return self._confirm_and_undo(row, words, f"turn {part.name} and all later ones")
 
-    def _undo_turns(self, row: Row, words: Sequence[str], which: str) -> str:
-        output.result(f"\nUndoing {which} of {texts.said(row.name)} would change this:")
-        dry_run = ("--dry-run", row.name, *words)
-        # It exits with 1 if it is refused, and also if it would only leave some places.
-        status = self._preview(row, "undo", *dry_run)
-        if status > EXIT_REFUSED or (status and not self._would_undo(row, dry_run)):
-            _pause()
-        elif _confirm(row, f"Undo {which}? Everybody else's changes stay as they are."):
-            return self._run(row, "undo", row.name, *words)
-        return _NOTHING_DONE
-
-    def _would_undo(self, row: Row, dry_run: Sequence[str]) -> bool:
-        command = _command(row, "undo", "--json", *dry_run)
-        ended = subprocess.run(command, env=dict(self._context.env), capture_output=True, check=False)
-        return bool(json.loads(ended.stdout or "{}").get("undone"))
+    def _confirm_and_undo(self, row: Row, words: Sequence[str], which: str) -> str:
+        dry_run = ["--dry-run", row.name, *words]
+        self._dialogs.announce(_CHECKING)
+        planned = json.loads(self._commands.capture(row, "undo", "--json", *dry_run).out or "{}").get("undone")
+        if not planned:
+            self._dialogs.report(Panel(_NOTHING_DONE, self._commands.capture(row, "undo", *dry_run).lines()))
+            return _NOTHING_DONE
+        note = "Everybody else's changes stay as they are."
+        # The dry run exits with 1 if it would leave some places as they are.
+        if not self._confirm(row, f"Undo {which}?", ["undo", *dry_run], note, tolerated=EXIT_REFUSED):
+            return _NOTHING_DONE
+        if any(file.get("guessed") for file in planned):  # the command asks about changes that may be the person's
+            return self._commands.run_on_terminal(row, "undo", row.name, *words)
+        self._dialogs.announce("Undoing …")
+        self._dialogs.report(Panel("Undo", self._commands.capture(row, "undo", row.name, *words).lines()))
+        return ""
 
     def _land(self, row: Row, _: Selected) -> str:
         branch = operand(row.worktree)
         if not row.worktree.ahead:
             return "Nothing to land: no commit is ahead of main"
-        output.result("")
-        if self._preview(row, "land", "--dry-run", "--", branch):
-            _pause()
-        elif _confirm(row, f"Land {texts.said(branch)}, with its {texts.count(row.worktree.ahead, 'commit')}?"):
-            return self._run(row, "land", "--", branch)
-        return _NOTHING_DONE
+        question = f"Land {texts.said(branch)}, with its {texts.count(row.worktree.ahead, 'commit')}?"
+        if not self._confirm(row, question, ["land", "--dry-run", "--", branch]):
+            return _NOTHING_DONE
+        return self._commands.run_on_terminal(row, "land", "--", branch)
 
-    def _confirm_uncommitted(self, row: Row, paths: Sequence[str], verb: str) -> bool:
-        output.result(f"\nUncommitted, by {texts.said(row.name)}, in {row.worktree.place}:")
-        if self._preview(row, "diff", "--stat", row.name, *paths):
-            _pause()
+    def _confirm(self, row: Row, question: str, preview: Sequence[str], note: str = "", tolerated: int = 0) -> bool:
+        """Ask below the output of the command ``preview``, since the screen may be behind. If that fails, show why."""
+        self._dialogs.announce(_CHECKING)
+        shown = self._commands.capture(row, *preview)
+        if shown.status not in (0, tolerated):
+            self._dialogs.report(Panel(_NOTHING_DONE, shown.lines()))
             return False
-        return _confirm(row, f"{verb} these changes? Everybody else's stay as they are.")
+        notes = [Text(note, "yellow")] if note else []
+        if row.agent and row.agent.state == "working":
+            notes.append(Text(f"{texts.said(row.name)} is still working.", "yellow"))
+        where = f"{texts.said(row.name)} in {row.worktree.name}" if row.name else row.worktree.name
+        return self._dialogs.confirm(question, Panel(f"Preview: {where}", [*notes, *shown.lines()]))
 
-    def _preview(self, row: Row, *words: str) -> int:
-        """Show things as they are now, since the screen may have been behind. Returns the exit status."""
-        output.flush()
-        env = dict(self._context.env) | {"GIT_PAGER": "cat"}
-        return subprocess.run(_command(row, *words), env=env, check=False).returncode
-
-    def _run(self, row: Row, *words: str) -> str:
-        """On the terminal, since it may open an editor, and all that it prints matters."""
-        with subprocess.Popen(_command(row, *words), env=dict(self._context.env)) as process:
-            while process.returncode is None:
-                with suppress(KeyboardInterrupt):  # the command gets it too, and needs time to put things back
-                    process.wait()
-        _pause()
-        return f"{words[0]} ended with status {process.returncode}" if process.returncode else ""
+    def _losses(self, worktrees: Sequence[Place]) -> str:
+        lines = []
+        for worktree in worktrees:
+            for loss in worktree.losses:
+                lines.append(f"{loss.by} took away {Reader().work_of(loss.of)} in {worktree.place}:")
+                lines += [f"  {path}" for path in loss.paths]
+                if loss.total > len(loss.paths):
+                    lines.append(f"  and {loss.total - len(loss.paths)} more")
+                lines += [loss.fix, ""]
+        if not lines:
+            return "No recent losses. For older ones: synapse-git recover"
+        self._dialogs.report_commands("Lost work", lines[:-1])
+        return ""
 
     # ---- calls that need a yes ----
 
@@ -206,14 +205,14 @@ class Actions:
         ids = {ask.id for agent in ([selected] if selected and selected.asks else everybody) for ask in agent.asks}
         call = next((call for call in pending_calls.waiting(self._context.hub) if call.id in ids), None)
         if call is None:
-            return "Nobody needs your yes"
+            return "No agent is waiting for your approval"
         agent = texts.said(call.agent)
-        output.result(f"\n{agent} wants to run, in {texts.said(call.directory, most=None)}:")
+        lines = [Text(f"In {texts.said(call.directory, most=None)}:")]
         for line in call.command.split("\n"):
-            output.result(f"  | {texts.said(line, most=None)}")
+            lines.append(Text(f"  | {texts.said(line, most=None)}", "bold"))
         for line in texts.for_person(call.reason).split("\n"):
-            output.result(texts.said(line, most=None))
-        if not confirm("Allow it once?"):
+            lines.append(Text(texts.said(line, most=None)))
+        if not self._dialogs.confirm("Allow it once?", Panel(f"{agent} wants to run", lines)):
             return "Not allowed"
         pending_calls.allow(self._context.hub, call)
         return f"Allowed. Tell {agent} to try again"
@@ -222,20 +221,21 @@ class Actions:
 
     def _send_comments(self) -> str:
         said = self._drafts.send()
-        if len(said) <= 1:
-            return said[0] if said else "No comments to send. To write one, press m on a line of the diff"
-        output.result("\n".join(["", *said]))
-        _pause()
+        if not said:
+            return "No comments to send. To write one, press m on a line of the diff"
+        if len(said) == 1 and len(said[0]) <= self._terminal.size[0]:
+            return said[0]
+        self._dialogs.report_commands("Comments", said)
         return ""
 
     def _send(self, agent: Agent) -> str:
         name = agent.name
-        text = input(f"Tell {name}: ").strip() if name != "you" and not is_uncertain(name) else ""
+        text = self._dialogs.ask(f"Tell {name}: ") if name != "you" and not is_uncertain(name) else ""
         return self._quietly(["send", "--to", name, "--", text]) if text else ""
 
     def _hand_over(self, agent: Agent) -> str:
         name, tasks = agent.name, _tasks(agent)
-        to = input(f"Hand over the claims of {name} to: ").strip() if tasks else ""
+        to = self._dialogs.ask(f"Hand over the claims of {name} to: ") if tasks else ""
         handoffs = (["handoff", "-t", task.task, "--agent", task.owner, "--", to] for task in agent.tasks)
         return self._quietly(*handoffs) if to else ""
 
@@ -243,7 +243,7 @@ class Actions:
         name, tasks = agent.name, _tasks(agent)
         if not tasks or agent.tasks[0].owner == self._context.agent:
             return self._quietly(*(["release", "-t", task] for task in tasks))
-        reason = input(f"Take it away from {name}, who is told why. Reason: ").strip()
+        reason = self._dialogs.ask(f"Release the claims of {name}. Tell it why: ")
         forced = (["release", "-t", task, "--force", "--reason", reason] for task in tasks)
         return self._quietly(*forced) if reason else ""
 
@@ -251,13 +251,9 @@ class Actions:
         said = ""
         for words in commands:
             env = dict(self._context.env)
-            ended = subprocess.run([*_PROGRAM, *words], env=env, capture_output=True, text=True, check=False)
+            ended = subprocess.run([*PROGRAM, *words], env=env, capture_output=True, text=True, check=False)
             said = _first_line(ended.stdout + ended.stderr)
         return said
-
-
-def _command(row: Row, *words: str) -> list[str]:
-    return [*_PROGRAM, "-C", root_of(row.worktree), *words]
 
 
 def _as_turn(part: Part | None) -> Part | None:
@@ -273,32 +269,6 @@ def _paths(selected: Selected) -> list[str]:
     """The arguments that limit a command to the selected file, under both names if it was renamed."""
     paths = [selected.file.path, selected.file.old_path] if selected.file else []
     return ["--", *(glob.escape(os.fsdecode(repo_paths.to_bytes(path))) for path in paths if path)] if paths else []
-
-
-def _confirm(row: Row, question: str) -> bool:
-    if row.agent and row.agent.state == "working":
-        output.result(f"{texts.said(row.name)} is still working.")
-    return confirm(question)
-
-
-def _losses(worktrees: Sequence[Place]) -> str:
-    losses = [(worktree, loss) for worktree in worktrees for loss in worktree.losses]
-    if not losses:
-        return "No recent losses. For older ones: synapse-git recover"
-    for worktree, loss in losses:
-        output.result(f"\n{loss.by} took away {Reader().work_of(loss.of)} in {worktree.place}:")
-        for path in loss.paths:
-            output.result(f"  {path}")
-        if loss.total > len(loss.paths):
-            output.result(f"  and {loss.total - len(loss.paths)} more")
-        output.result(loss.fix)
-    _pause()
-    return ""
-
-
-def _pause() -> None:
-    output.flush()
-    input("\nPress Enter to go back. ")
 
 
 def _has_output(command: Sequence[str], env: dict[str, str]) -> bool:

@@ -13,17 +13,15 @@ from synapse_git.agents.comments import Comment
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import UsageError
 from synapse_git.changes.work import line_writers
-from synapse_git.cli.common import output
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.live import diff
+from synapse_git.cli.live.dialogs import Dialogs
 from synapse_git.cli.live.diff import Remarks, Spot
 from synapse_git.cli.live.selection import Row, Selected, root_of
 from synapse_git.cli.review import comment
+from synapse_git.cli.review.comment_place import context_at
 from synapse_git.views.review import BRANCH
 from synapse_git.views.worktree_rows import is_uncertain
-
-_DELETE = "-"
-_LINES_BEFORE = 3
 
 # The root of the worktree, the path and the line.
 _Key = tuple[str, str, diff.Line]
@@ -45,9 +43,10 @@ class _Draft(NamedTuple):
 
 
 class Drafts:
-    """The comments that are written and not sent yet. Actions run on the normal screen, and return a line to show."""
+    """The comments that are written and not sent yet. Actions return a line to show."""
 
-    def __init__(self, context: Context) -> None:
+    def __init__(self, context: Context, dialogs: Dialogs) -> None:
+        self._dialogs = dialogs
         self._context = context
         self._drafts: dict[_Key, _Draft] = {}
 
@@ -71,15 +70,15 @@ class Drafts:
         comment_delivery.require_person(self._context.env)
         root = root_of(row.worktree)
         key = root, spot.file.path, spot.line
-        _show(spot)
-        if earlier := self._drafts.get(key):
-            output.result(f"Your comment: {earlier.text}\nEnter keeps it, {_DELETE} deletes it.")
+        earlier = self._drafts.get(key)
         draft = earlier or _Draft(root, spot, Recipient(""), "")
         recipient = draft.recipient if earlier else self._recipient(row, selected, draft)
-        text = input(f"Comment for {texts.said(recipient.name)}: ").strip() if recipient else ""
-        if text == _DELETE:
+        if recipient is None:
+            return ""
+        text = self._dialogs.ask(f"Comment for {texts.said(recipient.name)}: ", draft.text)
+        if not text:
             self._drafts.pop(key, None)
-        elif recipient and text:
+        else:
             self._drafts[key] = draft._replace(recipient=recipient, text=comments.checked(text))
         return ""
 
@@ -91,7 +90,7 @@ class Drafts:
         said = []
         for recipient, keys in by_agent.items():
             drafts = [self._drafts[key] for key in keys]
-            hub = comment.context_at(self._context, drafts[0].root).hub
+            hub = context_at(self._context, drafts[0].root).hub
             delivery = comment_delivery.send(hub, recipient, [draft.comment() for draft in drafts])
             said += delivery.in_words().split("\n")
             for key in keys:
@@ -105,7 +104,7 @@ class Drafts:
         is_change = draft.spot.line.sign != " "
         if reviewed and is_change and selected.part and selected.part.name != BRANCH:
             return reviewed
-        there = comment.context_at(self._context, draft.root)
+        there = context_at(self._context, draft.root)
         with suppress(UsageError):
             if (located := draft.comment()).line:
                 writer = comment.writer_of(there, located)
@@ -113,13 +112,5 @@ class Drafts:
                 return reviewed if reviewed and writer.forgotten and not is_change else writer
         if reviewed:
             return reviewed
-        name = input("No single agent wrote this line. Who is to read your comment? ").strip()
+        name = self._dialogs.ask("No single agent wrote this line. Send the comment to: ")
         return comment.named(there, name) if name else None
-
-
-def _show(spot: Spot) -> None:
-    output.result(f"\n{repo_paths.show(spot.file.path)}")
-    for at in range(max(spot.at - _LINES_BEFORE, 0), spot.at + 1):
-        line = spot.file.lines[at]
-        if line.sign != "@":
-            output.result(f"{'>' if at == spot.at else ' '}{line.number or '':>4} {line.sign}{diff.visible(line)}")

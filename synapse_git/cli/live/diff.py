@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import codecs
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -12,11 +11,15 @@ from rich.cells import chop_cells
 from rich.text import Text
 
 from synapse_git.base import repo_paths
+from synapse_git.cli.live import widgets
+from synapse_git.views.changed_words import Ranges
+from synapse_git.views.patch_paths import unquoted
 
 _HEADER = "diff --git "
 _HUNK = re.compile(r"@@ -\S+ \+(\d+)\S* @@ ?(.*)")
 _NOTES = {"new file": "new", "deleted": "deleted", "Binary": "binary", "new mode": "mode changed"}
 _STYLES = {"+": "green", "-": "red", " ": "", "@": "dim cyan"}
+_CHANGED_WORD = "bold underline"
 _NUMBER_WIDTH = 4
 _NEIGHBOURS = 5
 
@@ -31,12 +34,13 @@ class Line(NamedTuple):
 
 @dataclass
 class File:
-    """``old_path``: '' unless it was renamed."""
+    """``old_path``: '' unless it was renamed. ``words``: the changed ones, by the index of their line."""
 
     path: str
     old_path: str = ""
     notes: list[str] = field(default_factory=list)
     lines: list[Line] = field(default_factory=list)
+    words: dict[int, Ranges] = field(default_factory=dict)
     added: int = 0
     removed: int = 0
 
@@ -63,13 +67,14 @@ Remarks = Mapping[tuple[str, Line], str]
 """The person's unsent comments, by path and line."""
 
 
-def parse(patch: str) -> list[File]:
+def parse(patch: str, words: Mapping[int, Ranges] | None = None) -> list[File]:
+    """Split a patch into its files. ``words``: as `changed_words.find` gives them."""
     files: list[File] = []
     number = None
-    for line in patch.split("\n"):
+    for at, line in enumerate(patch.split("\n")):
         if line.startswith(_HEADER):
             names = line.removeprefix(_HEADER)  # without a rename, both halves are the same name
-            files.append(File(_unquoted(names[(len(names) + 1) // 2 :])[2:]))
+            files.append(File(unquoted(names[(len(names) + 1) // 2 :])[2:]))
             number = None
         elif files and (hunk := _HUNK.match(line)):
             files[-1].lines += [Line("@", 0, hunk[2])] if number is not None else []
@@ -78,6 +83,8 @@ def parse(patch: str) -> list[File]:
             _read_header(files[-1], line)
         elif number is not None and line[:1] in ("+", "-", " "):
             file, sign = files[-1], line[0]
+            if words and at in words:
+                file.words[len(file.lines)] = words[at]
             file.lines.append(Line(sign, 0 if sign == "-" else number, line[1:]))
             file.added += sign == "+"
             file.removed += sign == "-"
@@ -91,7 +98,10 @@ def _each_once(files: Sequence[File]) -> list[File]:
     for file in files:
         first = by_path.setdefault(file.path, file)
         if first is not file:
-            first.lines += [Line("@", 0, "and then"), *file.lines]
+            first.lines.append(Line("@", 0, "and then"))
+            for at, ranges in file.words.items():
+                first.words[len(first.lines) + at] = ranges
+            first.lines += file.lines
             first.added += file.added
             first.removed += file.removed
     return [*by_path.values()]
@@ -99,19 +109,12 @@ def _each_once(files: Sequence[File]) -> list[File]:
 
 def _read_header(file: File, line: str) -> None:
     if line.startswith("rename from "):
-        file.old_path = _unquoted(line.removeprefix("rename from "))
+        file.old_path = unquoted(line.removeprefix("rename from "))
         file.notes.append(f"was {repo_paths.show(file.old_path)}")
     elif line.startswith("rename to "):
-        file.path = _unquoted(line.removeprefix("rename to "))
+        file.path = unquoted(line.removeprefix("rename to "))
     else:
         file.notes += [note for start, note in _NOTES.items() if line.startswith(start)]
-
-
-def _unquoted(name: str) -> str:
-    """Git quotes a name with unusual bytes as C does."""
-    if len(name) < 2 or not name.startswith('"') or not name.endswith('"'):
-        return name
-    return repo_paths.from_bytes(codecs.decode(name[1:-1].encode(), "unicode_escape").encode("latin-1"))
 
 
 def counts(added: int, removed: int) -> Text:
@@ -129,7 +132,7 @@ def draw(files: Sequence[File], width: int, remarks: Remarks) -> list[Drawn]:
         drawn.append(Drawn(Text.assemble((name, "bold"), (notes, "dim"), "  ", counts(file.added, file.removed))))
         for at, line in enumerate(file.lines):
             spot = None if line.sign == "@" else Spot(file, at)
-            drawn += [Drawn(text, spot) for text in _wrapped(line, room)]
+            drawn += [Drawn(text, spot) for text in _wrapped(line, file.words.get(at, ()), room)]
             for piece in chop_cells(remarks.get((file.path, line), ""), room):
                 drawn.append(Drawn(Text(f"{'':>{_NUMBER_WIDTH}} ┃{piece}", "yellow"), spot))
     return drawn
@@ -158,16 +161,20 @@ def _plain(line: Line) -> str:
     return line.text.rstrip("\r").removeprefix("\ufeff")
 
 
-def visible(line: Line) -> str:
+def visible(line: str) -> str:
     """A terminal would obey control characters, and changes of writing direction hide what a line really says."""
-    text = line.text.removesuffix("\r").expandtabs(4)
+    text = line.removesuffix("\r").expandtabs(4)
     if text.isprintable():
         return text
     return "".join(letter if letter.isprintable() else f"<U+{ord(letter):04X}>" for letter in text)
 
 
-def _wrapped(line: Line, width: int) -> Iterator[Text]:
+def _wrapped(line: Line, words: Ranges, width: int) -> Iterator[Text]:
+    text = Text(visible(line.text))
+    for start, end in words:  # tabs and escapes make the text longer
+        text.stylize(_CHANGED_WORD, len(visible(line.text[:start])), len(visible(line.text[:end])))
     number, sign = str(line.number or ""), "⋯" if line.sign == "@" else line.sign
-    for piece in chop_cells(visible(line), width) or [""]:
-        yield Text.assemble((f"{number:>{_NUMBER_WIDTH}} ", "dim"), (sign + piece, _STYLES[line.sign]))
+    for piece in widgets.chopped(text, width):
+        signed = Text.assemble(sign, piece, style=_STYLES[line.sign])
+        yield Text.assemble((f"{number:>{_NUMBER_WIDTH}} ", "dim"), signed)
         number, sign = "", " "

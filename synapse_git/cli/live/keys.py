@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import codecs
 import os
 import select
 import termios
@@ -19,6 +20,11 @@ from synapse_git.views.worktree_rows import is_uncertain
 
 ESCAPE = "\x1b"
 SUSPEND = "\x1a"
+ENTER = "\n"
+BACKSPACES = ("\x7f", "\x08")
+ERASE_LINE = "\x15"
+ERASE_WORD = "\x17"
+CANCELS = (ESCAPE, "\x03", "\x04", "")
 ENDS = ("q", "\x03", "\x04", "")
 # Terminals send the arrows in two forms.
 MOVES = {"\x1b[A": -1, "\x1bOA": -1, "k": -1, "\x1b[B": 1, "\x1bOB": 1, "j": 1}
@@ -40,7 +46,7 @@ _HELP = (
     ("U", "undo the selected turn and all later ones"),
     ("c", "commit the selected turn, uncommitted changes or file"),
     ("L", "land this worktree's branch"),
-    ("a", "see a call that needs your yes, and decide"),
+    ("a", "approve or decline a command that an agent wants to run"),
     ("l", "list lost work, with the commands that bring it back"),
     ("e", "show today's events"),
     ("s", "send the agent a message"),
@@ -60,7 +66,10 @@ def take_keys(descriptor: int) -> None:
 
 def read(descriptor: int) -> str:
     """One key, and no more: what follows it may be meant for a question. Empty at the end of input."""
-    key = os.read(descriptor, 1).decode("latin-1")
+    decoder = codecs.getincrementaldecoder(os.device_encoding(descriptor) or "utf-8")("replace")
+    key = ""
+    while not key and (byte := os.read(descriptor, 1)):
+        key = decoder.decode(byte)
     while key.startswith(ESCAPE) and len(key) < _MAX_SEQUENCE and select.select([descriptor], [], [], 0)[0]:
         key += (letter := os.read(descriptor, 1).decode("latin-1"))
         if key not in ("\x1b[", "\x1bO") and not (letter.isdigit() or letter == ";"):
@@ -82,7 +91,7 @@ def hints(worktrees: Sequence[Place], needs: Sequence[ListedItem], selected: Sel
         "l losses": any(worktree.losses for worktree in worktrees),
         "v seen": any(item.marks for item in selected.own(needs)),
         "V all seen": any(item.marks for item in needs),
-        "Tab next list": bool(part),
+        "Tab next": bool(part),
         "u undo": bool(part and part.name != BRANCH),
         "c commit": has_lines,
         "L land": bool(row and row.worktree.ahead),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections import Counter
 from collections.abc import Iterator, Sequence
 
 from rich.text import Text
@@ -11,6 +12,7 @@ from synapse_git.base import texts
 from synapse_git.views.items import Kind, ListedItem
 from synapse_git.views.replies.overview import Activity, Agent, News, Place
 
+_STATES = ("working", "idle", "blocked", "waiting for you")
 _NEEDS = {
     Kind.QUESTION: ("?", "bold yellow"),
     Kind.ERROR: ("✕", "red"),
@@ -30,17 +32,32 @@ _MARKS = {
 
 
 def title(worktrees: Sequence[Place], needs: Sequence[ListedItem]) -> Text:
-    agents = [agent for worktree in worktrees for agent in worktree.agents]
-    waiting = {agent.name for agent in agents if agent.waits or agent.asking}
-    free = [agent for agent in agents if agent.name not in waiting]
-    busy = len({agent.name for agent in free if agent.state == "working" or (agent.tasks and not agent.state)})
-    idle = len({agent.name for agent in free if agent.state == "idle"})
-    line = Text.assemble((f"{busy} at work" if busy else "Nobody is at work", "bold"), f", {idle} idle" * bool(idle))
-    if waiting:
-        line.append(f", {len(waiting)} wait{'s' * (len(waiting) == 1)}", "yellow")
-    if needs:
-        line.append(f". {texts.count(len(needs), 'thing')} need{'s' * (len(needs) == 1)} you:", "yellow")
+    """Count the agents by state. One that is in several worktrees counts once."""
+    states = {}
+    for worktree in worktrees:
+        for agent in worktree.agents:
+            if agent.name != "you" and (state := _state(agent)):
+                states[agent.name] = state
+    counts = Counter(states.values())
+    line = Text.assemble((texts.count(len(states), "agent") if states else "No active agents", "bold"))
+    if states:
+        line.append(": " + ", ".join(f"{counts[state]} {state}" for state in _STATES if counts[state]))
+    if len(needs) == 1:
+        line.append(". ").append("1 thing needs you", "yellow")
+    elif needs:
+        line.append(". ").append(f"{len(needs)} things need you", "yellow")
     return line
+
+
+def _state(agent: Agent) -> str:
+    """One of `_STATES`, or '' for an agent that is not active."""
+    if agent.asking:
+        return "waiting for you"
+    if agent.waits:
+        return "blocked"
+    if agent.tasks and not agent.state:
+        return "working"
+    return agent.state if agent.state in _STATES else ""
 
 
 def needs_you(needs: Sequence[ListedItem]) -> list[Text]:
@@ -92,5 +109,5 @@ def events(news: Sequence[News], activity: Sequence[Activity], ahead: float) -> 
 
 def _waits(agent: Agent) -> Iterator[str]:
     for wait in agent.waits:
-        verb = "wait" if agent.name == "you" else "waits"
+        verb = "are waiting" if agent.name == "you" else "is waiting"
         yield f"{agent.name} {verb} for {wait.holder}: {texts.few(wait.paths, 2) or 'everything'}"

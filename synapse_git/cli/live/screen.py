@@ -8,26 +8,31 @@ from enum import Enum, auto
 from itertools import zip_longest
 from typing import NamedTuple
 
+from msgspec import structs
 from rich.text import Text
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.cli.common import columns
-from synapse_git.cli.live import diff, keys, notices
+from synapse_git.cli.live import diff, keys, notices, widgets
 from synapse_git.cli.live.diff import Drawn, Remarks, Spot
 from synapse_git.cli.live.selection import Pane, Position, Row, Selected, key_of
 from synapse_git.cli.worktrees import table as worktree_table
 from synapse_git.cli.worktrees.table import Column
 from synapse_git.views.items import ListedItem
 from synapse_git.views.reader import Reader
-from synapse_git.views.replies.overview import Activity, News, Place
+from synapse_git.views.replies.overview import Activity, Agent, News, Place
 from synapse_git.views.replies.rows import Need
+from synapse_git.views.worktree_rows import is_uncertain, natural_key
 
-_STATES = {"working": "green", "ended": "dim", "asks you": "bold yellow", "failed": "red", "waits": "yellow"}
+_STATES = {"working": "green", "ended": "dim", "asks you": "bold yellow", "failed": "red", "blocked": "yellow"}
 _PROGRESS = {Need.FAILURE: "red", Need.CONFLICT: "yellow", Need.NOTHING: "dim"}
 _MAX_NEEDS = 8
 _MAX_NOTICES = 2
-# In a narrower terminal the lists and the diff take turns.
-_SIDE_BY_SIDE = 72
+# In a narrower terminal the diff has the whole width, and the lists open above it while they have the focus.
+_SIDE_BY_SIDE = 110
+# In a lower terminal the table shrinks to the selected row while it does not have the focus.
+_TALL = 32
+_MAX_STACKED_ROWS = 6
 _DIVIDER = " │ "
 
 
@@ -55,6 +60,19 @@ class View(NamedTuple):
         return rows
 
 
+def in_stable_order(worktrees: Sequence[Place]) -> list[Place]:
+    """Sort by name, with a repository's main checkout first. Unlike urgency, that does not change as agents work."""
+
+    def of_worktree(place: Place) -> tuple[bool, str, bool, str]:
+        return not place.root, place.repository, place.repository != f"{place.root}/.git", natural_key(place.name)
+
+    def of_agent(agent: Agent) -> tuple[bool, bool, str]:
+        return agent.name == "you", is_uncertain(agent.name), natural_key(agent.name)
+
+    ordered = sorted(worktrees, key=of_worktree)
+    return [structs.replace(place, agents=sorted(place.agents, key=of_agent)) for place in ordered]
+
+
 class Frame(NamedTuple):
     """``position``: as far as the text allows it. ``page_size``: how many of its rows are visible."""
 
@@ -77,28 +95,32 @@ class Screen:
     ) -> Frame:
         """All but the first and the last line of a terminal of this width and height."""
         width, height = size[0], max(size[1] - 2, 3)
-        top = [
-            *_first(notices.needs_you(view.needs), min(_MAX_NEEDS, height // 5), width),
-            *_table(view, selected.row, focus, width, max(height // 3, 2)),
-            *_first(notices.notices(view.worktrees), min(_MAX_NOTICES, height // 10), width),
-        ]
+        if selected.row and (focus is not Pane.AGENTS or page is not Page.REVIEW) and size[1] < _TALL:
+            top = _selected_row(selected.row, width)
+        else:
+            top = _overview(view, selected.row, focus, width, height)
+        has_lists = page is Page.REVIEW and bool(selected.parts)
+        left = min(width * 3 // 10, 48) if has_lists and width >= _SIDE_BY_SIDE else 0
+        if has_lists and not left and focus in (Pane.CHANGES, Pane.FILES):
+            top += _lists_across(selected, focus, width, min(height // 3, _MAX_STACKED_ROWS))
         room = max(height - len(top) - 1, 1)
-        has_lists = page is Page.REVIEW and bool(selected.parts) and (width >= _SIDE_BY_SIDE or focus is not Pane.DIFF)
-        left = 0 if not has_lists else min(max(width * 3 // 8, 28), 48) if width >= _SIDE_BY_SIDE else width
         right = width - left - len(_DIVIDER) if left else width
-        heading, text = self._text(view, selected, page, right) if right > 0 else ("", [])
+        heading, text = self._text(view, selected, page, right)
+        if has_lists and not left:
+            heading = f"{_whose(selected, width // 3)}: {heading}"
         has_cursor = focus is Pane.DIFF and page is Page.REVIEW and bool(selected.files)
         scroll, cursor = position = _within(position, text, room, has_cursor=has_cursor)
         if len(text) > room:
-            heading += f", {scroll + 1}–{scroll + room} of {len(text)}"
-        rule = _rule(heading, right + 1 if left else width, has_focus=focus is Pane.DIFF)
+            extent = f", {scroll + 1}–{scroll + room} of {len(text)}"
+            heading = columns.cut(heading, max(right - len(extent) - 4, 1)) + extent
+        rule = widgets.rule(heading, right + 1 if left else width, has_focus=focus is Pane.DIFF)
         body = [row.text for row in text[scroll : scroll + room]]
         if cursor is not None:
             body[cursor - scroll] = _under_cursor(text[cursor])
         if left:
-            left_rule = _rule(_whose(selected, left), min(left + 1, width), has_focus=focus is Pane.CHANGES)
-            rule = Text.assemble(left_rule, ("┬", "dim"), rule) if right > 0 else left_rule
-            divider = (_DIVIDER if right > 0 else "", "dim")
+            left_rule = widgets.rule(_whose(selected, left), left + 1, has_focus=focus is Pane.CHANGES)
+            rule = Text.assemble(left_rule, ("┬", "dim"), rule)
+            divider = (_DIVIDER, "dim")
             pairs = zip_longest(_lists(selected, focus, left, room), body, fillvalue=Text())
             body = [Text.assemble(listed, divider, line) for listed, line in pairs]
         lines = [*top, rule, *body, *[Text()] * (room - len(body))]
@@ -124,11 +146,26 @@ class Screen:
         return selected.part.label, [*note, *self._diff]
 
 
+def _overview(view: View, selected: Row | None, focus: Pane, width: int, height: int) -> list[Text]:
+    """The upper part: what needs the person, the table, and notices."""
+    return [
+        *_first(notices.needs_you(view.needs), min(_MAX_NEEDS, height // 5), width),
+        *_table(view, selected, focus, width, max(height // 3, 2)),
+        *_first(notices.notices(view.worktrees), min(_MAX_NOTICES, height // 10), width),
+    ]
+
+
+def _selected_row(row: Row, width: int) -> list[Text]:
+    alone = structs.replace(row.worktree, agents=[row.agent] if row.agent else [])
+    _, line = _table(View([alone]), row, Pane.DIFF, width, 1)
+    return [line]
+
+
 def _first(lines: list[Text], most: int, width: int) -> list[Text]:
     """At most so many lines, indented. The last says how many are hidden."""
     if len(lines) > most > 1:
         lines = [*lines[: most - 1], Text(f"and {len(lines) - most + 1} more. Press e", "dim")]
-    return [_item(line, width, is_selected=False, has_focus=False) for line in lines[:most]]
+    return [widgets.item(line, width, is_selected=False, has_focus=False) for line in lines[:most]]
 
 
 def _whose(selected: Selected, width: int) -> str:
@@ -163,23 +200,21 @@ def _why_nothing(selected: Selected) -> list[Text]:
         return [Text(selected.note, "red")]
     agent = selected.row.agent if selected.row else None
     if agent and agent.tasks and not agent.state:
-        return [
-            Text(f"No hooks tell what {texts.said(agent.name)} writes. Press d for the changes to its files.", "dim")
-        ]
+        return [Text(f"{texts.said(agent.name)} has no hooks. Press d to see the changes to its files.", "dim")]
     return [Text("Nothing to review here.", "dim")] if selected.row else []
 
 
 def _table(view: View, selected: Row | None, focus: Pane, width: int, most: int) -> list[Text]:
     rows = view.rows()
     if not rows:
-        return [Text("Whoever edits a file here is shown.", "dim")]
+        return [Text("Agents appear here once they edit a file.", "dim")]
     headings, *cells = worktree_table.lay_out(view.worktrees, Reader(), width - 2)
     at = [*map(key_of, rows)].index(key_of(selected)) if selected else 0
     lines = []
     for number, (row, texts_of_row) in enumerate(zip(rows, cells, strict=True)):
         styled = Text(columns.GAP).join(_cell(column, text, row) for column, text in texts_of_row.items())
-        lines.append(_item(styled, width, is_selected=number == at, has_focus=focus is Pane.AGENTS))
-    return [Text("  " + columns.GAP.join(headings.values()), "dim"), *_window(lines, at, most, width)]
+        lines.append(widgets.item(styled, width, is_selected=number == at, has_focus=focus is Pane.AGENTS))
+    return [Text("  " + columns.GAP.join(headings.values()), "dim"), *widgets.window(lines, at, most, width)]
 
 
 def _cell(column: str, text: str, row: Row) -> Text:
@@ -198,59 +233,47 @@ def _cell(column: str, text: str, row: Row) -> Text:
 
 def _lists(selected: Selected, focus: Pane, width: int, height: int) -> list[Text]:
     """The changes, and below them the files. Exactly ``height`` lines."""
-    files = selected.files or ()
-    changes = [
-        _item(
-            _counted(part.label, part.added, part.removed, width),
-            width,
-            is_selected=part == selected.part,
-            has_focus=focus is Pane.CHANGES,
-        )
-        for part in selected.parts
-    ]
-    labels = [
-        _counted("All files", sum(file.added for file in files), sum(file.removed for file in files), width),
-        *(_counted(repo_paths.show(file.path), file.added, file.removed, width, keep_end=True) for file in files),
-    ]
-    at = next((number for number, file in enumerate(files, 1) if file is selected.file), 0)
-    listed = [
-        _item(label, width, is_selected=number == at, has_focus=focus is Pane.FILES)
-        for number, label in enumerate(labels)
-    ]
-    lines = _window(changes, selected.parts.index(selected.part) if selected.part else 0, max(height // 2, 1), width)
-    if files and height - len(lines) > 1:
-        lines.append(_rule(texts.count(len(files), "file"), width, has_focus=focus is Pane.FILES))
-        lines += _window(listed, at, height - len(lines), width)
+    lines = _changes(selected, focus, width, max(height // 2, 1))
+    if selected.files and height - len(lines) > 1:
+        lines += _files(selected, focus, width, height - len(lines) - 1)
     return [*lines, *[Text(" " * width)] * (height - len(lines))]
+
+
+def _lists_across(selected: Selected, focus: Pane, width: int, most: int) -> list[Text]:
+    """The changes, and beside them the files."""
+    left = (width - len(columns.GAP)) // 2
+    changes = [widgets.rule("Changes", left, has_focus=focus is Pane.CHANGES), *_changes(selected, focus, left, most)]
+    files = _files(selected, focus, width - left - len(columns.GAP), most)
+    return [Text(columns.GAP).join(pair) for pair in zip_longest(changes, files, fillvalue=Text(" " * left))]
+
+
+def _changes(selected: Selected, focus: Pane, width: int, most: int) -> list[Text]:
+    labels = [_counted(part.label, part.added, part.removed, width) for part in selected.parts]
+    at = selected.parts.index(selected.part) if selected.part else 0
+    return _choices(labels, at, width, most, has_focus=focus is Pane.CHANGES)
+
+
+def _files(selected: Selected, focus: Pane, width: int, most: int) -> list[Text]:
+    """A heading, and at most so many lines."""
+    files = selected.files or ()
+    labels = [_counted("All files", sum(file.added for file in files), sum(file.removed for file in files), width)]
+    at = 0
+    for file in files:
+        if file is selected.file:
+            at = len(labels)
+        labels.append(_counted(repo_paths.show(file.path), file.added, file.removed, width, keep_end=True))
+    heading = widgets.rule(texts.count(len(files), "file"), width, has_focus=focus is Pane.FILES)
+    return [heading, *_choices(labels, at, width, most, has_focus=focus is Pane.FILES)]
+
+
+def _choices(labels: Sequence[Text], at: int, width: int, most: int, *, has_focus: bool) -> list[Text]:
+    lines = []
+    for number, label in enumerate(labels):
+        lines.append(widgets.item(label, width, is_selected=number == at, has_focus=has_focus))
+    return widgets.window(lines, at, most, width)
 
 
 def _counted(label: str, added: int, removed: int, width: int, *, keep_end: bool = False) -> Text:
     counts = diff.counts(added, removed)
     room = max(width - 3 - len(counts), 1)
     return Text.assemble(columns.padded(label, room, keep_end=keep_end), " ", counts)
-
-
-def _item(text: Text, width: int, *, is_selected: bool, has_focus: bool) -> Text:
-    """The mark differs with the focus, so that it shows without colours too."""
-    mark = ("▶ " if has_focus else "▌ ", "blue" if has_focus else "dim") if is_selected else "  "
-    line = Text.assemble(mark, text, style="bold" if is_selected else "")
-    line.rstrip()
-    line.truncate(width, overflow="ellipsis", pad=True)
-    return line
-
-
-def _window(lines: list[Text], at: int, most: int, width: int) -> list[Text]:
-    """At most so many lines, around the one ``at``. The last says how many are hidden."""
-    if len(lines) <= most:
-        return lines
-    visible = most - 1 if most > 2 else most
-    first = max(0, min(at - visible // 2, len(lines) - visible))
-    hidden = {"↑": first, "↓": len(lines) - first - visible}
-    hint = "  ".join(f"{arrow} {number} more" for arrow, number in hidden.items() if number)
-    return [*lines[first : first + visible], Text(columns.padded(f"  {hint}", width), "dim")][:most]
-
-
-def _rule(heading: str, width: int, *, has_focus: bool) -> Text:
-    label = f" {columns.cut(heading, max(width - 4, 1))} "
-    rest = "─" * (width - 1 - columns.width_of(label))
-    return Text.assemble(("─", "dim"), (label, "bold blue" if has_focus else "bold"), (rest, "dim"))

@@ -16,6 +16,7 @@ from synapse_git.views import review
 from synapse_git.views.items import ListedItem
 from synapse_git.views.replies.overview import Activity, Agent, Place
 from synapse_git.views.replies.review import ListedTurn
+from synapse_git.views.replies.rows import Need
 from synapse_git.views.review import BRANCH, NEW, UNCOMMITTED
 
 T = TypeVar("T")
@@ -151,11 +152,11 @@ class Selection:
             self._choose(_beside([*map(key_of, rows)], key_of(selected.row), step), "")
 
     def _find(self, rows: Sequence[Row]) -> Row | None:
-        """If the agent has left, the selection stays in its worktree."""
+        """The selected row: at first the most urgent. If its agent has left, another in that worktree."""
         worktree, _ = self._row or ("", "")
         same = (row for row in rows if key_of(row) == self._row)
         beside = (row for row in rows if key_of(row)[0] == worktree)
-        row = next(same, None) or next(beside, None) or next(iter(rows), None)
+        row = next(same, None) or next(beside, None) or min(rows, key=_urgency, default=None)
         if row and key_of(row) != self._row:
             self._choose(key_of(row), "")
         return row
@@ -166,7 +167,12 @@ class Selection:
     def _load(self, root: str, writer: str, part: str) -> tuple[list[File], str]:
         patch = review.patch(self._env, root, writer, part)
         notes = [patch.note, "Only the first part is shown. Press d for all of it." * patch.cut]
-        return diff.parse(patch.patch), " ".join(filter(None, notes))
+        return diff.parse(patch.patch, patch.words), " ".join(filter(None, notes))
+
+
+def _urgency(row: Row) -> tuple[int, bool, bool]:
+    agent = row.agent
+    return list(Need).index(row.worktree.need), not (agent and agent.asking), not agent or agent.is_visitor
 
 
 def _unseen(row: Row, turns: Sequence[ListedTurn]) -> list[Part]:

@@ -47,13 +47,13 @@ from synapse_git.views.replies.worktrees import Worktrees
 @click.argument("task", metavar="[TASK]", type=text, required=False, shell_complete=complete_tasks)
 @click.option("--all", "everywhere", is_flag=True, help="All repositories on this machine.")
 @click.option("--all-hosts", is_flag=True, help="Also what is claimed on the other machines of the team.")
-@click.option("--watch", is_flag=True, help="Go on as things happen. On a terminal, with diffs and keys.")
+@click.option("--watch", is_flag=True, help="Keep updating. On a terminal, this opens the live view.")
 @click.option("-v", "--verbose", is_flag=True, help="Also the files that agents hold by editing, and what checks them.")
 def status(context: Context, task: str | None, everywhere: bool, all_hosts: bool, watch: bool, verbose: bool) -> None:
     """Show what needs you, and each worktree with its agents and their work.
 
-    Claims that were made by hand follow. It shows this repository; outside of any, this machine. With TASK, all about
-    that claim: who works on it, every path, notes.
+    It also lists the claims made with `claim`. Outside a repository it covers the whole machine. With TASK, it shows
+    that claim: its holder, paths and notes.
 
     \b
       synapse-git status          # in this repository
@@ -115,7 +115,8 @@ def _show(context: Context, everywhere: bool, all_hosts: bool, verbose: bool) ->
     claims, known = hub_client.claims(context.hub), reply.worktrees
     if here:
         known = [item for item in known if item.worktree in ids]
-        shared = [(namespace, ""), (namespace, NAMES_TREE)]
+        local = f"local:{checkout_ids.lookup(here.outer.common_dir, 'repository')}"  # has the landing queue in a team
+        shared = [(namespace, ""), (namespace, NAMES_TREE), (local, NAMES_TREE)]
         claims = [one for one in claims if one["worktree"] in ids or (one["namespace"], one["worktree"]) in shared]
     listed = status_worktrees.as_they_stand(context, known, here)
     deleted = {item.worktree for item in listed if item.gone and _is_deleted(item)}
@@ -271,7 +272,7 @@ def _if_unclaimed(overview: Overview, *, is_shared: bool, verbose: bool) -> list
     unclaimed = "nothing is claimed by agents of this machine" if is_shared else "nothing is claimed"
     if verbose:
         return [f"{unclaimed}. Agents claim files by editing them"]
-    return [] if any(row.agents for row in overview.rows) else [f"nobody is at work, and {unclaimed}"]
+    return [] if any(row.agents for row in overview.rows) else [f"no agent is active, and {unclaimed}"]
 
 
 def _next_step(context: Context, overview: Overview, here: Checkout, listed: Sequence[Listed]) -> list[str]:
@@ -313,16 +314,19 @@ def _warn_of_no_owner(here: Checkout) -> None:
 def _show_task(context: Context, task: str) -> None:
     claim = claim_on(context, task) or other_hosts.claim_elsewhere(context, task)
     if claim is None:
-        way = "It was released, or it expired. What became of it: synapse-git log"
+        way = "It was released, or it expired. See: synapse-git log"
         if os.path.lexists(os.path.join(context.directory, task)):
-            way = f"Who has the path of that name: synapse-git check {texts.shell_path(task)}"
-        raise refused("NOT_HELD", f"nobody works on task {task}", way)
+            way = f"To see who holds that path: synapse-git check {texts.shell_path(task)}"
+        raise refused("NOT_HELD", f"nobody holds task {task}", way)
     board = context.query("/v2/notes", namespace=claim["namespace"], task_id=task).document
     now = board["now"]
     place = worktree_setup.root_of(context, claim["worktree"]) or claim["worktree"] or "all worktrees of the project"
     rows = [
         ("task", claim["task_id"]),
-        ("agent", Reader.of(context).name(claim["owner"]) + (f", as {claim['host']} said" if "host" in claim else "")),
+        (
+            "agent",
+            Reader.of(context).name(claim["owner"]) + (f" (reported by {claim['host']})" if "host" in claim else ""),
+        ),
         ("until", f"{output.until(claim, now)} ({texts.span(claim['lease_expires_at'] - now)} left)"),
         ("status", claim["status"]),
         ("note", claim["note"]),
@@ -366,7 +370,7 @@ def web(context: Context, no_browser: bool) -> None:
     context.answer({"url": url}, url)
     if host := context.env.get("SSH_CONNECTION", "").split(" ")[2:3]:
         port = url.split(":")[2].partition("/")[0]
-        output.message(f"From where you sit, first: ssh -L {port}:127.0.0.1:{port} {host[0]}")
+        output.message(f"On your own machine, first run: ssh -L {port}:127.0.0.1:{port} {host[0]}")
     elif not no_browser and not context.json and (sys.platform == "darwin" or any(map(context.env.get, _SCREENS))):
         import webbrowser
 

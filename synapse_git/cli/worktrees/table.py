@@ -89,7 +89,7 @@ def _state(agent: Writer) -> str:
     if agent.error:
         return "failed"
     if isinstance(agent, Agent) and agent.waits:
-        return "waits"
+        return "blocked"
     return "uncertain" if is_uncertain(agent.name) else agent.state
 
 

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
-from msgspec import Struct
+from msgspec import Struct, field
 
 
 class ListedTurn(Struct, frozen=True, kw_only=True):
@@ -23,9 +23,13 @@ class Turns(Struct, frozen=True):
 
 
 class Diff(Struct, frozen=True):
-    """``cut``: the patch is only the beginning. ``note``: what else changed, and is not in it."""
+    """``cut``: the patch is only the beginning. ``note``: what else changed, and is not in it.
+
+    ``words``: the changed words, as `changed_words.find` gives them.
+    """
 
     patch: str = ""
     cut: bool = False
     note: str = ""
+    words: Mapping[int, Sequence[tuple[int, int]]] = field(default_factory=dict)
     problem: str = ""

@@ -54,3 +54,16 @@ def test_an_undo_that_is_refused_is_not_offered(box, claude):
         type_until("\tjj", "▶ Turn 1")
         shown = type_until("u", "Press Enter")
     assert "Cannot undo" in shown and "[y/N]" not in shown
+
+
+def test_an_undo_is_previewed_cancelled_and_done_without_leaving_the_view(box, claude):
+    claude("first").write("long.txt", "".join(f"line {number}\n" for number in range(30)))
+    with live_view(box, COLUMNS="80", LINES="24") as type_until:
+        shown = type_until("", "+line 1")
+        shown += type_until("u", "more lines") + type_until("", "[y/N]")
+        shown += type_until("\x1b[6~" * 3, "-line 29")
+        shown += type_until("y\x1b", "Cancelled")
+        assert (box.cwd / "long.txt").exists()
+        shown += type_until("u", "[y/N]") + type_until("y\n", "Press Enter")
+    assert "synapse-git recover" in shown and "\x1b[?1049l" not in shown
+    assert not (box.cwd / "long.txt").exists()

@@ -3,9 +3,9 @@
 import pytest
 
 from synapse_git.cli.live import diff as live_diff
-from synapse_git.cli.live.screen import Page, Screen, View
+from synapse_git.cli.live.screen import Page, Screen, View, in_stable_order
 from synapse_git.cli.live.selection import Pane, Part, Position, Selected
-from synapse_git.views import worktree_rows
+from synapse_git.views import changed_words, worktree_rows
 from synapse_git.views.branch_states import BranchState
 from synapse_git.views.items import Item, Kind
 from synapse_git.views.replies.overview import Agent, Place, Work
@@ -63,8 +63,34 @@ def test_the_selected_row_and_every_end_of_a_line_can_be_seen_at_any_size(size):
         text = "\n".join(line.plain for line in lines)
         if size[0] >= 50:
             assert max(line.cell_len for line in lines[3:]) <= size[0]
+        if size[0] >= 50 and (focus is Pane.AGENTS or size[1] > 24):
             assert "codex-question" in lines[0].plain
         if size[0] >= 80:
             assert "claude-17" in text and "Turn 20" in text and "12 ahead, conflicts" in text
         if size[0] >= 80 or (size[0] == 50 and focus is Pane.DIFF):
             assert "$" in text
+
+
+def test_at_80_by_24_the_diff_has_the_whole_width_and_twenty_rows():
+    view = View([worktree(number) for number in range(30)])
+    files = live_diff.parse("diff --git a/f b/f\n@@ -0,0 +1,99 @@\n" + f"+{'x' * 74}\n" * 99)
+    part = Part("1", "Turn 1")
+    selected = Selected(view.rows()[0], [part], part, files)
+    lines = Screen().draw(view, selected, Pane.DIFF, Page.REVIEW, Position(5, 5), (80, 24)).lines
+    assert sum("x" * 74 in line.plain for line in lines) == 20
+
+
+def test_rows_keep_their_order_whatever_is_urgent():
+    agents = [Agent(name="claude-10", asking=True), Agent(name="you"), Agent(name="claude-9")]
+    main = Place(worktree="wt:m", root="/z", repository="/z/.git", name="z", agents=agents)
+    other = Place(worktree="wt:a", root="/a", repository="/z/.git", name="a")
+    for sent in ([main, other], [other, main]):
+        assert [row.name for row in View(in_stable_order(sent)).rows()] == ["claude-9", "claude-10", "you", ""]
+
+
+def test_changed_words_stay_marked_after_tabs_escapes_wrapping_and_a_second_turn():
+    patch = "diff --git a/f b/f\n@@ -1 +1 @@\n-\t語\x1b total = old(price)\r\n+\t語\x1b total = newer(price)\r\n" * 2
+    marked = []
+    for row in live_diff.draw(live_diff.parse(patch, changed_words.find(patch)), 31, {}):
+        marked += [row.text.plain[span.start : span.end] for span in row.text.spans if "underline" in span.style]
+    assert marked == ["ol", "d", "ne", "wer"] * 2

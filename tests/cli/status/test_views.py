@@ -113,9 +113,9 @@ def test_nothing_listens_but_for_whoever_looks(tmp_path: Path, monkeypatch: pyte
 def test_the_page_shows_who_works_on_what_and_changes_with_it(day: Box, tmp_path: Path) -> None:
     """Also with the keyboard."""
     with browser.opened(link(day), tmp_path) as page:
-        page.wait_for("at work")
+        page.wait_for("working")
         text = page.text()
-        assert all(name in text for name in TEAM) and "waits for claude-2: src/shop/refund.py" in text, text
+        assert all(name in text for name in TEAM) and "waiting for claude-2: src/shop/refund.py" in text, text
         assert "tests/test_orders.py" not in text
         page.press("ArrowDown")
         page.wait_for("tests/test_orders.py")

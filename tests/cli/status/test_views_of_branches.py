@@ -37,7 +37,7 @@ def test_a_turn_is_reviewed_undone_and_recovered_a_branch_lands_and_log_tells_it
     with live_view(day, LINES="30") as type_until:
         type_until("", "+def search(query):")
         type_until("?", "undo the selected turn and all later ones")
-        type_until("?jj", "Turn 3")
+        type_until("?kk", "Turn 3")
         type_until("\tjjj", "─ 1 file")
         assert "-from shop.coupons import COUPONS" in type_until("u", "Undo turn 2?")
         type_until("y\n", "Press Enter")

@@ -92,7 +92,7 @@ def test_only_the_page_gets_a_diff_and_never_of_ignored_or_hidden_files(shop):
 @browser.NEEDED
 def test_the_page_shows_tasks_diffs_and_losses_as_text(shop, tmp_path):
     with browser.opened(link(shop), tmp_path) as page:
-        page.wait_for("1 at work, 1 idle")
+        page.wait_for("2 agents: 1 working, 1 idle")
         page.wait_for(f"Repair the login {MARKUP}")
         page.wait_for("claude-1 took away your work in notes.txt")
         page.wait_for(f"synapse-git recover {shop.cwd}/notes.txt")
@@ -124,9 +124,9 @@ def test_the_live_view_undoes_commits_and_allows_only_after_a_yes(box):
     first.write("src/a.py", "a = 2\n")
     second.write("src/b.py", "b = 2\n")
     pending_calls.put(box.env, pending_calls.PendingCall("claude-1", "s1", str(box.cwd), "true\nrm -r docs"))
-    assert "claude-1 waits for your yes" in as_person(box, "synapse-git status")
+    assert "claude-1 is waiting for your approval" in as_person(box, "synapse-git status")
     with live_view(box) as type_until:
-        type_until("", "waits for your yes. Press a")
+        type_until("", "is waiting for your approval. Press a")
         assert "rm -r docs" in type_until("a", "[y/N]")
         type_until("\n", "Not allowed")
         assert pending_calls.waiting(box.env)

@@ -17,7 +17,7 @@ from synapse_git.base.bounded import trim
 from synapse_git.base.constants import ALLOW_SECONDS, LANDING, NOTICE_COALESCE_SECONDS
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.repo_paths import from_wire
-from synapse_git.repo import git
+from synapse_git.repo import git, git_config, settings
 from synapse_git.views import marks, refusals, worktree_rows
 from synapse_git.views.items import Item, Kind
 from synapse_git.views.reader import Reader
@@ -33,7 +33,6 @@ from synapse_hub.service.overview.attention import Attention
 from synapse_hub.service.overview.news import news
 from synapse_hub.threads import in_own_thread, in_thread
 
-_SETTING = ("config", "--type=bool", "synapse.notify")
 _MOST_SAID = 1000
 # What is older than this when the hub starts is no news any more.
 _BEFORE_START_S = 60.0
@@ -117,8 +116,10 @@ def _show_news(found: News, root: str) -> None:
 
 
 def _is_wanted(directory: str) -> bool:
-    where = ["-C", directory] if os.path.isdir(directory) else []
-    return git.ask([*where, *_SETTING], git.scrubbed(os.environ))[1].strip() == b"true"
+    with suppress(CheckoutError):
+        config = git_config.read(directory if os.path.isdir(directory) else "/", os.environ)
+        return settings.NOTIFY.is_on(config.settings)
+    return False
 
 
 def _show(title: str, text: str) -> None:

@@ -1,0 +1,44 @@
+"""The pieces that the live view is drawn from: list items, windows on long lists, and rules."""
+
+from __future__ import annotations
+
+from itertools import accumulate
+
+from rich.cells import chop_cells
+from rich.text import Text
+
+from synapse_git.cli.common import columns
+
+
+def item(text: Text, width: int, *, is_selected: bool, has_focus: bool) -> Text:
+    """The mark differs with the focus, so that it shows without colours too."""
+    mark = ("▶ " if has_focus else "▌ ", "blue" if has_focus else "dim") if is_selected else "  "
+    line = Text.assemble(mark, text, style="bold" if is_selected else "")
+    line.rstrip()
+    line.truncate(width, overflow="ellipsis", pad=True)
+    return line
+
+
+def window(lines: list[Text], at: int, most: int, width: int) -> list[Text]:
+    """At most so many lines, around the one ``at``. The last says how many are hidden."""
+    if len(lines) <= most:
+        return lines
+    visible = most - 1 if most > 2 else most
+    first = max(0, min(at - visible // 2, len(lines) - visible))
+    hidden = {"↑": first, "↓": len(lines) - first - visible}
+    hint = "  ".join(f"{arrow} {number} more" for arrow, number in hidden.items() if number)
+    return [*lines[first : first + visible], Text(columns.padded(f"  {hint}", width), "dim")][:most]
+
+
+def rule(heading: str, width: int, *, has_focus: bool) -> Text:
+    label = f" {columns.cut(heading, max(width - 4, 1))} "
+    rest = "─" * (width - 1 - columns.width_of(label))
+    return Text.assemble(("─", "dim"), (label, "bold blue" if has_focus else "bold"), (rest, "dim"))
+
+
+def chopped(text: Text, width: int) -> list[Text]:
+    """Break a line into rows of at most ``width`` cells, with its styles and all its blanks."""
+    if text.cell_len <= width:
+        return [text]
+    pieces = chop_cells(text.plain, width)
+    return list(text.divide(accumulate(map(len, pieces[:-1]))))
