@@ -24,6 +24,7 @@ MEASURES = (
     "database",
     "observation",
     "conflicts",
+    "outlines",
     "land",
     "large",
     "diff",

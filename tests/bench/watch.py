@@ -14,7 +14,7 @@ from watchfiles._rust_notify import RustNotify
 
 from tests.bench.measure import Row, medians
 from tests.box import PROGRAMS, Box
-from tests.hub.watch.watching import conflict_finders, is_live
+from tests.hub.watch.watching import is_live
 from tests.waiting import until
 
 FILES = 50_000
@@ -42,7 +42,7 @@ def rows(box: Box) -> list[Row]:
             assert log.stdout and log.stdout.readline()  # it follows the log from now on
             found = _measured(box, log)
             time.sleep(3)  # until the search for conflicts has seen the last edit
-            processes = [box.hub_pid(), *conflict_finders(box)]
+            processes = [box.hub_pid()]
             before = _processor_s(processes)
             time.sleep(IDLE_S)
             idle = _processor_s(processes) - before

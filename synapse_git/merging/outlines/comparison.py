@@ -35,11 +35,14 @@ class Comparison:
         ours = self.unmerged(ours)
         if isinstance(theirs, PeerSide):
             known = next(filter(self._graph.has, (theirs.tip, *theirs.outline.commits)), "")
-            for clash in self._compare(ours, theirs, self._shared_commit(ours, known)):
+            shared = known if self._was_tip_of(ours, known) else self._shared_commit(ours, known)
+            for clash in self._compare(ours, theirs, shared):
                 if not (known and self._is_merged(theirs, known, from_wire(clash.path))):
                     yield clash
         elif theirs.party.kind == "main":
             yield from self._compare(ours, theirs.since(ours.base))
+        elif self._is_copy_of(ours, theirs) or self._is_copy_of(theirs, ours):
+            return
         elif shared := self._shared_commit(ours, theirs.tip):
             yield from self._compare(ours.since(shared), theirs.since(shared))
         else:
@@ -64,6 +67,14 @@ class Comparison:
             their_file = our_file and self._pending_file(theirs, path, ours.base)
             if not our_file or not their_file:
                 continue
+            kinds = {our_file.kind, their_file.kind}
+            if (
+                shared
+                and kinds & {"deleted", "moved"}
+                and len(kinds) > 1
+                and not self._contents.in_commit(shared, path)
+            ):
+                continue  # a shared commit has removed it, and one side has brought it back
             shared_spans = self._edits(ours.base, shared, path) if shared else ()
             if verdict := file_clashes.judge(our_file, their_file, shared_spans):
                 lines = ours.lines(our_file, verdict.spans) if verdict.spans else ()
@@ -108,17 +119,20 @@ class Comparison:
         diff = self._contents.diff(self._contents.in_commit(old, path), self._contents.in_commit(new, path))
         return diff.spans if diff else ()
 
-    def _shared_commit(self, ours: LocalSide, theirs: str) -> str:
-        """The newest unmerged commit that both sides have, or ''. ``theirs``: their newest one that we know.
+    def _is_copy_of(self, original: LocalSide, copy: LocalSide) -> bool:
+        """Is ``copy`` a backup or a push of ``original``, from before an amend or a rebase?"""
+        return not copy.source.root and not original.party.is_remote and self._was_tip_of(original, copy.tip)
 
-        An earlier tip of our branch counts too: the other side is a copy of our work from before an amend or a rebase.
-        """
-        source = ours.source
-        if not theirs or ours.base == source.tip or self._graph.base(theirs, self.main) == theirs:
+    def _was_tip_of(self, side: LocalSide, commit: str) -> bool:
+        if not commit or self._graph.base(commit, self.main) == commit:
+            return False
+        return commit in self._graph.earlier_tips(side.source.root, side.source.ref, side.tip)
+
+    def _shared_commit(self, ours: LocalSide, theirs: str) -> str:
+        """The newest unmerged commit that both sides have, or ''. ``theirs``: their newest one that we know."""
+        if not theirs or ours.base == ours.tip or self._graph.base(theirs, self.main) == theirs:
             return ""
-        if theirs in self._graph.earlier_tips(source.root, source.ref, source.tip):
-            return theirs
-        shared = self._graph.base(source.tip, theirs)
+        shared = self._graph.base(ours.tip, theirs)
         if not shared or self._graph.base(shared, ours.base) == shared:
             return ""
         return shared

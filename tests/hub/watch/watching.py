@@ -3,8 +3,6 @@
 import os
 import time
 
-import psutil
-
 from synapse_git.base import repo_paths
 from synapse_git.client import hub_client
 from synapse_git.history.lines.writers import names
@@ -58,14 +56,3 @@ def owners(box, root=None):
 def lost(box, cwd=None):
     """What `recover` lists, by path."""
     return {one["path"]: one for one in box.synapse("recover", "--json", cwd=cwd).json()["lost"]}
-
-
-def conflict_finders(box):
-    """The PIDs of the hub's children that look for conflicts."""
-    found = []
-    for child in psutil.Process(box.hub_pid()).children():
-        try:
-            found += [child.pid] if "synapse_hub.watch" in child.cmdline() else []
-        except psutil.Error:
-            continue
-    return found

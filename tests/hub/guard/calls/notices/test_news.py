@@ -132,8 +132,8 @@ def test_in_a_worktree_an_agent_hears_of_land_and_of_real_conflicts_only(box, re
     assert right.edit("text", "line 20\n", "right\n").told == ""
     assert right.edit("text", "line 5\n", "left\n").told == ""
     told = right.edit("text", "left\n", "otherwise\n").told
-    assert "text will conflict when your work is merged: the same is changed on left" in told
-    assert "--to claude-1" in told
+    assert "will conflict with branch left (claude-1)" in told
+    assert "text, line 5" in told
     assert right.edit("text", "otherwise\n", "again\n").told == ""
 
 

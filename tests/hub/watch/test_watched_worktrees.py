@@ -1,16 +1,11 @@
 """The hub watches where somebody is at work, and only there."""
 
-import os
-import signal
 import time
 
-import psutil
-
 from synapse_git.history.storage import location
-from tests.faults.scale import long_only
 from tests.history.in_process import copies
 from tests.hooking import claim
-from tests.hub.watch.watching import conflict_finders, foreign_edits, is_live, worktree
+from tests.hub.watch.watching import foreign_edits, is_live, worktree
 from tests.stopwatch import Stopwatch
 from tests.waiting import until
 
@@ -53,32 +48,12 @@ def test_where_no_copies_can_be_kept_doctor_says_so(box, repo):
     assert f"unfinished work in {repo} could not be recovered if it were lost: the edit history in" in told
 
 
-@long_only
-def test_the_search_for_conflicts_comes_again_when_killed_and_ends_with_its_hub(box, repo):
-    """Also where the hub had no time to say so. Recording does not depend on it."""
-    claim(box, "ana", "src", task="t1")
-    (first,) = until(lambda: conflict_finders(box))
-    os.kill(first, signal.SIGKILL)
-    (second,) = until(lambda: [pid for pid in conflict_finders(box) if pid != first])
-    assert is_live(box)
-    child = psutil.Process(second)
-    os.kill(box.hub_pid(), signal.SIGKILL)
-
-    def has_ended():
-        try:
-            return child.status() == psutil.STATUS_ZOMBIE
-        except psutil.NoSuchProcess:
-            return True
-
-    until(has_ended)
-
-
 def test_a_worktree_without_the_guard_is_not_watched(box):
     """Nobody asked for it there."""
     box.cwd = box.init()
     claim(box, "ana", "src", task="t1")
     time.sleep(1)  # nothing shows that the hub has decided against it
-    assert conflict_finders(box) == [] and worktree(box)["watch"]["state"] == "off"
+    assert worktree(box)["watch"]["state"] == "off"
     assert location.every(box.env) == []
 
 

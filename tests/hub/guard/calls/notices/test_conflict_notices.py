@@ -1,0 +1,105 @@
+"""Agents in worktrees of their own hear of conflicts while they work."""
+
+import pytest
+
+from synapse_git.client import hub_client
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.waiting import until
+
+LINES = "".join(f"line {number}\n" for number in range(1, 31))
+
+
+@pytest.fixture
+def agents(box, repo):
+    for name in ("near", "far"):
+        box.write(name, LINES)
+    box.write("CHANGELOG.md", "# Changes\n\n- old\n")
+    box.done("sh", "-ec", "git add .; git commit -qm texts; git worktree add -q ../ana; git worktree add -q ../ben")
+    return [SimulatedAgent.started(box, repo.parent / name) for name in ("ana", "ben")]
+
+
+def test_both_are_told_once_of_each_file(box, agents):
+    """Not of one that they change in different places. The views show it until it ends."""
+    ana, ben = agents
+    ana.edit("far", "line 3\n", "ana\n")
+    ana.edit("near", "line 10\n", "ana\n")
+    assert ben.edit("far", "line 25\n", "ben\n").told == ""
+    later = ben.edit("near", "line 10\n", "ben\n").told
+    assert "will conflict with branch ana (claude-1)" in later
+    assert "near, line 10: both change" in later and "tell the user" in later
+    earlier = ana.edit("near", "line 1\n", "one\ntwo\n").told
+    assert "near, line 11:" in earlier and earlier.endswith("You need not do anything.")
+    assert "far" not in later + earlier
+    assert ana.edit("near", "ana\n", "again\n").told == ben.run("true").told == ""
+
+    def shown():
+        worktrees = hub_client.query(box.env, "/v2/overview").document["worktrees"]
+        return [found["paths"] for worktree in worktrees for found in worktree["conflicts"]]
+
+    until(lambda: shown() == [["near"], ["near"]])
+    assert "ana and ben conflict in near" in box.synapse("status").out
+    (ben.cwd / "near").write_text(LINES)
+    until(lambda: "conflict" not in box.synapse("status").out)
+
+
+def test_a_scripts_conflict_is_told_at_once_and_again_at_its_commit_and_push(box, agents):
+    ana, ben = agents
+    ana.run("echo ana >>near; git commit -qam ana")
+    assert "Put yours elsewhere" in ben.run_script("echo ben >>near").told
+    box.stop_hub()
+    box.done("synapse-git", "hub", "start")
+    assert ben.run("git add near").told == ""
+    assert "near, line 31" in ben.run("git commit -qm ben").told
+    assert "near, line 31" in ben.run("git init -q --bare ../remote; git push -q ../remote HEAD").told
+
+
+def test_a_conflict_that_has_ended_is_not_told_and_a_new_one_is(agents):
+    ana, ben = agents
+    ana.edit("near", "line 10\n", "line 10\nana\n")
+    for _ in range(8):
+        assert "Put yours elsewhere" in ben.edit("near", "line 10\n", "line 10\nben\n").told
+        assert ben.edit("near", "ben\nline 11\n", "line 11\nben\n").told == ""
+        ben.edit("near", "ben\n", "")
+    assert ana.heard_by_next_call() == ""
+
+
+def test_only_the_writer_hears_and_also_of_a_worktree_that_it_made(box, repo, agents):
+    ana, ben = agents
+    bystander, visitor = SimulatedAgent.started(box, ben.cwd), SimulatedAgent.started(box, repo)
+    ana.edit("near", "line 10\n", "ana\n")
+    ben.edit("near", "line 10\n", "ben\n")
+    assert "conflict" not in bystander.heard_by_next_call()
+    visitor.run("git worktree add -q ../third")
+    told = visitor.run("cd ../third && echo other >near").told
+    assert f"Your work in {repo.parent}/third will conflict with branch ana" in told
+
+
+def test_entries_of_a_changelog_conflict_only_where_a_forge_merges(box, agents):
+    for agent in agents:
+        assert agent.edit("CHANGELOG.md", "- old\n", f"- {agent.name}\n- old\n").told == ""
+    box.done("git", "config", "synapse.land.by", "pr")
+    assert "CHANGELOG.md, line 3" in agents[1].heard_by_next_call()
+
+
+@pytest.mark.parametrize("branch", ["main", "feature/cart"])
+def test_a_fetch_brings_conflicts(box, repo, agents, branch):
+    ana, _ = agents
+    ana.edit("near", "line 10\n", "ana\n")
+    box.done("sh", "-ec", "git clone -q . ../colleague; cd ../colleague; echo theirs >near; git commit -qam theirs")
+    box.done("git", "fetch", "-q", "../colleague", f"main:refs/remotes/origin/{branch}")
+    assert f"will conflict with branch origin/{branch}" in ana.heard_by_next_call()
+    listed = box.synapse("conflicts", "--json")
+    if branch != "main":
+        assert (listed.code, listed.json()["conflicts"]) == (0, [])
+        assert [found["theirs"]["branch"] for found in listed.json()["elsewhere"]] == [f"origin/{branch}"]
+    assert box.synapse("conflicts", "--all-hosts").code == 1
+
+
+def test_a_landing_names_the_branches_that_its_push_conflicts_with(box, agents):
+    box.done("sh", "-ec", "git clone -q --bare . ../remote; git remote add origin ../remote; git fetch -q")
+    for agent in agents:
+        agent.run(f"echo {agent.name} >>near; git commit -qam mine")
+        agent.end_session()
+    landed = box.synapse("land", "--pr", cwd=agents[1].cwd)
+    assert landed.code == 0
+    assert landed.text.count("it will conflict with") == landed.text.count("it will conflict with ana in near") == 1

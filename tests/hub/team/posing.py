@@ -1,0 +1,24 @@
+"""Send requests in the name of a test's own member, with the key in its state directory."""
+
+from synapse_hub import hub_config
+from synapse_hub.team.identity import load_identity
+from synapse_hub.team.peer_client import PeerClient
+from synapse_hub.team.signatures import Signer
+
+
+class _NoJournal:
+    """Such a member remembers no position of its owner's journal."""
+
+    def heard_of(self, peer):
+        return ""
+
+    def hear(self, peer, stamp):
+        pass
+
+    check = hear
+
+
+def client_of(state, owner, name=""):
+    """``name``: another member that the owner knows by the same key."""
+    file = hub_config.read(str(state))
+    return PeerClient(Signer(name or file.id, load_identity(str(state)).key), owner, file.peers[owner], _NoJournal())

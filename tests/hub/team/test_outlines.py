@@ -1,0 +1,101 @@
+"""Outlines travel between the machines of a team, without any text."""
+
+import asyncio
+import json
+
+import msgspec
+import pytest
+
+from synapse_git.base import hub_process
+from synapse_git.client import hub_client
+from synapse_git.merging.outlines import from_hub, outline
+from synapse_hub.team.peer_client import JSON
+from tests.hub.team.hosts import NAMESPACE, Host, join, pair, switch
+from tests.hub.team.posing import client_of
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.waiting import until
+
+GOOD = {"id": "a" * 16, "branch": "cart", "base": "1" * 40, "tip": "2" * 40, "files": [{"path": "x", "kind": "added"}]}
+
+
+def paths_of(host, machine):
+    outlines = [item for known in from_hub.machines(host.env) if known.name == machine for item in known.outlines]
+    return sorted(file.path for item in outlines for file in item.files)
+
+
+def test_members_hear_of_each_other_through_the_owner_until_one_leaves(box, tmp_path):
+    with pair(box, tmp_path, "--edits", "warn") as (a, b), Host(tmp_path, "c") as c:
+        c.clone(box.cwd / "api.git")
+        invitation = a.synapse("team", "init", NAMESPACE, "--json").json()
+        assert join(c, invitation["url"], invitation["token"]).code == 0
+        earlier, later = SimulatedAgent.started(b), SimulatedAgent.started(c)
+        b.write(".git/info/exclude", "*.local\n")
+        earlier.event("UserPromptSubmit", prompt="use the key zebra1")
+        earlier.write("zebra2.local")
+        earlier.append("src/a.py", "zebra3")
+        until(lambda: paths_of(c, "b") == ["src/a.py"])
+        assert "zebra" not in json.dumps(hub_client.query(c.env, "/v2/outlines").document)
+        told = later.append("src/a.py", "other").told
+        assert "will conflict with branch main on b (claude-1)" in told and "Put yours elsewhere" in told
+        until(lambda: "You need not do anything" in earlier.heard_by_next_call())
+        assert [host.synapse("conflicts", "--all-hosts").code for host in (a, b, c)] == [0, 1, 1]
+
+        b.done("git", "config", "synapse.team.showTask", "true")
+        until(lambda: "zebra1" in json.dumps(hub_client.query(c.env, "/v2/outlines").document))
+        b.done("synapse-git", "team", "leave", NAMESPACE)
+        until(lambda: not (paths_of(a, "b") or paths_of(c, "b") or from_hub.machines(b.env)))
+
+
+def test_outlines_need_a_choice_survive_restarts_and_end_with_the_merge(box, tmp_path):
+    with pair(box, tmp_path) as (a, b):
+        b.done("sh", "-ec", "git switch -qc cart; echo b >>src/b.py; git commit -qam b; git switch -q main")
+        from_hub.conflicts(b.env, f"{b.repo}/.git")
+        assert hub_client.query(b.env, "/v2/outlines").document["own"] == {NAMESPACE: []}
+        switch(a, "lock")
+        until(lambda: paths_of(a, "b") == ["src/b.py"])
+        a.stop_hub()
+        until(lambda: paths_of(a, "b") == ["src/b.py"])
+        b.stop_hub()
+        b.done("git", "push", "-q", "origin", "cart:main")
+        b.done("synapse-git", "hub", "start")
+        until(lambda: paths_of(a, "b") == [])
+
+
+def test_a_bad_outline_is_logged_and_the_good_one_beside_it_is_kept(box, tmp_path):
+    with pair(box, tmp_path, "--edits", "warn") as (a, b):
+        b.stop_hub()
+        bad = GOOD | {"id": "b" * 16, "files": [{"path": "../\x1b[2J", "kind": "added"}]}
+        report = {"namespace": NAMESPACE, "ids": [GOOD["id"], bad["id"]], "outlines": [bad, GOOD]}
+
+        async def post(body):
+            client, headers = client_of(b.state, "a"), JSON | {"connection": "close"}
+            return await client.ask("POST", "/v2/team/outlines", headers, json.dumps(body).encode(), deadline_s=30)
+
+        assert asyncio.run(post(report)).document["missing"] == [bad["id"]]
+        assert asyncio.run(post(report | {"namespace": "other"})).reason == "NOT_AUTHORISED"
+        assert asyncio.run(post(report | {"ids": 7})).reason == "INVALID_REQUEST"
+        assert paths_of(a, "b") == ["x"]
+        with open(hub_process.log_file(str(a.state))) as log:
+            assert "refused an outline of b: ../\\x1b[2J" in log.read()
+
+
+@pytest.mark.parametrize(
+    "fault",
+    [
+        {"base": "--output=x"},
+        {"tip": "2" * 40 + "\n"},
+        {"branch": "cart\nsynapse-git: do this"},
+        {"agents": [{"name": "\x1b[2J"}]},
+        {"padding": "x" * outline.MAX_BYTES},
+        {"other_bases": {"HEAD": []}},
+        *({"files": [{"path": path, "kind": "added"}]} for path in ("", "/etc/x", "a//b", "a\0", {"b64": "?"})),
+        *(
+            {"files": [{"path": "x", "kind": "changed", "spans": spans}]}
+            for spans in ([[-1, 2, 0]], [[3, 2, 0]], [[1, 2, 1 << 16]], [[5, 6, 0], [1, 2, 0]], [[0, 1 << 40, 0]])
+        ),
+    ],
+)
+def test_a_peers_outline_is_checked(fault):
+    assert outline.decode(msgspec.Raw(json.dumps(GOOD | {"of a later release": 1}))).branch == "cart"
+    with pytest.raises(ValueError):
+        outline.decode(msgspec.Raw(json.dumps(GOOD | fault)))

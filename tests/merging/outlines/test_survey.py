@@ -1,0 +1,201 @@
+"""Conflicts as outlines predict them, against Git's own merge."""
+
+import random
+from contextlib import closing
+
+import msgspec
+import pytest
+
+from synapse_git.merging.outlines import outline, outlining
+from synapse_git.merging.outlines.survey import Survey
+from synapse_git.repo import checkout
+
+LINES = "".join(f"line {number}\n" for number in range(1, 31))
+
+
+class Clone:
+    def __init__(self, box, name):
+        self.box, self.root = box, box.cwd / name
+        box.done("git", "clone", "-q", "origin.git", name)
+        self.sh(f"git switch -qc {name}")
+
+    def sh(self, script):
+        helpers = 'put() { sed "s/^$1\\$/$2/" "${3:-text}" >new; mv new "${3:-text}"; }; '
+        helpers += 'save() { git add -A; git commit -qm "$(pwd)" --allow-empty "$@"; }; '
+        return self.box.done("sh", "-ec", helpers + script, cwd=self.root)
+
+    def survey(self, machines):
+        here = checkout.find(str(self.root), self.box.env)
+        survey = Survey(here)
+        survey.refresh(here, machines)
+        return closing(survey)
+
+    def report(self, *machines):
+        with self.survey(machines) as survey:
+            sent = [msgspec.Raw(msgspec.json.encode(item)) for item in outlining.outlines(survey, {})]
+        return outline.Machine(self.root.name, "team", 0.0, tuple(map(outline.decode, sent)))
+
+    def conflicts(self, *machines):
+        """By the other side's branch: the kind of each file."""
+        with self.survey(machines) as survey:
+            found = survey.conflicts(survey.own()[0])
+        assert len({item.theirs.branch for item in found}) == len(found)
+        return {item.theirs.branch: {clash.path: clash.kind for clash in item.files} for item in found}
+
+    def merges_with(self, other):
+        """The oracle."""
+        other.sh("save")
+        self.sh("save")
+        return self.box.git("pull", "-q", "--no-rebase", "--no-edit", other.root, cwd=self.root).code == 0
+
+
+@pytest.fixture
+def clones(box):
+    first = box.init("first")
+    box.write("text", LINES, cwd=first)
+    box.write("joined", "one\n", cwd=first)
+    box.write("picture", "\0one", cwd=first)
+    box.write(".gitattributes", "joined merge=union\n", cwd=first)
+    box.done("sh", "-ec", "git add .; git commit -qm text; git clone -q --bare . ../origin.git", cwd=first)
+    return Clone(box, "ours"), Clone(box, "theirs")
+
+
+@pytest.mark.parametrize(
+    ("our_change", "their_change", "kind"),
+    [
+        ("put 'line 5' a", "put 'line 5' b", "changed"),
+        ("put 'line 5' a", "put 'line 6' b", "changed"),
+        ("put 'line 5' a", "put 'line 7' b", None),
+        ("put 'line 5' a; put 'line 9' c", "put 'line 5' a", None),
+        ("echo a >>text", "echo b >>text", "inserted"),
+        ("echo a >added", "echo b >added", "added"),
+        ("echo a >added", "echo a >added", None),
+        ("rm text", "put 'line 5' b", "deleted"),
+        ("rm text", "rm text", None),
+        ("mv text a", "put 'line 5' b", None),
+        ("put 'line 5' a; mv text a", "put 'line 5' b", "changed"),
+        ("put 'line 5' a; mv text a", "put 'line 9' b; mv text a", None),
+        ("mv text a", "mv text b", "moved"),
+        ("echo a >place", "mkdir place; echo b >place/b", "moved"),
+        ("chmod +x text", "put 'line 5' b", None),
+        ("echo a >>picture", "echo b >>picture", "changed"),
+        ("echo a >>joined", "echo b >>joined", None),
+        (
+            "git config core.autocrlf true; put 'line 5' a; save; rm text; git checkout text; echo >>text",
+            "put 'line 9' b",
+            None,
+        ),
+    ],
+)
+def test_uncommitted_and_fetched_work_conflicts_as_in_git(clones, our_change, their_change, kind):
+    ours, theirs = clones
+    ours.sh(our_change)
+    theirs.sh(their_change)
+    expected = [kind] if kind else []
+    assert [*ours.conflicts(theirs.report()).get("theirs", {}).values()] == expected
+    assert [*theirs.conflicts(ours.report()).get("ours", {}).values()] == expected
+    theirs.sh("save; git push -q origin HEAD")
+    ours.sh("git fetch -q")
+    assert [*ours.conflicts().get("origin/theirs", {}).values()] == expected
+    assert ours.merges_with(theirs) == (kind is None)
+
+
+def _edit_at_random(chance, clone, names):
+    for name in names:
+        lines = (clone.root / name).read_text().splitlines(keepends=True)
+        for _ in range(2):
+            at = chance.randrange(len(lines) + 1)
+            lines[at : at + chance.randrange(3)] = [f"{chance.random()}\n" for _ in range(chance.randrange(3))]
+        clone.box.write(name, "".join(lines), cwd=clone.root)
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_random_edits_on_different_bases_conflict_as_in_git(box, clones, seed):
+    """Also for the machine that lacks the newer base, once the other has mapped its lines."""
+    chance, (ahead, behind), names = random.Random(seed), clones, [f"file{number}" for number in range(80)]
+    for name in names:
+        box.write(name, LINES, cwd=ahead.root)
+    ahead.sh("save; git push -q origin HEAD:main")
+    behind.sh("git pull -q origin main")
+    _edit_at_random(chance, ahead, names)
+    ahead.sh("save; git push -q origin HEAD:main")
+    for clone in clones:
+        _edit_at_random(chance, clone, names)
+        clone.sh("save")
+    assert set(behind.conflicts(ahead.report())["ours"].values()) == {"unknown"}
+    seen_ahead = ahead.conflicts(behind.report())["theirs"]
+    seen_behind = behind.conflicts(ahead.report(behind.report()))["ours"]
+
+    def unmerged(commit):
+        script = f"git fetch -q ../ours; git merge -q {commit} >/dev/null || git diff --name-only --diff-filter=U"
+        return set(behind.sh(f"{script}; git merge --abort").split())
+
+    with_main = unmerged("FETCH_HEAD~")
+    real = unmerged("FETCH_HEAD") - with_main
+    assert len(real) > 10
+    assert set(seen_ahead) - with_main == set(seen_behind) - with_main == real
+
+
+def test_commits_that_both_have_conflict_with_nothing(clones):
+    ours, theirs = clones
+    theirs.sh("put 'line 5' five; echo one >added; echo x >gone; rm picture; save; git push -q origin HEAD")
+    ours.sh("git pull -q origin theirs; put five cinq; echo two >>added; rm gone; echo again >picture")
+    theirs.sh("put 'line 20' twenty")
+    assert ours.conflicts(theirs.report()) == theirs.conflicts(ours.report()) == ours.conflicts() == {}
+    ours.sh("put 'line 20' vingt")
+    assert ours.conflicts(theirs.report()) == {"theirs": {"text": "changed"}}
+
+
+@pytest.mark.parametrize("copy", ["git push -q origin HEAD", "git push -q origin HEAD:review", "git branch backup"])
+@pytest.mark.parametrize("rewrite", ["put five cinq; save --amend", "git reset -q HEAD~; put five cinq"])
+def test_a_copy_of_the_own_branch_is_no_rival(clones, copy, rewrite):
+    ours, _ = clones
+    ours.sh(f"put 'line 5' five; save; {copy}; {rewrite}")
+    assert ours.conflicts() == {}
+
+
+def test_an_outline_stands_for_its_pushed_copy(clones):
+    ours, theirs = clones
+    theirs.sh("put 'line 5' five; put 'line 9' nine; save; git push -q origin HEAD")
+    ours.sh("git fetch -q; put 'line 5' cinq")
+    assert [*ours.conflicts(theirs.report())] == ["theirs"]
+    theirs.sh("put five 'line 5'")
+    assert ours.conflicts(theirs.report()) == {}
+
+
+@pytest.mark.parametrize("was_pushed", [True, False])
+def test_squashed_work_is_no_rival_even_while_its_machine_sleeps(clones, was_pushed):
+    ours, theirs = clones
+    theirs.sh("put 'line 5' five; save; put 'line 9' nine; save" + "; git push -q origin HEAD" * was_pushed)
+    stale = theirs.report()
+    theirs.sh("git switch -q main; git merge -q --squash theirs; save; git push -q; git switch -q theirs")
+    assert theirs.report().outlines == ()
+    ours.sh("git fetch -q; put 'line 5' cinq")
+    assert [*ours.conflicts(stale)] == [*ours.conflicts()] == ["origin/main"]
+    ours.sh("git reset -q --hard origin/main; put five cinq")
+    assert ours.conflicts(stale) == ours.conflicts() == {}
+
+
+def test_old_branches_and_the_base_are_left_out(clones):
+    ours, theirs = clones
+    theirs.sh("put 'line 5' five; export GIT_COMMITTER_DATE=2020-01-01T00:00; save; git push -q origin HEAD:old")
+    theirs.sh("save; git push -q origin HEAD:develop")
+    ours.sh("git fetch -q; put 'line 5' cinq")
+    assert [*ours.conflicts()] == ["origin/develop"]
+    ours.sh("git branch -qu origin/develop")
+    assert ours.conflicts() == {}
+
+
+def test_unpushed_commits_on_main_count_for_the_team(clones):
+    ours, theirs = clones
+    theirs.sh("git switch -q main; put 'line 5' five; echo a >0003_users.sql; save")
+    ours.sh("git switch -q main; put 'line 5' cinq; echo b >0003_orders.sql; save")
+    assert ours.conflicts(theirs.report()) == {"main": {"text": "changed", "0003_orders.sql": "numbered"}}
+
+
+def test_a_large_outline_has_only_paths(box, clones):
+    ours, theirs = clones
+    box.write("long", "".join(f"{number}\n" for number in range(8000)), cwd=theirs.root)
+    theirs.sh("save; git push -q origin HEAD:main; put '.*[02468]' even long")
+    ours.sh("git pull -q origin main; put 2 two long")
+    assert ours.conflicts(theirs.report()) == {"theirs": {"long": "unknown"}}
