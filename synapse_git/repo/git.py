@@ -26,7 +26,6 @@ _SETTINGS = ("-c", "core.fsmonitor=")
 _NO_LOCKS = "--no-optional-locks"
 # Where a user's own settings lie says nothing about which repository is meant, and hooks read them there too.
 _FILES = ("GIT_CONFIG_GLOBAL", "GIT_CONFIG_SYSTEM", "GIT_CONFIG_NOSYSTEM")
-KEYS = r"^(core\.(ignorecase|precomposeunicode|hookspath)|synapse\..*|remote\..*\.url|merge\..*\.driver)$"
 
 _deadline = ContextVar[float | None]("deadline", default=None)
 _is_confined = ContextVar("is_confined", default=True)
@@ -224,20 +223,3 @@ def commit_id(directory: str, revision: str) -> str:
     if status not in (0, 1) and errors and "upstream" not in errors:
         raise GitFailed(f"git rev-parse failed: {errors.removeprefix('fatal: ')}")
     return "" if status else printed.decode("ascii").strip()
-
-
-def question(env: Mapping[str, str], *where: str) -> Question:
-    """Ask, beside other questions, about the repository that ``env`` names or ``where`` (``-C``, a directory) leads to.
-
-    `parsed` reads the output.
-    """
-    return Question([*where, "config", "-z", "--get-regexp", KEYS], env)
-
-
-def parsed(listed: bytes) -> dict[str, str]:
-    """The last value of each key, keys in lower case; one without ``=`` is true."""
-    found = {}
-    for entry in listed.split(b"\0")[:-1]:
-        key, given, value = os.fsdecode(entry).partition("\n")
-        found[key] = value if given else "true"
-    return found

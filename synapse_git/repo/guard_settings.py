@@ -16,10 +16,7 @@ from synapse_git.repo.settings import POLICIES, Kind, Setting
 FILE = ".synapse.toml"
 MAX_FILE_BYTES = 65_536
 SHARE = settings.SHARE.key
-LAND_BY = settings.LAND_BY.key
 LAND_TEST = settings.LAND_TEST.key
-LAND_TIMEOUT = settings.LAND_TIMEOUT.key
-SETUP_EXCLUDE = settings.SETUP_EXCLUDE.key
 
 
 class Policy:

@@ -20,7 +20,7 @@ from synapse_git.landing.model.outcome import Status
 from synapse_git.landing.stages import checks, permission, remarks
 from synapse_git.landing.stages.combine import Method
 from synapse_git.landing.stages.destination import Destinations
-from synapse_git.repo import guard_settings, remotes
+from synapse_git.repo import guard_settings, remotes, settings
 from synapse_git.repo.checkout import Checkout
 
 
@@ -113,7 +113,7 @@ def _defaults_to_pr(here: Checkout) -> bool:
     """A mistyped setting must not move main. Raises: UsageError."""
     mode = remotes.landing_mode(here.settings)
     if mode not in (remotes.BY_PULL_REQUEST, remotes.LOCALLY):
-        key = guard_settings.LAND_BY
+        key = settings.LAND_BY.key
         raise UsageError(f"{key} = {texts.said(mode)} is neither pr nor local. Set it: git config {key} pr")
     return mode == remotes.BY_PULL_REQUEST
 

@@ -1,9 +1,15 @@
 """The hub sees each change of Git's configuration at the next hook, although it caches the settings."""
 
+import json
+import sys
+from contextlib import closing
+
 import pytest
 
 from synapse_git.agents import agent_tasks
+from synapse_git.base import layout
 from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import OwnProcess
 
 CHANGES = {
     "repository": "git config synapse.guard.typo 1",
@@ -95,3 +101,28 @@ def test_what_an_earlier_release_let_pass_refuses_no_commit(box, repo):
     for key in ("notify", "land.by", "land.timeout", "team.showTask", "land.typo"):
         box.done("git", "config", f"synapse.{key}", "banana")
     assert commits(box, env=env) and commits(box, agent="ana", env=env)
+
+
+def test_an_agent_that_another_has_started_moves_nothing(box, repo):
+    box.done("synapse-git", "agents", "install", "claude")
+    box.done("git", "config", "--global", "synapse.guard.showTask", "false")
+    outer = SimulatedAgent(box, route=OwnProcess)
+    with closing(outer.route):
+        outer.event("SessionStart", source="startup")
+        (hooks,) = json.loads((repo / ".claude/settings.local.json").read_text())["hooks"]["UserPromptSubmit"]
+        inner = [sys.executable, "-c", "import os, sys; os.system(sys.argv[1])", hooks["hooks"][0]["command"]]
+        payload = {"session_id": "inner", "cwd": str(repo), "prompt": "Write the secret plan"}
+        outer.route.run(inner, moved(box, ""), json.dumps(payload).encode())
+        assert agent_tasks.of(box.env, "claude-2").task == ""
+
+
+def test_aliases_and_excluded_repositories_are_read_there_too(box, repo):
+    (box.home / ".claude").mkdir(exist_ok=True)
+    box.done("synapse-git", "setup", "--yes")
+    env = moved(box, '[alias]\nwipe = reset --hard\n[synapse "setup"]\nexclude = private\n')
+    box.write("src/a.py")
+    assert SimulatedAgent(box, env=env).dry_run("git wipe").refusal
+    for name in ("private", "public"):
+        root = box.init(f"../{name}").resolve()
+        SimulatedAgent(box, root, env=env).event("SessionStart", source="startup")
+        assert bool(layout.guarded_root(str(root))) == (name == "public")
