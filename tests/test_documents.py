@@ -39,6 +39,7 @@ from synapse_hub.core.commands import (
 from synapse_hub.core.events import RETIRED
 from synapse_hub.core.offer_withdrawal import WithdrawResource
 from synapse_hub.team.joining import TeamAdmitBody, TeamInitBody, TeamJoinBody, TeamLeaveBody, TeamRemoveBody
+from synapse_hub.team.outline_board import Report
 from synapse_hub.team.transfer import TeamInheritBody, TeamTransferBody
 from tests import cli_reference
 from tests.box import Box
@@ -83,6 +84,7 @@ BODIES: dict[str, type[Body]] = {
     "POST /v2/team/remove": TeamRemoveBody,
     "POST /v2/team/depart": TeamLeaveBody,
     "POST /v2/team/transfer": TeamTransferBody,
+    "POST /v2/team/outlines": Report,
     "POST /v2/team/inherit": TeamInheritBody,
 }
 

@@ -108,6 +108,7 @@ async def _load(owner, member):
         for number, name in enumerate(names):
             client = client_of(member.state, owner.name, name)
             tasks += [group.create_task(_follow(client)), group.create_task(_post(client, number, base))]
+            await asyncio.sleep(CHANGE_EVERY_S / MEMBERS + 0.01)  # the owner limits handshakes from one address
         await asyncio.sleep(CHANGE_EVERY_S)
         before_s = hub_processor_s(owner)
         await asyncio.sleep(LOAD_S)
@@ -127,7 +128,6 @@ async def _follow(client):
 
 async def _post(client, number, base):
     pause_s, outlines = CHANGE_EVERY_S / WORKTREES, {}
-    await asyncio.sleep(pause_s * number / MEMBERS)
     for turn in itertools.count():
         side = number * WORKTREES + turn % WORKTREES
         spans = tuple(Span(line, line + 2, turn, time.time()) for line in (100, 150, 200))
