@@ -109,5 +109,5 @@ def events(news: Sequence[News], activity: Sequence[Activity], ahead: float) -> 
 
 def _waits(agent: Agent) -> Iterator[str]:
     for wait in agent.waits:
-        verb = "are waiting" if agent.name == "you" else "is waiting"
+        verb = "wait" if agent.name == "you" else "waits"
         yield f"{agent.name} {verb} for {wait.holder}: {texts.few(wait.paths, 2) or 'everything'}"

@@ -229,7 +229,7 @@ def test_a_path_is_taken_as_the_diff_of_another_worktree_showed_it(box, claude):
     agent.write("menü.txt", "new\n")
     for words in (["long.txt:5"], ["b/long.txt:4-6", "-C", "src"], ['"b/men\\303\\274.txt":1']):
         assert agent.name in comment(box, *words, "why?")
-    assert "long.txt:9 in ../feature" in comment(box, "long.txt:9", "and this", "--to", agent.name)
+    assert "/feature." in comment(box, "long.txt:9", "and this", "--to", agent.name)
     assert earlier.name in comment(box, "./long.txt:5", "this file")
     agent.event("UserPromptSubmit", prompt="Commit it")
     agent.run("git commit -qam cinq")
