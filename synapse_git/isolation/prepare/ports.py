@@ -1,4 +1,7 @@
-"""Give each worktree TCP ports of its own. One file in the state directory lists those of all repositories."""
+"""Give each worktree TCP ports of its own. One file in the state directory lists those of all repositories.
+
+They are not in the journal, because ``$(synapse-git port)`` must work without a hub.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Find the virtualenvs that Poetry keeps outside a checkout. It names each after a hash of its project's path."""
+"""Find the virtualenvs that Poetry keeps outside a checkout. It names each after a hash of its project's path.
+
+The name is worked out from Poetry's settings, because asking Poetry takes a second for each project.
+"""
 
 from __future__ import annotations
 
