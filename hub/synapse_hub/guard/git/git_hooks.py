@@ -19,7 +19,7 @@ from synapse_hub.guard.git import refusal_text
 from synapse_hub.guard.git.change_checks import ChangeChecks, override_reason
 from synapse_hub.guard.git.earlier_work_check import EarlierWorkCheck
 from synapse_hub.guard.objection import Objection
-from synapse_hub.guard.rules import ref_lookups
+from synapse_hub.guard.rules import push_lookups, ref_lookups
 from synapse_hub.guard.rules.decision import Deny, decide
 from synapse_hub.guard.rules.enforcement import enforce
 from synapse_hub.guard.rules.facts import PERSON, DroppedCommits, Fact, Finding, Place, StaleIndex
@@ -201,6 +201,7 @@ class GitHooks:
             if not ref.startswith("refs/heads/") or not old.strip("0"):
                 continue
             branch = ref.removeprefix("refs/heads/")
+            facts += push_lookups.under_way(here, _running(call), remote, branch)
             if git.commit_id(here.root, old):
                 facts += ref_lookups.overwritten(scene, here, remote, branch, old, new if new.strip("0") else "")
             elif any(isinstance(effect, ForcePushes) for effect in _running(call).effects):
