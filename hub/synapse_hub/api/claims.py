@@ -53,6 +53,8 @@ def decided(verb: str, kind: type[TaskCommand]) -> Handler:
         if requests.peer(request) or not services.team.settings.namespaces:
             return await decide(services, request, command)
         await services.claims.confirmed()
+        if isinstance(command, HandOff) and (refusal := typed_claims.refusal_of_handoff(services, command)):
+            return responses.problem(refusal, services.hub.state.seq, services.hub.now())
         if isinstance(command, TakeClaim):
             response = await _claim_in_checkout(services, request, command, decide)
         else:

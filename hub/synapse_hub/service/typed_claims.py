@@ -9,7 +9,8 @@ from msgspec.structs import replace
 
 from synapse_git.base.repo_paths import ROOT
 from synapse_hub.core.claim import Claim
-from synapse_hub.core.commands import ProbeClaim, TakeClaim
+from synapse_hub.core.claim_changes import decide_handoff
+from synapse_hub.core.commands import HandOff, ProbeClaim, TakeClaim
 from synapse_hub.core.events import made_from
 from synapse_hub.core.grant_claim import decide_probe
 from synapse_hub.core.refusals import Refusal
@@ -38,11 +39,26 @@ def refusal_by_team_claims(services: Services, command: TakeClaim) -> Refusal | 
     held = claims.in_worktree(entry.worktree)
     if not any(claims.is_in_team(claim.namespace) for claim in held):
         return None
-    state = State()
-    for claim in held:
-        state = with_claim(state, claim.key, claim)
-    outcome = decide_probe(state, command, services.hub.now())
+    outcome = decide_probe(_state_of(held), command, services.hub.now())
     return outcome if isinstance(outcome, Refusal) else None
+
+
+def refusal_of_handoff(services: Services, command: HandOff) -> Refusal | None:
+    """Refuse a handoff after which two agents would hold one path in a checkout."""
+    for worktree in services.claims.worktrees():
+        held = services.claims.in_worktree(worktree)
+        if len({claim.namespace for claim in held}) > 1:
+            outcome = decide_handoff(_state_of(held), command, services.hub.now())
+            if isinstance(outcome, Refusal) and outcome.reason == "SCOPE_CONFLICT":
+                return outcome
+    return None
+
+
+def _state_of(claims: list[Claim]) -> State:
+    state = State()
+    for claim in claims:
+        state = with_claim(state, claim.key, claim)
+    return state
 
 
 async def confirm(services: Services, probe: ProbeClaim, before: Claim | None) -> Answered | None:

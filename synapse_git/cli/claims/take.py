@@ -74,6 +74,7 @@ def claim(
     wanted = repo_paths.declare([name] if name else _located(context, "claim", paths))
     worktree_setup.ensure_listed(context, here)
     tree = NAMES_TREE if name else "" if shared or here.shares() else here.tree(create=True)
+    typed_in = "" if tree or shared else here.tree(create=True)
     body: dict[str, object] = {"agent": agent, "namespace": here.namespace(create=True)}
     if add and not task:
         from synapse_git.cli.common.own_claims import own_claim
@@ -82,6 +83,8 @@ def claim(
     renewed = None if task else _claimed_already(context, tree, wanted)
     if renewed:
         body["task_id"] = renewed["task_id"]
+        if typed_in:  # it may have been typed in another worktree, and is about this one too from now on
+            body |= {"paths": renewed["paths"], "add": True}
     else:
         body |= {
             "task_id": task or name or f"task-{os.urandom(4).hex()}",
@@ -90,7 +93,6 @@ def claim(
             "paths": [*map(repo_paths.to_wire, wanted)],
         }
     body |= {name: value for name, value in (("ttl_s", ttl), ("note", note)) if value is not None}
-    typed_in = "" if tree or shared else here.tree(create=True)
     reply = claiming.take(context, body, wait or 0.0, output.message, typed_in=typed_in)
     granted = reply.document
     if for_edit:

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from enum import StrEnum
 from typing import Any, NamedTuple
+
+from msgspec.structs import replace
 
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
@@ -118,7 +120,7 @@ class ClaimChecks:
         self._presence.register(change.author.name, change.here, change.here.tree(), change.here.namespace())
         remarks: list[str] = []
         outranks = change.author.has_agents and change.policy.own_agents == "allow"
-        for question, paths in change.questions():
+        for question, paths in self._questions(change, giving_way):
             self._wait_for_news(question.namespace)
             try:
                 trial = Trial(
@@ -130,7 +132,7 @@ class ClaimChecks:
                 )
             except Rejected as rejected:
                 return ClaimsVerdict(self._problem(rejected), remarks)
-            near = self._near_claims(question, [path for path in paths if path not in giving_way])
+            near = self._near_claims(question, paths)
             trial.judge(near)
             finished = self._loop.start(trial.finish())
             if not near:
@@ -148,6 +150,14 @@ class ClaimChecks:
                     shown = [*map(repo_paths.show, Spelling(change.here).all(claimed))]
                     remarks.append(f"{owner} was still working on {texts.few(shown, 1)}")
         return ClaimsVerdict({}, remarks)
+
+    def _questions(self, change: ProposedChange, giving_way: Collection[str]) -> Iterator[tuple[Question, list[str]]]:
+        for question, paths in change.questions():
+            yield question, [path for path in paths if path not in giving_way]
+            if giving_way and self.machine.warns(question.namespace):
+                # Only holds give way. A colleague may have claimed such a file since the feed last reported.
+                in_team = replace(question, worktree="", unclaimed="allow")
+                yield in_team, [path for path in paths if path in giving_way]
 
     def judge_edit(
         self, agent: str, here: Checkout, paths: Sequence[str], *, claims: bool = False, tells_holder: bool = True

@@ -50,8 +50,9 @@ class LineClaims:
         """The live claims on a file, on any machine. A team's claim that was taken in ``here`` has that worktree."""
         services, spelled = self._services, here.spell(path)
         namespace, tree, now = here.namespace(), here.tree(), services.hub.now()
-        claims = []
-        for claim in claims_at(services.claims.state(), namespace, tree, now)(spelled):
+        state, claims = services.claims.state(), []
+        found = {one.key: one for label in (tree, "") for one in claims_at(state, namespace, label, now)(spelled)}
+        for claim in found.values():
             is_taken_here = not claim.worktree and tree in services.claims.origins(claim, spelled)
             claims.append(replace(claim, worktree=tree) if is_taken_here else claim)
         granting = services.team.resolve(namespace)
