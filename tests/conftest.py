@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 from hypothesis import HealthCheck, settings
 
-from tests import postgres
+from tests import on_a_member, postgres
 from tests.box import Box
 from tests.faults.scale import LONG
 from tests.preloaded_hub import forked_hubs, reap
@@ -90,10 +90,29 @@ def _interruptible() -> None:
     signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
+def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
+    if "is_member" in metafunc.fixturenames and metafunc.definition.nodeid.startswith(on_a_member.DAILY_WORK):
+        metafunc.parametrize("is_member", [False, True], ids=["alone", "on_member"])
+
+
 @pytest.fixture
-def box(tmp_path: Path) -> Iterator[Box]:
+def is_member() -> bool:
+    """Is ``box`` a team's member? See `on_a_member`."""
+    return False
+
+
+@pytest.fixture(scope="module")
+def owner_of_teams(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Box]:
+    with Box(tmp_path_factory.mktemp("owner")) as made:
+        yield made
+
+
+@pytest.fixture
+def box(tmp_path: Path, is_member: bool, request: pytest.FixtureRequest) -> Iterator[Box]:
     """A user's account of its own; its hub is stopped at the end, whatever happened."""
     with Box(tmp_path) as made:
+        if is_member:
+            on_a_member.join(made, request.getfixturevalue("owner_of_teams"))
         yield made
 
 

@@ -1,10 +1,11 @@
-"""What a team costs: a forwarded claim, and a commit that a cached lease covers, beside local ones."""
+"""What a team costs: a forwarded claim, a commit that a cached lease covers and an edit, beside local ones."""
 
 from __future__ import annotations
 
 import itertools
 import json
 import os
+import signal
 import socket
 import time
 from collections.abc import Callable
@@ -13,6 +14,8 @@ from pathlib import Path
 from tests.bench.measure import Action, Row, medians, process
 from tests.box import Box
 from tests.hub.team.hosts import NAMESPACE, Host, pair
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import InstalledHooks
 
 CLAIMS = 400
 COMMITS = 30
@@ -20,12 +23,36 @@ CLAIM_GOAL = 3.0
 # An agent claims now and then. Right behind a release, what the hub has yet to write of that is in the way.
 APART_S = 0.012
 COMMIT_GOAL = 1.1
+EDITS = 60
+EDIT_GOAL = 1.1
 
 
 def rows(box: Box) -> list[Row]:
     """Two hubs on one machine, over TLS on the loopback; what is local is asked of the same hub."""
-    with pair(box, box.cwd) as (_, b):
-        return [_claims(b), _commits(b)]
+    with pair(box, box.cwd, "--edits", "warn") as (owner, member), Host(box.cwd, "lone") as lone:
+        lone.clone(member.repo)
+        edits = {"member": _editor(member), "lone": _editor(lone)}
+        found = [_edits("an edit on a member", edits)]
+        pid = owner.hub_pid()
+        os.kill(pid, signal.SIGSTOP)
+        try:
+            found.append(_edits("an edit on a member whose owner is frozen", edits))
+        finally:
+            os.kill(pid, signal.SIGCONT)
+        member.clear()
+        return [_claims(member), _commits(member), *found]
+
+
+def _edits(title: str, edits: dict[str, Action]) -> Row:
+    taken = medians(edits, EDITS)
+    return Row(f"{title}; baseline: on a lone machine", taken["member"] * 1e3, taken["lone"] * 1e3, EDIT_GOAL)
+
+
+def _editor(host: Host) -> Action:
+    """An edit with both of its hooks. Each is of a new file, so it takes a hold."""
+    host.done("synapse-git", "agents", "install", "claude", "--user")
+    agent, numbers = SimulatedAgent.started(host, route=InstalledHooks, batches=False), itertools.count()
+    return lambda: agent.write(f"edit-{next(numbers)}.py")
 
 
 def _claims(host: Host) -> Row:

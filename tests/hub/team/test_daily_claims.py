@@ -1,0 +1,302 @@
+"""In either kind of team, on its owner and on a member, claims begin and end as they do on a lone machine."""
+
+import os
+import re
+import signal
+import subprocess
+from contextlib import contextmanager
+
+import pytest
+
+from synapse_git.client import hub_client
+from tests.box import PROGRAMS
+from tests.faults.scale import long_only, variants
+from tests.hub.team.hosts import NAMESPACE, Host, edits_of, found, join, origin, pair, switch
+from tests.releases import Installation
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import OwnProcess
+from tests.waiting import until
+
+PLACES = ["lock-member", "lock-owner", "warn-member", "warn-owner"]
+LAST_RELEASE_THAT_ONLY_LOCKS = "324ec93"
+
+
+def on(*places):
+    return pytest.mark.parametrize("machines", variants(places, short=places[:1]), indirect=True)
+
+
+@pytest.fixture
+def machines(box, tmp_path, request):
+    """The machine on which the test works, and the other one. The parameter is EDITS-ROLE[-EXCLUSION]."""
+    edits, role, exclusion, *_ = [*request.param.split("-"), "repository"]
+    with pair(box, tmp_path, "--edits", edits, "--exclusion", exclusion) as (owner, member):
+        for host in (owner, member):
+            host.done("synapse-git", "agents", "install", "claude", "--user")
+        yield (owner, member) if role == "owner" else (member, owner)
+
+
+def held(host, **filters):
+    return sorted(path for claim in hub_client.claims(host.env, **filters) for path in claim["paths"])
+
+
+def until_held(machines, *paths):
+    """Wait until the two hubs together know of these paths and no others."""
+    until(lambda: {path for host in machines for path in held(host)} == set(paths))
+
+
+def until_observed(member, owner, count):
+    until(lambda: len(hub_client.claims(member.env, "/v2/observed", peer=owner.name)) == count)
+
+
+def worktree(host, name):
+    host.done("git", "worktree", "add", "-q", f"../{name}")
+    return host.repo.with_name(name)
+
+
+@contextmanager
+def frozen(host):
+    pid = host.hub_pid()
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        os.kill(pid, signal.SIGCONT)
+
+
+@contextmanager
+def stopped(host):
+    host.stop_hub()
+    yield
+    host.done("synapse-git", "hub", "start")
+
+
+@on(*PLACES, "lock-member-worktree", "warn-member-worktree")
+def test_each_end_of_the_work_ends_its_claim(machines):
+    here, _ = machines
+    agent = SimulatedAgent.started(here, route=OwnProcess)
+    for path in "ABCDEF":
+        agent.write(path)
+    agent.run("git add A && git commit -qm mine")
+    until_held(machines, *"BCDEF")
+    agent.event("Stop")
+    here.done("sh", "-c", "git add B && git commit -qm 'by the person'")
+    until_held(machines, *"CDEF")
+    here.done("synapse-git", "undo", agent.name, "--", "C")
+    until_held(machines, *"DEF")
+    here.done("synapse-git", "adopt", agent.name, "D")
+    until_held(machines, *"EF")
+    agent.run("rm E")
+    agent.event("Stop")
+    until_held(machines, "F")
+    here.done("synapse-git", "split", "apart", "--of", agent.name)
+    until_held(machines)
+    agent.write("G")
+    agent.exit(suddenly=True)
+    until_held(machines)
+
+
+@on(*PLACES)
+def test_claims_belong_to_their_worktree_also_after_a_restart(machines):
+    here, _ = machines
+    tree = worktree(here, "tree")
+    agent = SimulatedAgent.started(here, tree, route=OwnProcess)
+    agent.write("src/a.py")
+    here.done("synapse-git", "claim", "docs", cwd=tree, agent="ana")
+    here.done("synapse-git", "claim", "--shared", "everywhere", cwd=tree, agent="ana")
+    here.stop_hub()
+    assert here.commit("src/a.py", "").code == 0
+    SimulatedAgent.started(here).run("true")
+    assert held(here) == ["docs", "everywhere", "src/a.py"]
+    here.done("git", "worktree", "remove", "--force", tree)
+    until_held(machines, "everywhere")
+
+
+@on("lock-member")
+@pytest.mark.parametrize("away", variants([stopped, frozen], short=[stopped]))
+def test_the_owner_hears_later_what_began_and_ended_while_it_was_away(machines, away):
+    here, owner = machines
+    agent = SimulatedAgent.started(here, route=OwnProcess)
+    agent.write("src/a.py")
+    with away(owner):
+        here.stop_hub()
+        here.done("synapse-git", "hub", "start")
+        told = agent.write("src/b.py", check=False).told
+        assert "a cannot be reached" in told and "repeat" not in told
+        assert agent.run("git commit -qam both", check=False).status == 0
+        agent.write("new.py", check=False)
+    until(lambda: held(owner) == ["new.py"], 60)
+    agent.exit()
+    until_held(machines)
+
+
+@on(*PLACES)
+def test_a_file_passes_from_a_subagent_to_its_session_and_on_to_whoever_has_lines_there(machines):
+    here, _ = machines
+    first, second = SimulatedAgent.started(here), SimulatedAgent.started(here)
+    first.in_every_payload = {"agent_id": "helper"}
+    first.edit("src/a.py", "a = 1\n", "top = 0\na = 1\n")
+    first.event("SubagentStop")
+    first.in_every_payload = {}
+    until(lambda: held(here, agent=first.name) == ["src/a.py"])
+    second.edit("src/a.py", "a = 1\n", "a = 1\nend = 2\n")
+    first.end_session()
+    until(lambda: held(here, agent=second.name) == ["src/a.py"])
+
+
+@on("warn-member", "warn-owner", "warn-member-worktree", "warn-owner-worktree", "lock-member")
+def test_inv_me_2_claims_checks_and_commits_meet_the_holds_in_their_checkout(machines):
+    here, _ = machines
+    here.done("git", "config", "synapse.guard.share", "false")
+    agent = SimulatedAgent.started(here)
+    agent.write("src/a.py")
+    for command in ("synapse-git claim src", "synapse-git check src", "git commit -am theirs"):
+        assert "SCOPE_CONFLICT" in here.run(*command.split(), agent="ana").text, command
+    assert "SCOPE_CONFLICT" in SimulatedAgent.started(here).append("src/a.py", check=False).reason
+    waiting = [PROGRAMS / "synapse-git", "claim", "src", "--wait", "30s", "--agent", "ana"]
+    with subprocess.Popen(waiting, cwd=here.repo, env=here.env, stderr=subprocess.PIPE, text=True) as waiter:
+        assert "waiting" in waiter.stderr.readline()
+        agent.run("git commit -qam mine")
+        assert waiter.wait(30) == 0
+    assert held(here) == ["src"]
+
+
+@on("warn-owner", "warn-member")
+def test_a_typed_claim_and_a_hold_on_one_file_both_count(machines):
+    here, there = machines
+    first, second = SimulatedAgent.started(here), SimulatedAgent.started(here)
+    first.edit("src/a.py", "a = 1\n", "top = 0\na = 1\n")
+    first.run("synapse-git claim src -t all")
+    assert "SCOPE_CONFLICT" in second.edit("src/a.py", "a = 1\n", "a = 1\nend = 2\n", check=False).reason
+    assert "SCOPE_CONFLICT" in first.shell("synapse-git handoff ana -t all").text
+    first.run("synapse-git release -t all")
+    until(lambda: second.edit("src/a.py", "a = 1\n", "a = 1\nend = 2\n", check=False).ok)
+    there.done("synapse-git", "claim", "src", agent="ben")
+    assert f"{there.name}/ben" in second.shell("synapse-git commit -m mine").text
+
+
+@on("warn-member")
+def test_an_edit_needs_the_owner_only_for_a_known_claim_or_a_policy(machines):
+    here, owner = machines
+    agent = SimulatedAgent.started(here)
+    owner.done("synapse-git", "claim", "docs/guide.md", agent="ben")
+    here.done("synapse-git", "claim", "src/b.py", agent="ana")
+    until_observed(here, owner, 2)
+    assert "a/ben" in agent.write("docs/guide.md", check=False).reason
+    assert "a/ben" in agent.dry_run("rm -r docs").reason
+    owner.stop_hub()
+    assert "reached" not in agent.write("src/a.py").told
+    assert "SCOPE_CONFLICT" in agent.write("src/b.py", check=False).reason
+    assert [here.synapse("check", path, agent="cy").code for path in ("free", "src/a.py", "src/b.py")] == [0, 1, 1]
+    assert "OWNER_UNREACHABLE" in here.synapse("check", "docs", agent="cy").text
+    assert "OWNER_UNREACHABLE" in here.synapse("claim", "free", agent="cy").text
+    assert "a/ben held docs/guide.md" in agent.write("docs/guide.md", check=False).told
+    here.done("git", "config", "synapse.guard.ownerDown", "refuse")
+    assert "OWNER_UNREACHABLE" in agent.write("other.py", check=False).reason
+    assert "OWNER_UNREACHABLE" in here.synapse("check", "free").text
+
+
+@on("warn-member", "warn-owner", "lock-member")
+def test_a_hold_counts_as_a_claim_where_unclaimed_changes_are_refused(machines):
+    here, _ = machines
+    here.done("git", "config", "synapse.guard.unclaimed", "refuse")
+    agent = SimulatedAgent.started(here)
+    agent.write("src/a.py")
+    agent.write("src/b.py")
+    agent.run("git commit -qm mine src/a.py")
+    here.done("git", "commit", "-qam", "by the person")
+    assert "UNCLAIMED" in here.commit("free", "ana").text
+    here.done("git", "config", "synapse.guard.autoClaim", "false")
+    assert "UNCLAIMED" in agent.write("other.py", check=False).reason
+
+
+@on("warn-member", "warn-owner")
+def test_the_person_outranks_the_typed_claims_of_their_own_agents_only(machines):
+    here, there = machines
+    SimulatedAgent.started(here, route=OwnProcess).run("synapse-git claim src")
+    SimulatedAgent.started(there).run("synapse-git claim docs")
+    here.stop_hub()  # so that no cached lease counts
+    assert here.commit("src/a.py", "").code == 0
+    assert "SCOPE_CONFLICT" in here.commit("docs/guide.md", "").text
+
+
+@on("lock-member", "lock-owner", "lock-member-worktree")
+def test_the_claims_of_edits_follow_a_switch(machines):
+    here, _ = machines
+    owner = min(machines, key=lambda host: host.name)
+    agent = SimulatedAgent.started(here)
+    agent.write("src/a.py")
+    for edits, locked in (("warn", []), ("lock", ["src/a.py"])):
+        switch(owner, edits)
+        until(lambda locked=locked: held(owner, namespace=NAMESPACE) == locked and held(here) == ["src/a.py"])
+        assert edits_of(here) == edits
+    agent.run("git commit -qam mine")
+    until_held(machines)
+
+
+@on("lock-member", "lock-owner")
+def test_a_refusal_names_a_wait_that_reserves_the_file_until_its_commit(machines):
+    here, there = machines
+    holder, agent = SimulatedAgent.started(there), SimulatedAgent.started(here)
+    holder.write("A file")
+    refusal = agent.write("A file", check=False).reason
+    assert "is working" not in refusal
+    here.done("synapse-git", "release", "A file", "--force", "--reason", "asleep")
+    agent.run(re.search("synapse-git claim .*", refusal)[0])
+    assert there.synapse("check", "A file").code == 1
+    agent.write("A file")
+    agent.run("git add . && git commit -qm mine")
+    until_held(machines)
+
+
+@on("warn-member", "lock-owner")
+def test_a_name_is_the_whole_teams_until_its_command_is_killed(machines):
+    here, there = machines
+    command = [PROGRAMS / "synapse-git", "with", "database", "--", "sleep", "60"]
+    with subprocess.Popen(command, cwd=here.repo, env=here.env, start_new_session=True) as running:
+        try:
+            until_held(machines, "database")
+            assert there.synapse("claim", "--name", "database").code == 1
+        finally:
+            os.killpg(running.pid, signal.SIGKILL)
+    until_held(machines)
+
+
+@on("warn-member", "lock-member")
+def test_a_landing_needs_no_owner_but_respects_typed_claims(machines):
+    here, owner = machines
+    here.done("git", "config", "synapse.land.test", "true")
+    for name in "ab":
+        here.done("sh", "-c", f"echo more >>src/{name}.py && git commit -qam more", cwd=worktree(here, name))
+    owner.done("synapse-git", "claim", "src/b.py", agent="ben")
+    assert "a/ben" in here.synapse("land", "b").text
+    until_observed(here, owner, 1)
+    owner.stop_hub()
+    assert here.synapse("land", "b").code != 0
+    here.done("synapse-git", "land", "a")
+
+
+@pytest.mark.parametrize("old_role", ["owner", pytest.param("member", marks=long_only)])
+def test_a_hub_of_an_earlier_release_goes_on_locking(box, tmp_path, old_role):
+    program, upstream = Installation(tmp_path / "program", LAST_RELEASE_THAT_ONLY_LOCKS), origin(box)
+    with Host(tmp_path, "old") as old, Host(tmp_path, "new") as new:
+        program.activate(old)
+        for host in (old, new):
+            host.clone(upstream)
+            host.done("synapse-git", "agents", "install", "claude", "--user")
+        joined = join(new, *found(old)) if old_role == "owner" else join(old, *found(new, "--edits", "warn"))
+        assert joined.code == 0, joined.text
+        earlier, agent = SimulatedAgent.started(old, route=OwnProcess), SimulatedAgent.started(new)
+        earlier.write("src/a.py")
+        assert "SCOPE_CONFLICT" in agent.write("src/a.py", check=False).reason
+        agent.write("src/b.py")
+        agent.write("docs/guide.md")
+        assert old.synapse("check", "src/b.py").code == (1 if old_role == "owner" else 0)
+        new.done("git", "commit", "-qm", "by the person", "src/b.py")
+        until_held((old, new), "src/a.py", "docs/guide.md")
+
+        old.stop_hub()
+        program.upgrade()
+        old.done("synapse-git", "hub", "start")
+        assert "src/a.py" in held(old)
+        earlier.run("git commit -qam mine")
+        until_held((old, new), "docs/guide.md")
