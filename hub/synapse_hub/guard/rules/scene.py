@@ -185,7 +185,7 @@ class Scene:
                 agents.update(one.name for one in others if one.name)
                 if PERSON in others and state.base and state.copy.mode != GITLINK:
                     edited.append(path)
-        claims = self.hub.claims_in(here.tree())
+        claims = self.claims.machine.in_worktree(here.tree())
         holders = {claim.owner for claim in claims if not agent_names.related(claim.owner, self.agent)}
         agents.update(agent_names.at_work(holders, self.sessions.env) if holders else ())
         hidden = hidden_files(here, edited)

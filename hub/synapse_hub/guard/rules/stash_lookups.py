@@ -48,7 +48,7 @@ def taken(scene: Scene, here: Checkout, effect: TakesStash) -> Iterator[Fact]:
             scene.touch(here, paths)
         if owners.get(entry) == PERSON:  # it may be the work of somebody without hooks, whose claims tell
             for there in scene.checkouts.worktrees(here):
-                claims = scene.hub.claims_in(there.tree())
+                claims = scene.claims.machine.in_worktree(there.tree())
                 if any(not scene.sessions.has_hooks(claim.owner) for claim in claims):
                     scene.touch(there, paths)
 

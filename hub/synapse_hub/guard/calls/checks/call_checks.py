@@ -115,7 +115,7 @@ class CallChecks:
         # Whoever stashes, resets or removes does not wait for the files, so their holder has nothing to do.
         is_edit = bool(intent.edits) or any(isinstance(one, Writes) for step in intent.steps for one in step.effects)
         for here, paths in scene.touched.values():
-            if here.root in foreign or (isinstance(local, Deny) and here.owned_elsewhere()):
+            if here.root in foreign or (isinstance(local, Deny) and self._asks_another_hub(here)):
                 continue
             giving_way = () if isinstance(local, Deny) else self._giving_way(scene.agent, here, intent)
             asked = [path for path in paths if path not in giving_way]
@@ -125,6 +125,9 @@ class CallChecks:
             elif problem and (is_decided(problem) or isinstance(local, Ask)):
                 claimed.append(Finding("", Claimed(problem)))
         return decide([*findings, *claimed]) if claimed else local
+
+    def _asks_another_hub(self, here: Checkout) -> bool:
+        return bool(here.owned_elsewhere()) and not self._guard.claims.machine.warns(here.namespace())
 
     def _giving_way(self, agent: str, here: Checkout, intent: Intent) -> set[str]:
         """Of the files that the call names, those in which only the holder's lines are protected."""
