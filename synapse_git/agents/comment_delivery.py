@@ -49,7 +49,10 @@ class Delivery(NamedTuple):
                 return f"Woke {agent} with {what}."
             case How.QUEUED:
                 title = PROGRAMS[self.agent.partition("-")[0]].title
-                return f"Queued {what} in {title}, as the next prompt of {agent}."
+                return (
+                    f"Queued {what} in {title}, as the next prompt of {agent}. "
+                    "If you stopped its last turn with Esc, it reads that only after your next prompt."
+                )
             case How.NEXT_CALL:
                 return f"{agent} is working, and reads {what} after its next edit or command, or at its next prompt."
             case How.NEXT_PROMPT:
