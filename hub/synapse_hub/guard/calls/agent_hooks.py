@@ -134,7 +134,7 @@ class AgentHooks:
         event = run.event
         if event.moment is Moment.BEFORE:
             return self._before_tool(run, dialect)
-        if event.interrupted:
+        if event.interrupted or event.may_drop_answer:
             receipts.current().cancel()
         if event.moment is Moment.AFTER:
             self._notices.await_previous_answer(run.agent)

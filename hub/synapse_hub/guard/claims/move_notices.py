@@ -17,6 +17,7 @@ from synapse_hub.core.verdict import Question
 from synapse_hub.guard.claims.checks import Action
 from synapse_hub.guard.claims.finished import Ending
 from synapse_hub.guard.sessions.notice_kinds import BranchSwitched, Committed
+from synapse_hub.guard.sessions.notices import Notices
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.work.work_owners import WorkOwners
 from synapse_hub.service.callers import of_user
@@ -37,16 +38,13 @@ class MoveNotices:
         before = next(filter(None, (move.action.switched_from for move in moves)), "")
         if not before or is_landing(self._services, here):
             return
-        notices = self._sessions.notices
+        notices, branch = self._sessions.notices, checkout.branch(here.git_dir)
         for agent in self._sessions.in_checkout(here.root):
-            # An earlier notice stays, since it has the branch that the agent knows.
-            earlier = [
-                one for one in notices.waiting(agent) if isinstance(one, BranchSwitched) and one.root == here.root
-            ]
             if self._work.runs(agent):  # it has switched by itself
-                notices.withdraw(agent, earlier)
-            elif not earlier and checkout.branch(here.git_dir) != before:
-                notices.post(agent, BranchSwitched(here.root, before))
+                notices.withdraw(agent, _waiting_switches(notices, agent, here.root))
+            elif branch != before:
+                post_switch(notices, agent, here.root, before)
+            notices.set_branch(agent, here.root, branch)
 
     def committed(self, here: Checkout, commit: Ending) -> None:
         """Tell the holders of claims whose files somebody else has committed."""
@@ -72,6 +70,16 @@ class MoveNotices:
         trial.judge(sorted(paths))
         if trial.verdict.refused:
             self._services.hub.transact(RecordEvent(trial.verdict.evidence(moved=True)))
+
+
+def post_switch(notices: Notices, agent: str, root: str, before: str) -> None:
+    """Queue the notice of a switch, unless one waits already: that one has the branch that the agent knows."""
+    if not _waiting_switches(notices, agent, root):
+        notices.post(agent, BranchSwitched(root, before))
+
+
+def _waiting_switches(notices: Notices, agent: str, root: str) -> list[BranchSwitched]:
+    return [notice for notice in notices.waiting(agent) if isinstance(notice, BranchSwitched) and notice.root == root]
 
 
 def is_landing(services: Services, here: Checkout) -> bool:

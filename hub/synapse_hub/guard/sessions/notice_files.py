@@ -45,12 +45,14 @@ class Bookmark(msgspec.Struct):
 class Record(msgspec.Struct):
     """One agent's file. ``waiting`` and the keys in ``told`` are oldest first; ``bookmarks`` are by checkout.
 
+    ``branches``: by checkout, the branch that the agent knows, or of which a waiting notice tells.
     ``covered``: by topic and file, the entry of the history up to which the guard's notices tell of its changes.
     """
 
     waiting: list[Notice] = []
     told: dict[str, None] = {}
     bookmarks: dict[str, Bookmark] = {}
+    branches: dict[str, str] = {}
     covered: dict[str, int] = {}
 
 

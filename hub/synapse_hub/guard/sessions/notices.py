@@ -28,7 +28,7 @@ from synapse_hub.guard.transport.receipts import Receipt
 MAX_WAITING = 50
 _MAX_KEYS = 10_000
 _MAX_COVERED = 2000
-_MAX_BOOKMARKS = 100
+_MAX_CHECKOUTS = 100
 _MAX_NOTICE_TOKENS = tokens.MAX_PER_ANSWER // 2
 # How long a hook waits for the agent's previous answer. After that, a notice may be in both.
 _PREVIOUS_ANSWER_S = 1.5
@@ -201,6 +201,17 @@ class Notices:
         with self._lock:
             return self._record(agent).covered.get(f"{topic} {root}/{path}", 0)
 
+    def branch(self, agent: str, root: str) -> str | None:
+        """The branch on which ``agent`` expects this checkout to be; None if it has not been there."""
+        with self._lock:
+            return self._record(agent).branches.get(root)
+
+    def set_branch(self, agent: str, root: str, branch: str) -> None:
+        if self.branch(agent, root) != branch:
+            with self._changing(agent) as record:
+                record.branches[root] = branch
+                trim(record.branches, _MAX_CHECKOUTS)
+
     def bookmark(self, agent: str, root: str) -> Bookmark | None:
         """A copy of the agent's bookmark in this checkout."""
         with self._lock:
@@ -212,7 +223,7 @@ class Notices:
         def store() -> None:
             with self._changing(agent) as record:
                 record.bookmarks[root] = bookmark
-                trim(record.bookmarks, _MAX_BOOKMARKS)
+                trim(record.bookmarks, _MAX_CHECKOUTS)
 
         if passes_news:
             receipts.current().on_delivery(store)
@@ -221,11 +232,12 @@ class Notices:
                 self._record(agent).bookmarks[root] = bookmark
 
     def forget_bookmarks(self, agent: str) -> None:
-        """``agent`` starts with a new context, in which it has heard of nobody."""
+        """``agent`` starts with a new context, in which it has heard of nobody, and expects no branch."""
         with self._lock:
             if self._record(agent).bookmarks:
                 with self._changing(agent) as record:
                     record.bookmarks.clear()
+                    record.branches.clear()
 
     def forget(self, session: str) -> None:
         """The name goes to another session, to which all this means nothing. So do the names of its subagents."""

@@ -88,8 +88,9 @@ class Day:
         return any(line in self.git("show", f"HEAD:{path}") for line in self.written[path])
 
 
+@pytest.mark.parametrize("restarts", [False, True])
 @pytest.mark.parametrize("seed", range(times(1, 60)))
-def test_each_notice_holds_when_it_is_delivered(box, repo, claude, seed):
+def test_each_notice_holds_when_it_is_delivered(box, repo, claude, seed, restarts):
     box.done("git", "branch", "side")
     day = Day(box, repo, claude("one"), seed)
     heard = []
@@ -97,6 +98,8 @@ def test_each_notice_holds_when_it_is_delivered(box, repo, claude, seed):
         heard.append(day.agents_turn())
         for _ in range(day.random.randint(1, 4)):
             day.persons_step()
+        if restarts:
+            box.stop_hub()
     assert any(heard)
 
 

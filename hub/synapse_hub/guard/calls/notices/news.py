@@ -12,6 +12,7 @@ from synapse_hub.guard.calls.notices import failed_edits, wording
 from synapse_hub.guard.calls.notices.briefing import Briefing
 from synapse_hub.guard.calls.notices.claim_notices import ClaimNotices
 from synapse_hub.guard.calls.notices.conflict_notices import ConflictNotices
+from synapse_hub.guard.calls.notices.missed_switches import MissedSwitches
 from synapse_hub.guard.calls.notices.neighbours import Neighbours
 from synapse_hub.guard.claims.loss_reports import LossReports
 from synapse_hub.guard.claims.publishing import Publisher
@@ -32,6 +33,7 @@ class News:
         self._briefing = briefing
         self._conflicts = conflicts
         self._neighbours = Neighbours(guard)
+        self._switches = MissedSwitches(guard.sessions.notices)
         self._reports = reports
         self._publisher = publisher
 
@@ -92,6 +94,7 @@ class News:
             # If a command has changed a claimed file, say so in its own result and not in that of a later call.
             if event.moment is not Moment.START and not event.edits and (watched := work.checkout(home)).edits:
                 self._publisher.publish(work.histories.of(home), watched)
+            self._switches.check(run.agent, home)
             self._briefing.worktrees(run.agent, home)
             self._briefing.problems(run.agent, home)
         self._conflicts.tell(run)

@@ -1,0 +1,159 @@
+"""An agent hears each thing once, whatever happens to the hub or to a hook."""
+
+import json
+import os
+import re
+import signal
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import psutil
+import pytest
+
+from synapse_git.agents.comments import Comment, Unread
+from synapse_git.base import files, processes
+from synapse_hooks.agents import configuration
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.waiting import until
+
+NEWS = ("has undone", "Others work in this checkout", "a short message", "a long message", "a comment")
+
+
+@pytest.fixture
+def agent(box, repo):
+    """An agent for which each of `NEWS` waits."""
+    agent = SimulatedAgent.started(box)
+    agent.append("src/a.py")
+    box.done("synapse-git", "undo", agent.name)
+    SimulatedAgent.started(box, env={"SYNAPSE_AGENT": "ben"}).write("other.py")
+    for text in ("a short message", f"a long message {'x' * 2000}"):
+        box.done("synapse-git", "send", "--to", agent.name, text, agent="ana")
+    unread = Unread(box.env, agent.name)
+    with unread.locked():
+        unread.write([Comment(str(repo), "src/a.py", 1, "", "a comment")])
+    return agent
+
+
+def has_all_once(text):
+    return all(text.count(news) == 1 for news in NEWS)
+
+
+def crash(box):
+    pid = box.hub_pid()
+    os.kill(pid, signal.SIGKILL)
+    until(lambda: not processes.is_running(pid, ""))
+    box.done("synapse-git", "hub", "start")
+
+
+def start_hook(box, agent):
+    configuration.install_launcher(box.env)
+    payload = box.home / "payload"
+    payload.write_text(json.dumps(agent.recorded("shell", command="true")))
+    with payload.open() as given:
+        command = [configuration.launcher(box.env), "claude", "PostToolUse"]
+        return subprocess.Popen(command, stdin=given, stdout=subprocess.PIPE, cwd=box.cwd, env=box.env, text=True)
+
+
+def waits_for_the_hub(hook):
+    try:
+        return any(child.name() == "sleep" for child in psutil.Process(hook.pid).children())
+    except psutil.NoSuchProcess:
+        return False
+
+
+def is_waiting(box, kind):
+    return any(f'"type": "{kind}"' in file.read_text() for file in Path(box.state).glob("notices/*.json"))
+
+
+def test_what_waits_and_what_was_heard_survive_a_crash(box, agent):
+    crash(box)
+    assert has_all_once(agent.run("true").told)
+    assert agent.run("true").told == ""
+    crash(box)
+    assert agent.run("true").told == ""
+    box.done("synapse-git", "recover", "src/a.py")
+    assert "The undo was reversed" in agent.run("true").told
+
+
+def test_a_stored_notice_is_still_checked_against_the_present(box, agent):
+    crash(box)
+    box.done("synapse-git", "recover", "src/a.py")
+    assert "undo" not in agent.run("true").told
+
+
+def test_a_hook_that_is_killed_has_told_nothing(box, agent):
+    hub = box.hub_pid()
+    os.kill(hub, signal.SIGSTOP)
+    try:
+        with start_hook(box, agent) as hook:
+            until(lambda: waits_for_the_hub(hook))
+            # In some shells, a child of the hook keeps the pipe open like this.
+            slots = [question.parent for question in Path(box.state).glob("pipes/*/question")]
+            reader = os.open(slots[0] / "answer", os.O_RDONLY | os.O_NONBLOCK)
+            hook.kill()
+    finally:
+        os.kill(hub, signal.SIGCONT)
+    until(lambda: not (slots[0] / "question").exists())
+    with open(reader, "rb", buffering=0) as pipe:
+        assert b"has undone" in pipe.read()
+    assert has_all_once(agent.run("true").told)
+
+
+def test_an_answer_that_is_too_late_for_the_pipe_is_delivered_once_on_the_socket(box, agent):
+    # The hub waits longer for this lock than the hook waits at the pipe.
+    with Unread(box.env, agent.name).locked(), start_hook(box, agent) as hook:
+        first = hook.communicate()[0]
+    assert "has undone" in first
+    until(lambda: not is_waiting(box, "undone"))
+    assert has_all_once(first + agent.run("true").told)
+
+
+def test_what_came_with_an_interrupted_call_comes_again(agent):
+    agent.end(agent.begin_command("true"), failed=True, is_interrupt=True)
+    assert has_all_once(agent.event("UserPromptSubmit", prompt="go on").told)
+
+
+def test_parallel_hooks_do_not_tell_the_same(agent):
+    with ThreadPoolExecutor() as pool:
+        answers = pool.map(lambda _: agent.event("UserPromptSubmit").told, range(3))
+    assert has_all_once("".join(answers))
+
+
+def test_calls_without_news_store_nothing(box, repo):
+    agent = SimulatedAgent.started(box)
+    agent.run("true")
+    (file,) = Path(box.state).glob("notices/*")
+    before = files.stamp(file)
+    agent.append("src/a.py")
+    agent.run("echo more >>src/a.py")
+    agent.run("true")
+    assert files.stamp(file) == before
+
+
+def test_a_breach_of_a_claim_right_after_a_loss_is_news_of_its_own(box, repo):
+    holder, other = SimulatedAgent.started(box), SimulatedAgent.started(box)
+    holder.run("synapse-git claim src/a.py")
+    holder.append("src/a.py")
+    other.run_script("git show HEAD:src/a.py >src/a.py")
+    crash(box)
+    told = holder.run("true").told
+    assert "has taken away" in told
+    assert "which you hold" not in told
+    box.write("src/a.py", "by the user\n")
+    until(lambda: "was changed outside of any agent" in holder.event("UserPromptSubmit").told)
+
+
+def test_the_commands_in_a_loss_notice_work_and_force_only_where_they_must(box, repo):
+    owner, other = SimulatedAgent.started(box), SimulatedAgent.started(box)
+    owner.write("it's.txt", "a long list\nof my own plans\n")
+    owner.write("gone.txt", "some notes of mine\n")
+    other.run_script("""rm gone.txt "it's.txt" """)
+    box.write("it's.txt", "\0no text any more")
+    plain, forced = sorted(re.findall(r"synapse-git recover .*", owner.run("true").told), key=len)
+    assert "--force" not in plain
+    assert owner.shell(forced.removesuffix(" --force")).code
+    owner.run(plain)
+    owner.run(forced, yes=True)
+    assert (repo / "it's.txt").read_text() == "a long list\nof my own plans\n"
+    assert (repo / "gone.txt").exists()

@@ -1,0 +1,20 @@
+"""What a member's agent reads of the owner's notices."""
+
+from tests.hub.team.hosts import PROMPTLY_S, Host, found, join, origin
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.waiting import until
+
+
+def test_a_holder_reads_the_real_name_of_a_third_machines_agent_and_no_mail(box, tmp_path):
+    upstream = origin(box)
+    with Host(tmp_path, "a") as a, Host(tmp_path, "b") as b, Host(tmp_path, "c") as c:
+        for host in (a, b, c):
+            host.clone(upstream)
+        for member in (b, c):
+            assert join(member, *found(a)).code == 0
+        holder = SimulatedAgent.started(b)
+        holder.run("synapse-git claim src/a.py")
+        assert c.synapse("claim", "src/a.py", agent="cy").code == 1
+        told = until(holder.heard_by_next_call, PROMPTLY_S)
+        assert told.startswith("synapse-git: Your team's hub a reports:\n> c/cy was refused a claim of src/a.py")
+        assert "send --to" not in told
