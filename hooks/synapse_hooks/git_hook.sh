@@ -13,6 +13,19 @@ release='' # the version of synapse-git that wrote this file
 # shellcheck disable=SC2034 # only other tools read it
 wraps=''  # the mark of the tool whose hook runs next, if that tool is to take this file for its own
 
+# A checkout that is mounted into a container has an installation on each side. Take this one, unless the one so far
+# fits better. The installer adds a call for each; see installations.py.
+# shellcheck disable=SC2317,SC2329,SC3067
+also() {
+	fit=0
+	[ ! -O "${1%/*}" ] || fit=2
+	[ ! -O "${hub%/*}" ] || fit=$((fit - 2))
+	[ ! -x "$2" ] || [ ! -r "$3" ] || fit=$((fit + 1))
+	[ ! -x "$python" ] || [ ! -r "$ask" ] || fit=$((fit - 1))
+	[ "$fit" -lt 0 ] || hub=$1 python=$2 ask=$3 git=$4 release=$5
+}
+# ALSO
+
 name=${0##*/} answer='' lines='' next='' aside='' place='' upload=''
 # Other tools move a hook aside under such a name, and run it.
 case $name in
@@ -139,7 +152,7 @@ without_program() {
 	else
 		switch=$(printf '%s' "${python%/bin/*}.uninstalled" | PATH=/usr/bin:/bin:$PATH sed "s/'/'\\\\''/g")
 		answer="no${newline}$gone
-Install it again, then: synapse-git install
+Install it again, or in this container too, then: synapse-git install
 To remove the guard from all repositories instead: mkdir -p '${switch%/*}' && touch '$switch'
 Its hooks then only run your own. They have 'synapse-git hook' in their second line.
 To have such changes go in all the same: git config synapse.guard.hubDown warn"

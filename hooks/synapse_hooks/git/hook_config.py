@@ -11,18 +11,20 @@ import re
 import time
 from collections.abc import Callable, Mapping, Sequence
 
-from synapse_git.base import files, hub_process
+from synapse_git.base import files, hub_process, layout
 from synapse_git.base.errors import CheckoutError
 from synapse_git.repo import git
 from synapse_hooks.git import hook_files
 
 KEY = "core.hooksPath"
 _SINCE = (2, 54)
+_ROOTS_HOME = "/root/"
+_CONTAINER_MARKS = ("/.dockerenv", "/run/.containerenv")
 _NOTE = b"# synapse-git 1: its guard. `synapse-git uninstall` takes these lines out."
 # Said of a block that had to end the line before it first.
 _JOINED = b" (And the end of the line before.)"
 _BLOCK = re.compile(
-    rb"(\n?)(" + re.escape(_NOTE) + rb"(" + re.escape(_JOINED) + rb")?\n)(\[include\]\n)(\tpath = [^\n]*\n)"
+    rb"(\n?)(" + re.escape(_NOTE) + rb"(" + re.escape(_JOINED) + rb")?\n)(\[include.*\]\n)(\tpath = [^\n]*\n)"
 )
 # The next thing that Git would read in the section: anything but blank lines, comments and the end.
 _MORE = re.compile(rb"(?:[ \t]*(?:[#;][^\n]*)?\n)*[ \t]*[^\[\s#;]")
@@ -72,40 +74,77 @@ def leading_to(directory: str, env: Mapping[str, str]) -> bytes:
     return hooks_path + b"[include]\n" + _line(configured_config(env))
 
 
-def switch_on(path: str, included: str) -> bool:
-    """Have the config file ``path`` end with an include of the file ``included``; was that a change?"""
+def switch_on(path: str, included: str, keep: Sequence[str] = ()) -> bool:
+    """Have the config file ``path`` end with an include of the file ``included``; was that a change?
 
-    def append(content: bytes) -> bytes:
-        content = _cut(content)
-        joined = bool(content) and not content.endswith(b"\n")
-        note = (b"\n" if joined else b"") + _NOTE + (_JOINED if joined else b"")
-        return content + note + b"\n[include]\n" + _line(included)
+    It replaces our other includes there, except those of the files ``keep``.
+    """
+    section = _heading(path, included) + _line(included)
+    return edit(path, lambda content: _appended(_only(content, keep), section))
 
-    return edit(path, append)
+
+def switch_off(path: str, keep: Sequence[str] = ()) -> bool:
+    """Take exactly those bytes out of ``path`` that `switch_on` added, but the includes ``keep``; were there any?"""
+    if _all_included(path) == list(keep):
+        return False
+    return edit(path, lambda content: _only(content, keep))
 
 
 def included(path: str) -> str:
-    """The file that `switch_on` has made the config file ``path`` include; '' if there is none."""
+    """The file that `switch_on` has made ``path`` include, of several that of this side; '' if there is none."""
+    return max(reversed(_all_included(path)), key=lambda file: os.path.isdir(_data_dir_of(file)), default="")
+
+
+def of_other_sides(path: str, env: Mapping[str, str]) -> list[str]:
+    """The includes of a container or a host that shares the repository. Git skips an include that it cannot find."""
+    own = hub_process.data_dir(env)
+    return [file for file in _all_included(path) if _data_dir_of(file) != own and not os.path.isdir(_data_dir_of(file))]
+
+
+def _data_dir_of(included: str) -> str:
+    return re.sub(r"/repositories/[0-9a-f]+$", "", os.path.dirname(included))
+
+
+def _all_included(path: str) -> list[str]:
     try:
         with open(path, "rb") as file:
-            found = _BLOCK.search(file.read())
+            blocks = _BLOCK.finditer(file.read())
     except FileNotFoundError:
-        return ""
-    if not found:
-        return ""
-    quoted = found[5].removeprefix(b"\tpath = ").strip()
+        return []
+    return list(map(_file_of, blocks))
+
+
+def _file_of(block: re.Match[bytes]) -> str:
+    quoted = block[5].removeprefix(b"\tpath = ").strip()
     return os.fsdecode(re.sub(rb'\\(.)|"', rb"\1", quoted))
 
 
-def switch_off(path: str) -> bool:
-    """Take exactly those bytes out of ``path`` that `switch_on` added; were there any?"""
-    try:
-        with open(path, "rb") as file:
-            if _NOTE not in file.read():
-                return False
-    except FileNotFoundError:
-        return False
-    return edit(path, _cut)
+def _heading(path: str, included: str) -> bytes:
+    """The section for an include in ``path``. That of a container's root applies only below its mount point.
+
+    The host has a /root too, and every Git command there would fail on an include that it may not look for.
+    """
+    if included.startswith(_ROOTS_HOME) and any(map(os.path.exists, _CONTAINER_MARKS)):
+        mount = next(filter(os.path.ismount, layout.upwards(os.path.realpath(path).partition("/.git/")[0])))
+        if mount != "/":
+            pattern = re.sub(rb"[*?[\\]", rb"\\\g<0>", os.fsencode(mount))
+            return b"[includeIf %s]\n" % value(b"gitdir:%s/" % pattern)
+    return b"[include]\n"
+
+
+def _only(content: bytes, keep: Sequence[str]) -> bytes:
+    """``content`` with no other includes of ours than ``keep``."""
+    result = _cut(content)
+    for block in _BLOCK.finditer(content):
+        if _file_of(block) in keep:
+            result = _appended(result, block[4] + block[5])
+    return result
+
+
+def _appended(content: bytes, section: bytes) -> bytes:
+    if content and not content.endswith(b"\n"):
+        return content + b"\n" + _NOTE + _JOINED + b"\n" + section
+    return content + _NOTE + b"\n" + section
 
 
 def _cut(content: bytes) -> bytes:

@@ -10,7 +10,7 @@ from __future__ import annotations
 import os
 import re
 import sys
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import NamedTuple
 
@@ -19,6 +19,8 @@ from synapse_git.base import files, hub_process
 from synapse_git.base.errors import CheckoutError
 from synapse_git.client import hook_protocol
 from synapse_git.repo import git
+from synapse_hooks.git import installations
+from synapse_hooks.git.installations import Installation
 
 USUAL: tuple[str, ...] = ("prepare-commit-msg", "commit-msg", "pre-applypatch", "pre-push", "update")
 """The hooks that ask the hub. Git runs the first one for every commit, merge, pick and revert."""
@@ -45,6 +47,7 @@ EVERY: tuple[str, ...] = (
 )
 """All hooks that ``core.hooksPath`` displaces; fsmonitor-watchman is named by a setting of its own."""
 
+_SOURCE = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 _MARK = b"# synapse-git hook "
 _FIRST = _MARK + b"2"
 _BEFORE = b" before "
@@ -54,26 +57,24 @@ _MAX_BYTES = 16 << 20
 _ENDS = (re.compile(rb"\n# End of synapse-git's hook.*\n"), re.compile(rb'\n\tpush_to_checkout "\$@"\nfi\n'))
 
 
+def own_installation(env: Mapping[str, str], release: str = __version__) -> Installation:
+    pipes = hub_process.pipes_dir(hub_process.state_dir(env))
+    return Installation(pipes, interpreter(), _SOURCE + "/start_hub.py", git.program(env), release)
+
+
 def text(
-    env: Mapping[str, str], *, kept: str = "", here: str = "", wraps: str = "", release: str = __version__
+    env: Mapping[str, str], *, kept: str = "", here: str = "", wraps: str = "", sides: Sequence[Installation] = ()
 ) -> bytes:
     """A hook. ``kept``: the file beside it to run next; ``here``: its directory, for ``core.hooksPath``.
 
-    ``wraps``: another tool's mark, see `Hook._text`.
+    ``wraps``: another tool's mark, see `Hook._text`. ``sides``: the installations to choose from, by default this one.
     """
-    source = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-    with open(source + "/git_hook.sh", "rb") as file:
+    with open(_SOURCE + "/git_hook.sh", "rb") as file:
         template = file.read()
-    values = {
-        "kept": kept,
-        "here": here,
-        "wraps": wraps,
-        "hub": hub_process.pipes_dir(hub_process.state_dir(env)),
-        "python": interpreter(),
-        "ask": source + "/start_hub.py",
-        "git": git.program(env),
-        "release": release,
-    }
+    first, *later = sides or [own_installation(env)]
+    values = {"kept": kept, "here": here, "wraps": wraps, **first._asdict()}
+    calls = b"".join(b"also %s\n" % b" ".join(map(quoted, side)) for side in later)
+    template = template.replace(b"# ALSO\n", calls, 1)
     variables = "".join(f'\t\t${{{name}+"{name}=${name}"}} \\\n' for name in hook_protocol.VARIABLES)
     template = template.replace(b" VARIABLES ''", b" \\\n%s\t\t''" % variables.encode(), 1)
     if kept:
@@ -108,6 +109,7 @@ class HookFile(NamedTuple):
     """A hook of ours. ``kept``: the file beside it that it runs next, or ''; ``python``, ``ask``: what it starts.
 
     ``version``: of the file's format; ``release``: of the program that wrote it, '' before 0.3.0.
+    ``sides``: all installations that it names. The other fields are of the one that it starts here.
     """
 
     kept: str
@@ -115,6 +117,7 @@ class HookFile(NamedTuple):
     ask: str
     version: str = ""
     release: str = ""
+    sides: tuple[Installation, ...] = ()
 
     @property
     def works(self) -> bool:
@@ -127,15 +130,16 @@ def read(path: str) -> HookFile | None:
     try:
         if os.path.islink(path):
             return None
-        lines = files.read(path, _READ).split(b"\n")
+        content = files.read(path, _READ)
     except OSError:
         return None
+    lines = content.split(b"\n", 2)
     if len(lines) < 2 or not lines[1].startswith(_MARK):
         return None
     version, _, kept = lines[1].removeprefix(_MARK).partition(_BEFORE)
-    ask = _value(lines, b"ask='") or _value(lines, b"launch='")
-    python = _value(lines, b"python='")
-    return HookFile(os.fsdecode(kept), python, ask, version.decode("ascii", "replace"), _value(lines, b"release='"))
+    sides = tuple(installations.parse(content))
+    own = installations.chosen(sides)
+    return HookFile(os.fsdecode(kept), own.python, own.ask, version.decode("ascii", "replace"), own.release, sides)
 
 
 def additions(path: str) -> bytes:
@@ -163,11 +167,6 @@ def state(path: str, wanted: bytes) -> str:
     if not ours.works or not os.access(path, os.X_OK):
         return "broken"
     return "current" if files.holds(path, wanted + additions(path), 0o755) else "outdated"
-
-
-def _value(lines: list[bytes], start: bytes) -> str:
-    found = next((line[len(start) : -1] for line in lines if line.startswith(start)), b"")
-    return os.fsdecode(found.replace(b"'\\''", b"'"))
 
 
 # Behind the name of the directory of hooks.
@@ -222,7 +221,16 @@ class Hook:
         """
         is_taken = any(os.path.lexists(self.path + suffix) for suffix in _ASIDE)
         wraps = _tool_mark(f"{self._directory}/{kept}") if kept and is_taken else ""
-        return text(self._env, kept=kept, here=self._here, wraps=wraps)
+        return text(self._env, kept=kept, here=self._here, wraps=wraps, sides=self.sides())
+
+    def sides(self) -> list[Installation]:
+        """The installations that ours is to name. If it was replaced, the hooks beside it still have them."""
+        own = own_installation(self._env)
+        if not self._here:  # each side has stand-ins of its own
+            for name in (self.name, *USUAL):
+                if found := read(f"{self._directory}/{name}"):
+                    return installations.with_own(found.sides, own, os.path.dirname(self._directory))
+        return [own]
 
     def _places(self) -> list[str]:
         """Where a hook may be kept, best first, seen from the directory of hooks."""

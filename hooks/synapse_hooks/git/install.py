@@ -100,6 +100,19 @@ class Repository:
         hook = f"{_scripts_of(self.displaced() or self.hooks_dir)}/pre-push"
         return lfs.uploads(hook) or lfs.uploads(hook + ".legacy")  # pre-commit runs what it has moved there
 
+    def include(self, config: str, file: str) -> bool:
+        """Make ``file`` this installation's include in ``config``; was that a change?"""
+        return hook_config.switch_on(config, file, hook_config.of_other_sides(config, self.env))
+
+    def exclude(self, config: str) -> bool:
+        """Remove this installation's include from ``config``; was that a change?"""
+        return hook_config.switch_off(config, hook_config.of_other_sides(config, self.env))
+
+    def hooks_of_other_sides(self) -> list[str]:
+        """Ours in the repository's own directory that a container or a host still runs, if it has no core.hooksPath."""
+        shared = [hook.name for hook in self.hooks() if hook_files.read(hook.path) and len(hook.sides()) > 1]
+        return shared if shared and self.displaced() else []
+
     def strict(self) -> bool:
         """Was the guard asked to refuse plumbing as well? The first release did so everywhere."""
         found = hook_files.read(f"{self.hooks_dir}/{hook_files.STRICT}")
@@ -133,12 +146,13 @@ def install(cwd: str, env: Mapping[str, str], *, strict: bool = False) -> dict[s
             including.insert(0, repository.config)
         written = _include(repository, including, strict=strict) if including else []
         if repository.config in including:
-            written += _put_beside(repository, names[-1:] if strict and not repository.shares_hooks_dir else ())
+            beside = names[-1:] if strict and not repository.shares_hooks_dir else ()
+            written += _put_beside(repository, (*beside, *repository.hooks_of_other_sides()))
         else:
             stranded = [] if including else _remove_stand_ins(repository, repository.hooks_dir)
             written += _put_beside(repository, names)
             written += _configure(repository)
-        written += [config for config in own_files if config not in including and hook_config.switch_off(config)]
+        written += [config for config in own_files if config not in including and repository.exclude(config)]
     mode = repository.mode()
     if not mode:
         raise CheckoutError(
@@ -212,8 +226,8 @@ def _configure(repository: Repository) -> list[str]:
         return hook_config.write_configured(env)
     if hook_config.git_reads_hooks(env):
         written = hook_config.write_configured(env)
-        return written + [repository.config] * hook_config.switch_on(repository.config, wanted)
-    return [repository.config] if hook_config.switch_off(repository.config) else []
+        return written + [repository.config] * repository.include(repository.config, wanted)
+    return [repository.config] if repository.exclude(repository.config) else []
 
 
 def _include(repository: Repository, configs: Sequence[str], *, strict: bool) -> list[str]:
@@ -226,7 +240,7 @@ def _include(repository: Repository, configs: Sequence[str], *, strict: bool) ->
     written = own.write(repository.common_dir, names)
     for config in configs:
         values = hook_config.in_file(config, repository.env)
-        if values[-1:] != [own.directory] and hook_config.switch_on(config, own.config):
+        if values[-1:] != [own.directory] and repository.include(config, own.config):
             written.append(config)
     return written
 

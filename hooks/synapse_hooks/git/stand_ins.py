@@ -106,7 +106,7 @@ def of(common_dir: str, env: Mapping[str, str]) -> StandIns | None:
     """The directory that the repository's configuration leads to, in any of its worktrees."""
     for config in config_files(common_dir):
         included = hook_config.included(config)
-        if included.endswith(_INCLUDED):
+        if included.endswith(_INCLUDED) and included not in hook_config.of_other_sides(config, env):
             return StandIns(included.removesuffix(_INCLUDED), env)
     return None
 
@@ -133,7 +133,7 @@ def refresh_shared(env: Mapping[str, str]) -> None:
     if not os.path.exists(shared.config):
         return
     os.makedirs(shared.directory, exist_ok=True)
-    text = hook_files.text(env, here=shared.directory, release=_LAST_SHARING_RELEASE)
+    text = hook_files.text(env, here=shared.directory, sides=[hook_files.own_installation(env, _LAST_SHARING_RELEASE)])
     for hook in shared.hooks():
         found = hook_files.read(hook.path)
         is_ours = found is not None and not hub_process.is_newer(found.release) and not hook_files.additions(hook.path)

@@ -122,21 +122,34 @@ def stranded_hooks(report: Mapping[str, Any]) -> list[str]:
     ]
 
 
+def other_sides(here: Checkout) -> list[str]:
+    """A line for each place out of sight from which the guard was installed here too. Raises: CheckoutError."""
+    own = checkout_ids.read(here.outer.common_dir)
+    others = [bound.state or bound.socket for bound in checkout_ids.bindings(here.outer.common_dir) if bound != own]
+    return [
+        f"another installation has guarded this checkout too, as from a container or its host ({place}). "
+        "The two do not share claims, and each takes the edits of the other's agents for yours"
+        for place in map(repo_paths.show, dict.fromkeys(others))
+    ]
+
+
 def _choose_hub(context: Context, here: Checkout) -> None:
     """Have one hub grant claims here: the one that did if it can be asked, else the one that can be asked now."""
     common_dir = here.outer.common_dir
     try:
         hub = context.hub
         hub_id = hub_client.query(hub, "/v2/health").document["hub_id"]
-    except (AnotherHub, CheckoutError):
+    except (AnotherHub, CheckoutError) as error:
         context.hub = hub = context.env
         hub_id = hub_client.query(hub, "/v2/health").document["hub_id"]
         chosen = hub_process.configured(hub) or hub_process.state_dir(hub)
         output.message(
             f"note: the hub that granted claims here cannot be asked. From now on it is that of {chosen}, which does "
-            "not know what was claimed until now"
+            "not know what was claimed until now. A host and a container each keep their hub, and do not share claims"
         )
-        checkout_ids.drop(common_dir, checkout_ids.HUB)
+        if isinstance(error, CheckoutError):  # the record is damaged
+            checkout_ids.drop(common_dir, checkout_ids.HUB)
+        checkout_ids.bind(hub, common_dir, hub_id)
     checkout_ids.confirm(hub, common_dir, hub_id)
 
 

@@ -13,7 +13,7 @@ import click
 from synapse_git.agents import agent_names
 from synapse_git.base import files, repo_paths, texts
 from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, HubUnreachable, Refused, SynapseError
-from synapse_git.cli.admin.install import in_submodules_too, places, stranded_hooks
+from synapse_git.cli.admin.install import in_submodules_too, other_sides, places, stranded_hooks
 from synapse_git.cli.common import output, worktree_setup
 from synapse_git.cli.common.command import command, run_program
 from synapse_git.cli.common.context import Context
@@ -30,7 +30,7 @@ from synapse_hooks.agents import install as agent_hooks
 from synapse_hooks.agents.agent_settings import PLUGIN
 from synapse_hooks.git import install as git_hooks
 
-_IDS = ("worktree", "repository", checkout_ids.HUB)
+_IDS = ("worktree", "repository", checkout_ids.HUB, checkout_ids.LATER_HUBS)
 _SCRATCH_FILES = ("watching", "index-behind", prepared_state.NAME, merged_cache.NAME)
 
 
@@ -89,6 +89,9 @@ def _uninstall_here(context: Context) -> tuple[dict[str, Any], str]:
     """The answer as a document and as text."""
     here = context.checkout
     report = in_submodules_too(context, here, _remove_hooks)
+    with suppress(CheckoutError):
+        if report["changed"] and other_sides(here):
+            output.message(f"note: this also removes the guard for any container or host that shares {here.root}")
     agent_names.forget_default_agent(here.outer.git_dir)
     if here.tree():
         try:
