@@ -2,37 +2,27 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import NamedTuple, TypeVar
+from collections.abc import Iterable, Iterator, Mapping
+from typing import TypeVar
 
 from msgspec import structs
 
 from synapse_git.agents import agent_names, agent_states, pending_calls
-from synapse_git.base import repo_paths, texts
-from synapse_git.views import marks
+from synapse_git.base import texts
+from synapse_git.views import conflict_items, marks
+from synapse_git.views.conflict_items import Predicted
 from synapse_git.views.items import Item, ItemDocument, Kind
 from synapse_git.views.reader import Reader
 from synapse_git.views.replies.rows import Writer
 
 W = TypeVar("W", bound=Writer)
 
-_NAMED_FILES = 3
-
-
-class Conflict(NamedTuple):
-    """Of the worktree at ``root``. ``sides``: the two branches, for display. ``since``: in Unix seconds."""
-
-    root: str
-    sides: tuple[str, str]
-    paths: Sequence[str]
-    since: float
-
 
 def find(
     env: Mapping[str, str],
     worktrees: Mapping[str, str],
     backlog: Iterable[Item],
-    conflicts: Iterable[Conflict],
+    conflicts: Predicted,
     reader: Reader,
 ) -> list[Item]:
     """The most urgent kind first, and within a kind the newest. ``env`` leads to the hub's state directory.
@@ -40,7 +30,7 @@ def find(
     ``worktrees``: the shared git dir of each, by root. ``backlog``: `backlog.read` for each of those repositories.
     Raises: HubUnreachable, if the sessions are stored in a newer format.
     """
-    items = [*_questions(env, worktrees, reader), *backlog, *_conflicts(worktrees, conflicts)]
+    items = [*_questions(env, worktrees, reader), *conflict_items.added_to(backlog, conflicts)]
     unique = {item.key: item for item in reversed(items)}
     return sorted(unique.values(), key=lambda item: (list(Kind).index(item.kind), -int(item.at), item.text))
 
@@ -89,15 +79,3 @@ def _questions(env: Mapping[str, str], worktrees: Mapping[str, str], reader: Rea
             text = f"{texts.said(name)} asks {reader.name('you')} in its own window"
             key = marks.key("question", name, question.at)
             yield Item(Kind.QUESTION, key, question.at, worktrees[question.root], question.root, text, agents=(name,))
-
-
-def _conflicts(worktrees: Mapping[str, str], conflicts: Iterable[Conflict]) -> Iterator[Item]:
-    """Each of two worktrees may report the same one. Both then have the same key."""
-    for conflict in conflicts:
-        if repository := worktrees.get(conflict.root):
-            sides, paths = sorted(conflict.sides), sorted(conflict.paths)
-            files = texts.few([*map(repo_paths.show, paths[:_NAMED_FILES])], _NAMED_FILES, len(paths))
-            key, text = marks.key("conflict", repository, sides), f"{' and '.join(sides)} conflict in {files}"
-            yield Item(
-                Kind.CONFLICT, key, conflict.since, repository, conflict.root, text, "See: synapse-git conflicts"
-            )

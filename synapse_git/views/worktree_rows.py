@@ -21,8 +21,8 @@ W = TypeVar("W", bound=Writer)
 def with_branch(row: R, branch: BranchState, *, conflicts: Sequence[str], losses: bool) -> R:
     """Add the branch's state, ``need`` and ``progress`` to a row. ``conflicts``: the names of the other sides."""
     has_uncommitted = any(agent.work.files for agent in row.agents)
-    if branch.remote is OnRemote.MERGED and not has_uncommitted:
-        conflicts = ()  # the hub has not compared it since the last fetch
+    if (branch.remote is OnRemote.MERGED or branch.has_landed) and not has_uncommitted:
+        conflicts = ()  # the hub may not have compared it since
     return structs.replace(
         row,
         branch=os.fsencode(branch.branch).decode("utf-8", "replace"),
@@ -35,7 +35,7 @@ def with_branch(row: R, branch: BranchState, *, conflicts: Sequence[str], losses
         subject=texts.said(branch.subject),
         landing=_landing(branch),
         need=_need(branch, row.agents, conflicts=bool(conflicts), losses=losses),
-        progress=_progress(branch, conflicts, has_uncommitted=has_uncommitted),
+        progress=_progress(branch, conflicts),
     )
 
 
@@ -53,12 +53,11 @@ def _landing(branch: BranchState) -> Landing | None:
     )
 
 
-def _progress(branch: BranchState, conflicts: Sequence[str], *, has_uncommitted: bool) -> str:
+def _progress(branch: BranchState, conflicts: Sequence[str]) -> str:
     words = [f"{branch.ahead} ahead"] if branch.ahead else []
     if not branch.operation and (branch.remote is OnRemote.MERGED or branch.has_landed):
         done = ", ".join([*words, "merged" if branch.remote is OnRemote.MERGED else "landed"])
-        what = "changes" if has_uncommitted else "commits"
-        return f"{done}; its new {what} conflict with {texts.few(conflicts, 2)}" if conflicts else done
+        return f"{done}; its new changes conflict with {texts.few(conflicts, 2)}" if conflicts else done
     if branch.operation:
         words.append(branch.operation)
     elif branch.has_failed:

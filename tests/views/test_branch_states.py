@@ -124,5 +124,6 @@ def test_a_worktree_that_hangs_holds_up_no_other(monkeypatch):
 
 def test_a_landed_branch_says_what_conflicts_with_what():
     landed = BranchState("b", "tip", landing=results.Result("b", "main", "tip", 0.0))
-    row = row_of(landed, conflicts=["main"])
-    assert row.progress == "landed; its new commits conflict with main"
+    assert row_of(landed, conflicts=["main"]).progress == "landed"
+    row = row_of(landed, Writer(name="ana", work=Counts(1)), conflicts=["main"])
+    assert row.progress == "landed; its new changes conflict with main"

@@ -92,7 +92,7 @@ class Dialogs:
         width, height = self._terminal.size
         lower = [foot]
         if panel:
-            rows = _wrapped(panel.lines, width)
+            rows = widgets.wrapped(panel.lines, width)
             room = max(height - 6, 1)
             scroll = max(0, min(scroll, len(rows) - room))
             hidden = len(rows) - scroll - room
@@ -113,10 +113,3 @@ def _edited(answer: str, key: str) -> str:
     if key.isspace():
         return answer + " "
     return answer + key if key.isprintable() else answer
-
-
-def _wrapped(lines: Sequence[Text], width: int) -> list[Text]:
-    rows = []
-    for line in lines:
-        rows += widgets.chopped(line, width)
-    return rows

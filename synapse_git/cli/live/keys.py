@@ -49,6 +49,7 @@ _HELP = (
     ("a", "approve or decline a command that an agent wants to run"),
     ("l", "list lost work, with the commands that bring it back"),
     ("e", "show today's events"),
+    ("t", "show the branches, agents and files of your team's other machines"),
     ("s", "send the agent a message"),
     ("r h", "release its claims, or hand them over"),
     ("? Esc", "show this help, and go back"),
@@ -77,7 +78,15 @@ def read(descriptor: int) -> str:
     return key
 
 
-def hints(worktrees: Sequence[Place], needs: Sequence[ListedItem], selected: Selected, unsent: int, width: int) -> Text:
+def hints(
+    worktrees: Sequence[Place],
+    needs: Sequence[ListedItem],
+    selected: Selected,
+    unsent: int,
+    width: int,
+    *,
+    has_team: bool,
+) -> Text:
     """Those that do something now, as many as fit. ``unsent``: the number of comments."""
     row, part = selected.row, selected.part
     agent = row.agent if row else None
@@ -90,11 +99,12 @@ def hints(worktrees: Sequence[Place], needs: Sequence[ListedItem], selected: Sel
         "a allow": any(one.asks for worktree in worktrees for one in worktree.agents),
         "l losses": any(worktree.losses for worktree in worktrees),
         "v seen": any(item.marks for item in selected.own(needs)),
-        "V all seen": any(item.marks for item in needs),
         "Tab next": bool(part),
         "u undo": bool(part and part.name != BRANCH),
         "c commit": has_lines,
         "L land": bool(row and row.worktree.ahead),
+        "t team": has_team,
+        "V all seen": any(item.marks for item in needs),
         "d pager": bool(part or (agent and agent.tasks)),
         "e events": bool(part),
         "s message": bool(agent and agent.name != "you" and not is_uncertain(agent.name)),

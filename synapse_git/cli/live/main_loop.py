@@ -25,8 +25,9 @@ from synapse_git.repo.checkout import Checkout
 from synapse_git.views.replies.decoding import decode
 from synapse_git.views.replies.overview import Snapshot, Update
 
-_PAGE_KEYS = {"?": Page.HELP, "e": Page.EVENTS, keys.ESCAPE: Page.REVIEW}
-_REFRESH_S = 15.0
+_PAGE_KEYS = {"?": Page.HELP, "e": Page.EVENTS, "t": Page.TEAM, keys.ESCAPE: Page.REVIEW}
+_REFRESH_S = 5.0
+_MESSAGE_S = 15.0
 _RECONNECT_S = 0.5
 
 
@@ -71,7 +72,7 @@ class _LiveView:
 
     def _of_this_repository(self, overview: Snapshot, ahead: float) -> View:
         worktrees, news, activity = overview.worktrees, overview.news, overview.activity
-        needs = overview.needs_you
+        needs, machines = overview.needs_you, overview.machines
         if self._here:
             repository = os.fsencode(self._here.outer.common_dir).decode("utf-8", "replace")
             project = self._here.namespace() or None
@@ -80,7 +81,8 @@ class _LiveView:
             news = [event for event in news if event.worktree in trees]
             activity = [event for event in activity if event.repository == repository]
             needs = [item for item in needs if item.repository == repository]
-        return View(in_stable_order(worktrees), news, activity, ahead, needs)
+            machines = [machine for machine in machines if machine.namespace == project]
+        return View(in_stable_order(worktrees), news, activity, ahead, needs, machines)
 
     def run(self) -> None:
         threading.Thread(target=self._follow, daemon=True).start()
@@ -90,7 +92,7 @@ class _LiveView:
                 selected = self._draw(view, self._selection.resolve(view.rows(), view.activity))
                 key = self._terminal.read_key(_REFRESH_S)
                 if key is None:
-                    if time.monotonic() >= self._said_at + _REFRESH_S:
+                    if time.monotonic() >= self._said_at + _MESSAGE_S:
                         self._said = ""
                 elif key in keys.ENDS and (not key or not self._drafts or self._said == self._unsent_warning()):
                     return
@@ -138,7 +140,9 @@ class _LiveView:
         frame = self._screen.draw(view, selected, selection.focus, self._page, selection.position, size)
         selection.position, self._page_size = frame.position, frame.page_size
         selected = selected._replace(spot=frame.spot)
-        hints = keys.hints(view.worktrees, view.needs, selected, len(self._drafts), size[0])
+        hints = keys.hints(
+            view.worktrees, view.needs, selected, len(self._drafts), size[0], has_team=bool(view.machines)
+        )
         foot = Text(self._said, "yellow") if self._said else hints
         self._dialogs.background = [self._title(view), *frame.lines]
         self._terminal.draw([*self._dialogs.background, foot])

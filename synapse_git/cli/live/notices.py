@@ -70,6 +70,8 @@ def needs_you(needs: Sequence[ListedItem]) -> list[Text]:
             line.append(". Press a", "bold")
         elif item.kind == Kind.LOSS:
             line.append(". Press l", "bold")
+        elif item.kind == Kind.CONFLICT:
+            line.append(f". {item.advice}", "dim")
         elif item.detail:
             detail = texts.said(item.detail, most=None)
             line.append(f": “{detail}”" if item.kind == Kind.FINISHED else f": {detail}", "dim")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import textwrap
+import time
 from collections.abc import Sequence
 from enum import Enum, auto
 from itertools import zip_longest
@@ -17,9 +18,11 @@ from synapse_git.cli.live import diff, keys, notices, widgets
 from synapse_git.cli.live.diff import Drawn, Remarks, Spot
 from synapse_git.cli.live.selection import Pane, Position, Row, Selected, key_of
 from synapse_git.cli.worktrees import table as worktree_table
+from synapse_git.cli.worktrees import team_listing
 from synapse_git.cli.worktrees.table import Column
 from synapse_git.views.items import ListedItem
 from synapse_git.views.reader import Reader
+from synapse_git.views.replies.machines import RemoteMachine
 from synapse_git.views.replies.overview import Activity, Agent, News, Place
 from synapse_git.views.replies.rows import Need
 from synapse_git.views.worktree_rows import is_uncertain, natural_key
@@ -33,6 +36,7 @@ _SIDE_BY_SIDE = 110
 # In a lower terminal the table shrinks to the selected row while it does not have the focus.
 _TALL = 32
 _MAX_STACKED_ROWS = 6
+_NO_TEAM = "No other machine has reported its work. See: synapse-git team status"
 _DIVIDER = " │ "
 
 
@@ -41,6 +45,7 @@ class Page(Enum):
 
     REVIEW = auto()
     EVENTS = auto()
+    TEAM = auto()
     HELP = auto()
 
 
@@ -52,6 +57,7 @@ class View(NamedTuple):
     activity: Sequence[Activity] = ()
     ahead: float = 0.0
     needs: Sequence[ListedItem] = ()
+    machines: Sequence[RemoteMachine] = ()
 
     def rows(self) -> list[Row]:
         rows = []
@@ -130,11 +136,16 @@ class Screen:
         """The heading and the lines of the pane that scrolls."""
         if page is Page.HELP:
             return "Keys", [*map(Drawn, keys.help_lines())]
+        if page is Page.TEAM:
+            lines = team_listing.details(view.machines, time.time() + view.ahead, width) or [_NO_TEAM]
+            return "Other machines", [Drawn(Text(line, "" if line.startswith(" ") else "bold")) for line in lines]
         if page is Page.EVENTS or not selected.part:
             events = notices.events(view.news, view.activity, view.ahead) or [Text("Nothing yet.", "dim")]
             listed = [*notices.needs_you(view.needs), *notices.notices(view.worktrees)]
             first = listed if page is Page.EVENTS else _why_nothing(selected)
-            return "What happened today", [*map(Drawn, [*first, *[Text()] * bool(first), *events])]
+            return "What happened today", [
+                *map(Drawn, widgets.wrapped([*first, *[Text()] * bool(first), *events], width))
+            ]
         note = [Drawn(Text(line, "yellow")) for line in textwrap.wrap(selected.note, width)]
         if not selected.files:
             nothing = Text("Loading …" if selected.files is None else "No changes.", "dim")
@@ -147,12 +158,20 @@ class Screen:
 
 
 def _overview(view: View, selected: Row | None, focus: Pane, width: int, height: int) -> list[Text]:
-    """The upper part: what needs the person, the table, and notices."""
+    """The upper part: what needs the person, the tables, and notices."""
     return [
         *_first(notices.needs_you(view.needs), min(_MAX_NEEDS, height // 5), width),
         *_table(view, selected, focus, width, max(height // 3, 2)),
+        *_team(view, width, height // 5),
         *_first(notices.notices(view.worktrees), min(_MAX_NOTICES, height // 10), width),
     ]
+
+
+def _team(view: View, width: int, most: int) -> list[Text]:
+    if not view.machines or most < 2:
+        return []
+    headings, *rows = team_listing.table(view.machines, time.time() + view.ahead, width - 2)
+    return _first([Text(headings, "dim"), *map(Text, rows)], most, width, key="t")
 
 
 def _selected_row(row: Row, width: int) -> list[Text]:
@@ -161,10 +180,10 @@ def _selected_row(row: Row, width: int) -> list[Text]:
     return [line]
 
 
-def _first(lines: list[Text], most: int, width: int) -> list[Text]:
-    """At most so many lines, indented. The last says how many are hidden."""
+def _first(lines: list[Text], most: int, width: int, key: str = "e") -> list[Text]:
+    """At most so many lines, indented. The last says how many are hidden, and which key shows them."""
     if len(lines) > most > 1:
-        lines = [*lines[: most - 1], Text(f"and {len(lines) - most + 1} more. Press e", "dim")]
+        lines = [*lines[: most - 1], Text(f"and {len(lines) - most + 1} more. Press {key}", "dim")]
     return [widgets.item(line, width, is_selected=False, has_focus=False) for line in lines[:most]]
 
 

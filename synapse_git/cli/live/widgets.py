@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from itertools import accumulate
 
 from rich.cells import chop_cells
+from rich.console import Console
 from rich.text import Text
 
 from synapse_git.cli.common import columns
@@ -42,3 +44,11 @@ def chopped(text: Text, width: int) -> list[Text]:
         return [text]
     pieces = chop_cells(text.plain, width)
     return list(text.divide(accumulate(map(len, pieces[:-1]))))
+
+
+def wrapped(lines: Sequence[Text], width: int) -> list[Text]:
+    """Break lines between their words."""
+    console, rows = Console(), list[Text]()
+    for line in lines:
+        rows += line.wrap(console, width) if line.cell_len > width else [line]
+    return rows

@@ -32,21 +32,25 @@ from synapse_git.cli.status.claims import Claims
 from synapse_git.cli.status.warnings import Warnings
 from synapse_git.cli.status.worktrees import Worktree
 from synapse_git.cli.worktrees import table as worktree_table
+from synapse_git.cli.worktrees import team_listing
 from synapse_git.client import hub_client
+from synapse_git.merging.outlines import from_hub, wording
 from synapse_git.repo import checkout, checkout_ids
 from synapse_git.repo.checkout import Checkout
-from synapse_git.views import needs_you, worktree_rows
+from synapse_git.views import conflict_items, needs_you, team_work, worktree_rows
+from synapse_git.views.conflict_items import Predicted
 from synapse_git.views.items import Item, Kind
 from synapse_git.views.reader import Reader
 from synapse_git.views.replies.decoding import decode
-from synapse_git.views.replies.status import Listed, NamedConflict, StatusRow
+from synapse_git.views.replies.machines import RemoteMachine
+from synapse_git.views.replies.status import Listed, StatusRow
 from synapse_git.views.replies.worktrees import Worktrees
 
 
 @command()
 @click.argument("task", metavar="[TASK]", type=text, required=False, shell_complete=complete_tasks)
 @click.option("--all", "everywhere", is_flag=True, help="All repositories on this machine.")
-@click.option("--all-hosts", is_flag=True, help="Also what is claimed on the other machines of the team.")
+@click.option("--all-hosts", is_flag=True, help="Also the branches, agents and claims of your team's other machines.")
 @click.option("--watch", is_flag=True, help="Keep updating. On a terminal, this opens the live view.")
 @click.option("-v", "--verbose", is_flag=True, help="Also the files that agents hold by editing, and what checks them.")
 def status(context: Context, task: str | None, everywhere: bool, all_hosts: bool, watch: bool, verbose: bool) -> None:
@@ -77,13 +81,17 @@ def status(context: Context, task: str | None, everywhere: bool, all_hosts: bool
 
 
 class Overview(NamedTuple):
-    """What is shown. ``listed``: the hub's worktrees. ``tree``, ``namespace``: where it was asked."""
+    """What is shown. ``listed``: the hub's worktrees. ``tree``, ``namespace``: where it was asked.
+
+    With ``--all-hosts``, ``hosts`` has the peers and their claims, and ``machines`` the team's unmerged work.
+    """
 
     items: list[Item]
     claims: list[dict[str, Any]]
     listed: list[Listed]
     rows: list[StatusRow]
-    machines: list[dict[str, Any]] | None
+    hosts: list[dict[str, Any]] | None
+    machines: list[RemoteMachine]
     tree: str
     namespace: str
     now: float
@@ -130,13 +138,18 @@ def _show(context: Context, everywhere: bool, all_hosts: bool, verbose: bool) ->
     warnings.other.extend({f"lost work cannot be recovered: {why}" for item in listed if (why := _why_no_copies(item))})
     used = {item.repository for item in shown if item.worktree in claimed or status_worktrees.matters(item)}
     wanted = [worktree for worktree in worktrees if here or worktree.repository in used]
-    conflicts = status_conflicts.find(wanted, writers)
+    conflicts = status_conflicts.find(context, wanted)
     items = status_needs.find(context, wanted, conflicts)
     rows = _rows(wanted, writers, conflicts, items)
-    machines = other_hosts.other_machines(context) if all_hosts else None
+    hosts, machines = None, []
+    if all_hosts:
+        hosts = other_hosts.other_machines(context)
+    if hosts and (namespace or not here):
+        machines = team_work.summarise(from_hub.machines(context.hub, namespace if here else ""), conflicts)
     if context.json:
+        listed = [status_conflicts.without_ended(item, rows) for item in listed]
         ids_by_root = {status_worktrees.root_of(item): item.worktree for item in shown}
-        document = {
+        document: dict[str, object] = {
             "agents": status_agents.documents(rows),
             "branches": worktree_rows.by_urgency(rows),
             "claims": claims,
@@ -144,9 +157,13 @@ def _show(context: Context, everywhere: bool, all_hosts: bool, verbose: bool) ->
             "warnings": [*warnings.also_items, *warnings.other],
             "worktrees": [item | legacy.worktree_keys(item, context.env) for item in msgspec.to_builtins(listed)],
         }
-        output.structure(msgspec.to_builtins(document) | ({} if machines is None else {"hosts": machines}))
+        if all_hosts:
+            document |= {"hosts": hosts, "machines": machines}
+        output.structure(msgspec.to_builtins(document))
     else:
-        overview = Overview(items, claims, shown, worktree_rows.by_urgency(rows), machines, tree, namespace, reply.now)
+        overview = Overview(
+            items, claims, shown, worktree_rows.by_urgency(rows), hosts, machines, tree, namespace, reply.now
+        )
         _print(context, overview, here, warnings, verbose=verbose)
     output.flush()
     return reply.seq
@@ -168,7 +185,7 @@ def _is_deleted(item: Listed) -> bool:
 def _rows(
     worktrees: Sequence[Worktree],
     writers: Mapping[str, Writers],
-    found: status_conflicts.Conflicts,
+    found: Predicted,
     items: Sequence[Item],
 ) -> list[StatusRow]:
     """One for each worktree. One that was deleted gets a row only for its claims or commits."""
@@ -176,16 +193,12 @@ def _rows(
         worktree for worktree in worktrees if worktree.root in writers or worktree.is_gone or worktree.branch.ahead
     ]
     names = worktree_rows.short_names({worktree.root for worktree in worktrees})
-    labels = status_conflicts.labels(worktrees)
     rows = []
     for worktree in worktrees:
         is_gone = worktree.is_gone or worktree.root not in writers
         agents, is_slow = Writers([]) if is_gone else writers[worktree.root]
         agents = [needs_you.with_needs(agent, items, worktree.root) for agent in agents]
-        conflicts = []
-        for conflict in found.get(worktree.root, ()):
-            name = labels.get(conflict.other, status_conflicts.MAIN)
-            conflicts.append(NamedConflict(other=conflict.other, paths=conflict.paths, since=conflict.since, name=name))
+        conflicts = conflict_items.of_worktree(found.get(worktree.repository, ()), worktree.root)
         row = StatusRow(
             worktree=worktree.listed.worktree if worktree.listed else "",
             root=repo_paths.to_wire(repo_paths.from_bytes(os.fsencode(worktree.root))),
@@ -193,9 +206,9 @@ def _rows(
             gone=is_gone,
             slow=is_slow,
             agents=worktree_rows.agents_by_urgency(agents),
-            conflicts=conflicts,
+            conflicts=status_conflicts.local(conflicts, worktrees),
         )
-        rivals = [labels.get(conflict.other, "main") for conflict in conflicts]
+        rivals = [wording.name(conflict.theirs) for conflict in conflicts]
         has_losses = any(item.kind is Kind.LOSS and item.root == worktree.root for item in items)
         rows.append(worktree_rows.with_branch(row, worktree.branch, conflicts=rivals, losses=has_losses))
     return rows
@@ -219,7 +232,7 @@ def _print(context: Context, overview: Overview, here: Checkout | None, warnings
         *(columns.in_two_lines(f"warning: {warning}", width) for warning in warnings.other),
     ]
     claims = _claims(overview, here)
-    is_shared = overview.machines is None and _is_shared(context, here)
+    is_shared = overview.hosts is None and _is_shared(context, here)
     last = [
         *claims.lines(reader, width, verbose=verbose),
         *_if_unclaimed(overview, is_shared=is_shared, verbose=verbose),
@@ -236,14 +249,16 @@ def _print(context: Context, overview: Overview, here: Checkout | None, warnings
         sections.append(partial(claims.print_table, reader, width))
     if last:
         sections.append(partial(output.result, "\n".join(last)))
+    if team := team_listing.details(overview.machines, time.time(), width, all_paths=verbose):
+        sections.append(partial(output.result, "\n".join(team)))
     for number, print_section in enumerate(sections):
         if number:
             output.result("")
         print_section()
-    if overview.machines is not None:
-        other_hosts.show_other_machines(overview.machines, overview.now)
+    if overview.hosts is not None:
+        other_hosts.show_other_machines(overview.hosts, overview.now)
     elif is_shared:
-        output.message("note: what is claimed on other machines: synapse-git status --all-hosts")
+        output.message("note: to see the other machines: synapse-git status --all-hosts")
     if here:
         _warn_of_no_owner(here)
 
@@ -267,7 +282,7 @@ def _claims(overview: Overview, here: Checkout | None) -> Claims:
 
 
 def _if_unclaimed(overview: Overview, *, is_shared: bool, verbose: bool) -> list[str]:
-    if overview.claims or any(machine["claims"] for machine in overview.machines or ()):
+    if overview.claims or overview.hosts:
         return []
     unclaimed = "nothing is claimed by agents of this machine" if is_shared else "nothing is claimed"
     if verbose:

@@ -2,20 +2,20 @@
 
 from __future__ import annotations
 
+import textwrap
 import time
 from collections.abc import Mapping, Sequence
 from functools import partial
 
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import texts
 from synapse_git.cli.common import columns
 from synapse_git.cli.common.context import Context
-from synapse_git.cli.status import conflicts as status_conflicts
 from synapse_git.cli.status.worktrees import Worktree
 from synapse_git.repo.checkout import Checkout
 from synapse_git.views import backlog, needs_you, side_by_side, worktree_rows
 from synapse_git.views.branch_states import BranchState
+from synapse_git.views.conflict_items import Predicted
 from synapse_git.views.items import Item, Kind
-from synapse_git.views.needs_you import Conflict
 from synapse_git.views.reader import Reader
 
 _INDENT = "  "
@@ -24,22 +24,16 @@ _MAX_OF_A_KIND = 5
 _MORE = {Kind.LOSS: ("earlier losses", "recover"), Kind.CONFLICT: ("more conflicts", "conflicts")}
 
 
-def find(context: Context, worktrees: Sequence[Worktree], conflicts: status_conflicts.Conflicts) -> list[Item]:
+def find(context: Context, worktrees: Sequence[Worktree], conflicts: Predicted) -> list[Item]:
     reader = Reader.of(context)
     repositories = {worktree.root: worktree.repository for worktree in worktrees if worktree.repository}
-    labels = status_conflicts.labels(worktrees)
-    listed = []
-    for worktree in worktrees:
-        for conflict in conflicts.get(worktree.root, ()):
-            sides = labels[status_conflicts.key_of(worktree)], labels.get(conflict.other, status_conflicts.MAIN)
-            listed.append(Conflict(worktree.root, sides, [*map(repo_paths.from_wire, conflict.paths)], conflict.since))
 
     def read(repository: str) -> list[Item]:
         return backlog.read(context.hub, repository, reader, partial(_branches, worktrees, repository))
 
     backlogs = side_by_side.read_each(set(repositories.values()), read)
     stored = [item for items in backlogs.values() for item in items]
-    return needs_you.find(context.hub, repositories, stored, listed, reader)
+    return needs_you.find(context.hub, repositories, stored, conflicts, reader)
 
 
 def _branches(worktrees: Sequence[Worktree], repository: str) -> Mapping[str, BranchState]:
@@ -85,7 +79,10 @@ def _of_item(item: Item, width: int) -> list[str]:
     stop = ":" if item.advice.startswith("synapse-git ") else "."
     if columns.width_of(whole := f"{line}{stop} {item.advice}") <= width:
         return [whole]
-    return [line + stop, f"{_INDENT * 2}{item.advice}"]
+    advice = [item.advice]
+    if item.kind is Kind.CONFLICT and "synapse-git " not in item.advice:  # a command has to stay on one line
+        advice = textwrap.wrap(item.advice, max(width - 2 * len(_INDENT), 20))
+    return [line + stop, *(_INDENT * 2 + part for part in advice)]
 
 
 def _hint(items: Sequence[Item], *, everywhere: bool) -> str:

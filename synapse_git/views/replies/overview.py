@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from msgspec import Struct, field
 
 from synapse_git.views.items import ListedItem
+from synapse_git.views.replies.machines import RemoteMachine
 from synapse_git.views.replies.rows import Counts, WorktreeRow, Writer
 
 
@@ -144,6 +145,7 @@ class Snapshot(Struct, frozen=True, kw_only=True):
     spans: Sequence[Span] = ()
     news: Sequence[News] = ()
     activity: Sequence[Activity] = ()
+    machines: Sequence[RemoteMachine] = ()
 
 
 class Update(Struct, frozen=True):

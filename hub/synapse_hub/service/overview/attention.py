@@ -5,21 +5,20 @@ from __future__ import annotations
 import asyncio
 import os
 import time
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from functools import partial
 from itertools import chain
 
 from synapse_git.agents import agent_names, agent_tasks, pending_calls
-from synapse_git.base import files, layout, texts
+from synapse_git.base import files, layout
 from synapse_git.base.repo_paths import from_wire
 from synapse_git.landing.model import activity, results
-from synapse_git.views import backlog, branch_states, needs_you
+from synapse_git.views import backlog, branch_states, conflict_items, needs_you
 from synapse_git.views.branch_states import BranchState
+from synapse_git.views.conflict_items import Predicted
 from synapse_git.views.items import Item
-from synapse_git.views.needs_you import Conflict
 from synapse_git.views.reader import Reader
 from synapse_hub.service.checkout_memory import CheckoutMemory
-from synapse_hub.service.overview.places import clock_ahead
 from synapse_hub.service.overview.refreshed import Refreshed, Source
 from synapse_hub.service.scratch_worktrees import is_scratch
 from synapse_hub.threads import in_own_thread
@@ -53,7 +52,8 @@ class Attention:
         if self._reading is None:
             entries = [entry for entry in self._hub.state.worktrees.values() if not is_scratch(entry)]
             worktrees = {from_wire(entry.root): entry.repository for entry in entries if entry.repository}
-            self._reading = asyncio.ensure_future(in_own_thread(self._read, worktrees, [*self._conflicts()], at_once))
+            conflicts = dict(self._checkouts.predicted)
+            self._reading = asyncio.ensure_future(in_own_thread(self._read, worktrees, conflicts, at_once))
             self._reading_since = time.monotonic()
             await self._await_reading(patience_s)
         return self._items
@@ -62,7 +62,7 @@ class Attention:
         """For polling. Empty unless a turn, a question, a loss, a landing or a conflict may have added one."""
         repositories = {entry.repository for entry in self._hub.state.worktrees.values()} - {""}
         losses = [self._checkouts.watched(worktree).lost for worktree in self._hub.state.worktrees]
-        conflicts = [conflict.sides for conflict in self._conflicts()]
+        conflicts = [item.key for item in conflict_items.added_to((), self._checkouts.predicted)]
         signs = losses, conflicts, await in_own_thread(_signs_on_disk, repositories)
         if signs != self._signs:
             self._signs, self._polls_left = signs, _POLLS_AFTER_A_CHANGE
@@ -79,23 +79,7 @@ class Attention:
             self._reading = None
             self._items = reading.result()
 
-    def _conflicts(self) -> Iterator[Conflict]:
-        entries, ahead = self._hub.state.worktrees, clock_ahead(self._hub)
-
-        def side(worktree: str) -> str:
-            if not worktree:
-                return "the main branch"
-            entry = entries[worktree]
-            branch = self._checkouts.branches.get(worktree, entry.branch)
-            return texts.said(branch or os.path.basename(from_wire(entry.root)))
-
-        for worktree, entry in entries.items():
-            for other, paths in self._checkouts.conflicts(worktree):
-                if other in entries or not other:
-                    sides = side(worktree), side(other)
-                    yield Conflict(from_wire(entry.root), sides, [*paths], min(paths.values()) + ahead)
-
-    def _read(self, worktrees: Mapping[str, str], conflicts: Sequence[Conflict], at_once: bool) -> list[Item]:
+    def _read(self, worktrees: Mapping[str, str], conflicts: Predicted, at_once: bool) -> list[Item]:
         reader = Reader(agent_names.person(os.environ))
         sources = {repository: self._source(repository, reader) for repository in set(worktrees.values())}
         backlogs = self._backlogs.get(sources, at_once=at_once)

@@ -15,7 +15,9 @@ from synapse_git.base import hub_process, texts
 from synapse_git.base.repo_paths import covers, from_bytes, from_wire, show, to_wire, upwards
 from synapse_git.changes.work.summary import Summary
 from synapse_git.history.lines.writers import YOU
-from synapse_git.views import needs_you, worktree_rows
+from synapse_git.merging.outlines import wording
+from synapse_git.merging.outlines.conflict import Conflict
+from synapse_git.views import conflict_items, needs_you, worktree_rows
 from synapse_git.views.branch_states import BranchState
 from synapse_git.views.items import Item, Kind
 from synapse_git.views.replies.overview import Agent, Ask, ChangedFile, Place, PlaceConflict, Task, Wait, Work
@@ -72,14 +74,18 @@ class Places:
             writers = places["", worktree]
             for writer in self._details.of(worktree).work:
                 writers.setdefault(writer, [])
-        order = sorted(places, key=lambda tree: (self._place(tree[1]) or "~~", tree))
+        order = sorted(places, key=lambda tree: (_for_display(self._root(tree[1])) or "~~", tree))
         names = worktree_rows.short_names({self._root(worktree) for _, worktree in order} - {""})
         return worktree_rows.by_urgency(self._worktree(tree, places[tree], names) for tree in order)
 
     def _with_siblings(self, in_use: Collection[str]) -> list[str]:
         """All worktrees of each repository in which there is something to see."""
         locations, of = self._details.locations, self._details.of
-        shown = [worktree for worktree in locations if worktree in in_use or of(worktree).matters]
+        conflicting = {item.root for item in self._items if item.kind is Kind.CONFLICT}
+        shown = []
+        for worktree, location in locations.items():
+            if worktree in in_use or of(worktree).matters or location.root in conflicting:
+                shown.append(worktree)
         repositories = {locations[worktree].repository for worktree in shown} - {""}
         siblings = (worktree for worktree, location in locations.items() if location.repository in repositories)
         return [*shown, *(worktree for worktree in siblings if of(worktree).branch and not of(worktree).gone)]
@@ -111,39 +117,28 @@ class Places:
         location, root = self._details.locations.get(worktree), self._root(worktree)
         known_branch = self._checkouts.branches.get(worktree, entry.branch) if entry else ""
         branch = details.branch or BranchState(known_branch)
-        conflicts = [
-            (other, paths)
-            for other, paths in self._checkouts.conflicts(worktree)
-            if other in self._state.worktrees or not other
-        ]
+        repository = location.repository if location else entry.repository if entry else ""
+        conflicts = conflict_items.of_worktree(self._checkouts.predicted.get(repository, ()), root)
         agents = []
         for name, claims in held.items():
             agents.append(self._with_claims(self._agent(name, tree, details), claims, edits.get(name, ())))
         place = Place(
             worktree=worktree,
             root=to_wire(root),
-            repository=location.repository if location else entry.repository if entry else "",
+            repository=repository,
             name=names.get(root) or f"shared: {texts.said(namespace)}",
-            place=self._place(worktree),
+            place=_for_display(root),
             project=namespace,
             lost=self._checkouts.watched(worktree).lost,
             losses=details.losses,
             problem=details.problem,
             slow=details.slow,
-            conflicts=[self._conflict(other, paths, names) for other, paths in conflicts],
+            conflicts=[_conflict(conflict, names) for conflict in conflicts if not conflict.theirs.is_remote],
             agents=worktree_rows.agents_by_urgency(agents),
         )
-        rivals = [names.get(self._root(other), "main") for other, _ in conflicts]
+        rivals = [wording.name(conflict.theirs) for conflict in conflicts]
         has_losses = any(item.kind is Kind.LOSS and item.root == root for item in self._items)
         return worktree_rows.with_branch(place, branch, conflicts=rivals, losses=has_losses)
-
-    def _conflict(self, other: str, paths: Mapping[str, float], names: Mapping[str, str]) -> PlaceConflict:
-        return PlaceConflict(
-            place=self._place(other) if other else "the main branch",
-            name=names.get(self._root(other), "the main branch"),
-            paths=[show(path) for path in islice(paths, SHOWN_PATHS)],
-            since=int(min(paths.values()) + self._ahead),
-        )
 
     def _with_claims(self, agent: Agent, claims: Sequence[Claim], edits: Iterable[str]) -> Agent:
         """Add its claims to an agent. ``edits``: what it edited, the latest first."""
@@ -185,11 +180,6 @@ class Places:
         )
         return needs_you.with_needs(agent, self._items, self._root(tree[1]))
 
-    def _place(self, worktree: str) -> str:
-        """Its root, for people; '' if it is unknown."""
-        root, home = self._root(worktree), hub_process.home(os.environ)
-        return root and show(f"~{root.removeprefix(home)}" if covers(home, root) else root)
-
     def _root(self, worktree: str) -> str:
         if entry := self._state.worktrees.get(worktree):
             return from_wire(entry.root)
@@ -199,6 +189,19 @@ class Places:
     def _name(self, agent: str) -> str:
         """The person has one row, for claims and lines alike."""
         return YOU if agent == self._details.person else agent
+
+
+def _for_display(root: str) -> str:
+    home = hub_process.home(os.environ)
+    return root and show(f"~{root.removeprefix(home)}" if covers(home, root) else root)
+
+
+def _conflict(conflict: Conflict, names: Mapping[str, str]) -> PlaceConflict:
+    place = name = conflict_items.MAIN
+    if root := conflict_items.root_of(conflict.theirs):
+        place, name = _for_display(root), names.get(root) or wording.name(conflict.theirs)
+    paths = [wording.path_of(clash) for clash in conflict.certain[:SHOWN_PATHS]]
+    return PlaceConflict(place=place, name=name, paths=paths, since=int(conflict.since))
 
 
 def _work(summary: Summary) -> Work:

@@ -12,8 +12,11 @@ import msgspec
 
 from synapse_git.agents import agent_names
 from synapse_git.base.repo_paths import from_wire
+from synapse_git.merging.outlines.outline import Machine
+from synapse_git.views import team_work
 from synapse_git.views.items import Item, ListedItem
 from synapse_git.views.reader import Reader
+from synapse_git.views.replies.machines import RemoteMachine
 from synapse_git.views.replies.overview import Activity, Snapshot, Span
 from synapse_hub.core.events import WorktreeRegistered
 from synapse_hub.service.changes import Changes
@@ -21,10 +24,12 @@ from synapse_hub.service.checkout_memory import CheckoutMemory
 from synapse_hub.service.overview.attention import Attention
 from synapse_hub.service.overview.day import MOST_SPANS, Day
 from synapse_hub.service.overview.details import DetailReader, Details, Location
+from synapse_hub.service.overview.news import SHOWN_PATHS
 from synapse_hub.service.overview.places import Places, clock_ahead
 from synapse_hub.service.overview.spelling import ViewSpelling
 from synapse_hub.service.scratch_worktrees import is_scratch
 from synapse_hub.team.lease_cache import LeaseCache
+from synapse_hub.team.outline_board import OutlineBoard
 from synapse_hub.threads import in_own_thread
 from synapse_hub.writer import Hub
 
@@ -44,8 +49,15 @@ class Overview:
     """One for a hub. All instants that it tells are Unix seconds by the wall clock."""
 
     def __init__(
-        self, hub: Hub, leases: LeaseCache, checkouts: CheckoutMemory, changes: Changes, journal_path: str
+        self,
+        hub: Hub,
+        leases: LeaseCache,
+        checkouts: CheckoutMemory,
+        changes: Changes,
+        journal_path: str,
+        outlines: OutlineBoard | None = None,
     ) -> None:
+        self._outlines = outlines
         self._hub = hub
         self._leases = leases
         self._checkouts = checkouts
@@ -95,7 +107,14 @@ class Overview:
             spans=self._spans(since, ahead),
             news=[msgspec.structs.replace(event, at=int(event.at + ahead)) for event in news],
             activity=self._activity(),
+            machines=self._machines(),
         )
+
+    def _machines(self) -> list[RemoteMachine]:
+        machines: list[Machine] = []
+        for namespace in {entry.namespace for entry in self._hub.state.worktrees.values()}:
+            machines += self._outlines.machines(namespace) if self._outlines else ()
+        return team_work.summarise(machines, self._checkouts.predicted, SHOWN_PATHS)
 
     def _spans(self, since: float, ahead: int) -> list[Span]:
         reader = Reader(self._details.person)

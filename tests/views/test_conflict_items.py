@@ -1,0 +1,40 @@
+"""One conflict is one item, and only while it lasts."""
+
+import pytest
+
+from tests.shop import as_person
+
+
+@pytest.fixture(autouse=True)
+def rivals(box, repo):
+    box.done("git", "config", "synapse.land.test", "true")
+    for name in ("one", "two"):
+        box.done("sh", "-ec", f"git worktree add -q ../{name}; cd ../{name}; echo {name} >src/a.py; git commit -qam x")
+
+
+def items(box):
+    return [(item["text"], item["advice"]) for item in box.synapse("status", "--json").json()["needs_you"]]
+
+
+def test_a_conflict_is_listed_once_and_is_gone_at_the_next_look(box):
+    box.done("git", "branch", "backup", "one")
+    assert items(box) == [("one and two conflict in src/a.py", "See: synapse-git conflicts")]
+    box.write("../two/src/a.py", "one\n")
+    document = box.synapse("status", "--json").json()
+    assert not document["needs_you"]
+    assert not any(row["conflicts"] for row in (*document["branches"], *document["worktrees"]))
+
+
+def test_a_landing_that_failed_at_a_conflict_is_no_second_item(box):
+    as_person(box, "synapse-git land one; synapse-git land two")
+    assert items(box) == [("two did not land", "See: synapse-git conflicts")]
+    as_person(box, "synapse-git seen")
+    assert items(box) == [("two and main conflict in src/a.py", "See: synapse-git conflicts")]
+
+
+def test_a_fetched_branch_is_shown_only_where_it_conflicts(box):
+    box.done("git", "remote", "add", "origin", box.home / "origin.git")
+    box.done("sh", "-ec", "git update-ref refs/remotes/origin/ana two; git worktree remove ../two; git branch -D two")
+    assert items(box) == [("one and origin/ana conflict in src/a.py", "Whoever merges second resolves it.")]
+    box.done("git", "-C", "../one", "reset", "-q", "--hard", "main")
+    assert "ana" not in box.done("synapse-git", "status")
