@@ -1,0 +1,94 @@
+"""Where branches land by pull request, an agent's push that would move the remote's main needs a yes."""
+
+import re
+
+import pytest
+
+from tests.hub.guard.commanding import box, reads_advice, repo, sh, unknown_reader, verdicts, way
+from tests.simulated_agent.agent import SimulatedAgent
+
+__all__ = ["box", "repo", "unknown_reader"]
+
+ARGUMENTS = (
+    *(
+        "",
+        "origin",
+        "origin Fix",
+        "origin +Fix",
+        "origin HEAD",
+        "origin main",
+        "origin refs/heads/Fix",
+        "origin Fix:Fix",
+    ),
+    *("origin HEAD:main", "origin @:heads/main", "origin Fix:refs/heads/main", "origin main:other", "origin :"),
+    *("--all", "--mirror", "--tags", "origin --delete main", "origin :main", "origin 'refs/heads/*'"),
+    *("origin origin/main~1:main", "-f origin origin/main~1:main", "--repo=origin"),
+)
+
+
+@pytest.fixture
+def agent(box, repo):
+    """An agent on the branch Fix, which tracks origin/main and is one commit ahead."""
+    sh(box, repo, f"git clone -q --bare . {repo}.git; git remote add origin {repo}.git; git fetch -q")
+    sh(box, repo, "git config synapse.land.by pr; git switch -qc Fix origin/main; git commit -q --allow-empty -m fix")
+    return SimulatedAgent(box, repo)
+
+
+@pytest.mark.parametrize(
+    "preparation",
+    [
+        "true",
+        "git config push.default upstream",
+        "git config push.default matching; git branch -f main Fix",
+        "git config push.default current; git switch -qC main",
+        "git config remote.origin.push refs/heads/Fix:refs/heads/main",
+        "git branch -D main",
+    ],
+)
+def test_it_asks_exactly_if_git_would_move_main(box, repo, agent, preparation):
+    sh(box, repo, preparation)
+    wrong = []
+    for arguments in ARGUMENTS:
+        planned = box.run("sh", "-c", f"git push --dry-run --porcelain --no-verify {arguments}", cwd=repo).out
+        moves = bool(re.search(r"^[ +-]\t\S*:refs/heads/main\t", planned, re.MULTILINE))
+        if moves != ("would move main" in agent.dry_run(f"git push {arguments}").question):
+            wrong.append((arguments, planned))
+    assert wrong == []
+
+
+def test_the_rest_of_the_line_counts(repo, agent):
+    moving = [
+        "git -c push.default=upstream push",
+        "git config push.default upstream && git push",
+        "git switch main && git merge Fix && git push",
+        "git branch -f main && git push origin main",
+        f"timeout 9 git push --no-verify {repo}.git HEAD:main",
+    ]
+    assert verdicts(agent, *moving) == ["ask"] * len(moving)
+    harmless = [
+        "git commit --allow-empty -m more && git push --all",
+        "git switch main; git switch -c new; git commit --allow-empty -m more; git push -u origin HEAD",
+        "git push . Fix:main",
+    ]
+    assert verdicts(agent, *harmless) == ["allow"] * len(harmless)
+    assert agent.run("git push --dry-run origin HEAD:main").ok
+
+
+@reads_advice
+def test_the_advice_runs_and_so_does_the_push_after_a_yes(box, repo, agent):
+    sh(box, repo, "git config push.default upstream")
+    assert agent.run(way(agent.dry_run("git push").question, "To push your branch")).ok
+    assert agent.run("git push").ok
+    assert agent.run("git push origin HEAD:main", yes=True).question
+
+
+def test_neither_the_person_nor_local_landing_is_concerned(box, repo, agent):
+    sh(box, repo, "git push -q origin HEAD:main; git config synapse.land.by local")
+    assert agent.run("git commit --allow-empty -m more && git push origin HEAD:main").ok
+
+
+def test_a_push_from_a_script_is_stopped_by_gits_hook(box, agent):
+    script = box.write("publish.sh", "git push origin HEAD:main\n", cwd=box.home)
+    refused = agent.run(f"sh {script}", check=False)
+    assert refused.status and "would move main" in refused.text
+    assert agent.run(f"sh {script}", yes=True).question
