@@ -24,19 +24,14 @@ from synapse_git.base.constants import MAX_NAME_BYTES, MAX_SECRET_CHARACTERS
 from synapse_git.base.errors import HubUnreachable, UsageError
 from synapse_git.repo import checkout_ids
 
-# Variables in which coding agents hand their session's id to the commands they run.
-_SESSIONS = {variable: name for name, program in PROGRAMS.items() for variable in program.session_variables}
-_MARKERS = sorted(variable for program in PROGRAMS.values() for variable in program.marker_variables)
 _DEFAULT = "agent"
 _DIGEST_LENGTH = 8
 _LOST = (
     "the name under which this worktree acts cannot be read from {}, so nobody can tell whose work this is. "
     "Say it again: synapse-git install --agent NAME"
 )
-AGENTS = (*_MARKERS, *_SESSIONS)
-"""Any of these says that a coding agent runs the command; the shims know them too."""
-HARNESSES = (*PROGRAMS, "mcp")
-"""The coding agents whose sessions have names; ``mcp`` for any that has no hooks and uses our tools."""
+# What the sessions of an agent are named after that has no hooks, and uses our tools.
+_WITHOUT_HOOKS = "mcp"
 PROOF = "synapse-git-doctor-"
 """What names of agents and tasks begin with that only take part in what `doctor` tries."""
 SUBAGENT = "/"
@@ -65,7 +60,11 @@ def _session_of(env: Mapping[str, str], pid: int) -> str:
     started_by = session_around(env, pid)
     # An agent that runs another one hands its own variables on to it.
     nearest = started_by.partition("-")[0]
-    said = {harness: found for variable, harness in _SESSIONS.items() if (found := env.get(variable, "").strip())}
+    said = {}
+    for program in PROGRAMS.in_environment(env):
+        for variable in program.session_variables:
+            if session := env.get(variable, "").strip():
+                said[program.name] = session
     if said and (nearest in said or not started_by):
         harness = nearest if started_by else next(iter(said))
         return of_agent(harness, said[harness], env)
@@ -109,7 +108,8 @@ def of_session(
     """
     if chosen := env.get("SYNAPSE_AGENT"):
         return checked(chosen, "SYNAPSE_AGENT", env)
-    given = [session, *(env.get(variable, "") for variable, name in _SESSIONS.items() if name == harness)]
+    variables = PROGRAMS[harness].session_variables if harness in PROGRAMS else ()
+    given = [session, *(env.get(variable, "") for variable in variables)]
     known = next((one.strip() for one in given if one.strip()), "")
     if not known:
         return git_dir and default_agent(git_dir)
@@ -127,13 +127,18 @@ def by_agent(env: Mapping[str, str], pid: int = 0) -> bool:
 
 def _in_shared_shell(env: Mapping[str, str]) -> bool:
     """Is ``env`` that of an agent's shell into which the person can type commands too?"""
-    return any(env.get(variable) and PROGRAMS[name].is_shared_shell for variable, name in _SESSIONS.items())
+    for program in PROGRAMS.in_environment(env):
+        if program.is_shared_shell and any(map(env.get, program.session_variables)):
+            return True
+    return False
 
 
 def within_agent(env: Mapping[str, str], pid: int = 0) -> bool:
     """Has a coding agent's program started this process, or ``pid``, even if for the person?"""
-    if any(env.get(variable, "").strip() for variable in AGENTS):
-        return True
+    for program in PROGRAMS.in_environment(env):
+        for variable in (*program.marker_variables, *program.session_variables):
+            if env.get(variable, "").strip():
+                return True
     return bool(session_around(env, pid))
 
 
@@ -142,7 +147,7 @@ def is_session(name: str) -> bool:
     harness, _, suffix = name.partition(SUBAGENT)[0].partition("-")
     is_number = suffix.isascii() and suffix.isdigit()
     is_digest = len(suffix) == _DIGEST_LENGTH and set(suffix) <= set("0123456789abcdef")
-    return harness in HARNESSES and (is_number or is_digest or suffix == "unidentified")
+    return (harness in PROGRAMS or harness == _WITHOUT_HOOKS) and (is_number or is_digest or suffix == "unidentified")
 
 
 def acts_for(agent: str, other: str) -> bool:

@@ -1,6 +1,6 @@
 """`AgentProgram`: what the commands and installers know about one coding agent.
 
-Every command imports this module. Its annotations are not postponed, since `NamedTuple` would compile each of them.
+Agents' commands import this module. Its annotations are not postponed, since `NamedTuple` would compile each of them.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -101,6 +101,7 @@ class AgentProgram(NamedTuple):
     # ---- its shell ----
 
     # The variables that hold the session's id, and others that show that it runs a command.
+    # Each begins with `name` in upper case, by which a command knows which programs to import.
     session_variables: tuple[str, ...] = ()
     marker_variables: tuple[str, ...] = ()
     # If the person can type commands into it: recognises the command line of the shell that runs them.
@@ -114,8 +115,6 @@ class AgentProgram(NamedTuple):
     resume: str = ""
     # The arguments that queue {prompt} for the running {session}.
     queue: tuple[str, ...] = ()
-    # Can `statusline` fill its status bar?
-    has_status_bar: bool = False
     # Its position in lists of agents.
     rank: int = 100
 

@@ -12,7 +12,7 @@ from __future__ import annotations
 import os
 from collections.abc import Mapping, Sequence
 
-from synapse_git.agents import agent_names
+from synapse_git.agents import programs
 from synapse_git.base.constants import MAX_BODY_BYTES, MAX_HOOK_PAYLOAD_BYTES
 
 PROTOCOL = "synapse 3"
@@ -37,7 +37,7 @@ GIT_OBJECTS = ("GIT_ALTERNATE_OBJECT_DIRECTORIES", "GIT_SHALLOW_FILE", "GIT_DEFA
 GIT_USER_CONFIG = ("HOME", "XDG_CONFIG_HOME", "GIT_CONFIG_GLOBAL", "GIT_CONFIG_SYSTEM", "GIT_CONFIG_NOSYSTEM")
 ATTENDED = "CLAUDE_CODE_SESSION_ATTENDED"
 """``0`` under ``claude -p``, where nobody can answer a prompt."""
-_IDENTITY = (ATTENDED, "SYNAPSE_AGENT", "SYNAPSE_SESSION", *agent_names.AGENTS)
+_IDENTITY = (ATTENDED, "SYNAPSE_AGENT", "SYNAPSE_SESSION", *programs.shell_variables())
 
 VARIABLES = tuple(
     dict.fromkeys((*GIT_PLACES, *GIT_OBJECTS, *GIT_USER_CONFIG, *_IDENTITY, "GIT_PREFIX", "SYNAPSE_OVERRIDE"))

@@ -58,6 +58,5 @@ PROGRAM = AgentProgram(
     marker_variables=("CLAUDE_CODE_CHILD_SESSION",),
     is_shared_shell=_is_shared_shell,
     resume="claude --resume {session} {prompt}",
-    has_status_bar=True,
     rank=1,
 )

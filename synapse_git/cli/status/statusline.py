@@ -21,11 +21,10 @@ from synapse_git.client import hub_client
 from synapse_git.repo.checkout import Checkout
 
 _PATIENCE_S = 1.0
-_PLACES = [name for name, program in PROGRAMS.items() if program.has_status_bar] + ["prompt"]
 
 
 @command()
-@click.argument("place", metavar=f"[{'|'.join(_PLACES)}]", type=click.Choice(_PLACES), default="prompt")
+@click.argument("place", metavar="[claude|prompt]", type=click.Choice(["claude", "prompt"]), default="prompt")
 def statusline(context: Context, place: str) -> None:
     """Print a few words for a status bar: who is at work here, and how much needs you.
 

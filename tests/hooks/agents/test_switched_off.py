@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from synapse_git.agents.programs import PROGRAMS
+from synapse_git.agents.programs import claude
 
 PLUGIN = {"enabledPlugins": {"synapse-git@synapse-git": True}}
 
@@ -40,7 +40,7 @@ def test_a_setting_that_switches_hooks_off_is_named(box, project, name, file, te
 
 def test_the_strongest_of_claudes_settings_counts(box, project, monkeypatch, tmp_path):
     managed = (f"{tmp_path}/managed-settings.json",)
-    monkeypatch.setitem(PROGRAMS, "claude", PROGRAMS["claude"]._replace(managed_settings=managed))
+    monkeypatch.setattr(claude, "PROGRAM", claude.PROGRAM._replace(managed_settings=managed))
     box.done("synapse-git", "agents", "install", "claude", "--user")
     box.write(".claude/settings.json", '{"disableAllHooks": true}')
     box.write(".claude/settings.local.json", '{"disableAllHooks": false}')
