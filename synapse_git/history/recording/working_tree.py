@@ -39,6 +39,7 @@ class WorkingTree:
         self.common_dir = checkout.shared(git_dir)
         self.objects = objects
         self._selection: tuple[object, Selection] | None = None
+        self._default_ignore_file = ""
         self._hidden: tuple[object, frozenset[str]] | None = None
         self._added: tuple[object, frozenset[str]] | None = None
 
@@ -58,12 +59,13 @@ class WorkingTree:
         config = git_config.cached(self.git_dir)
         if self._selection is None or self._selection[0] is not config:
             self._selection = config, Selection.of(config)
+            self._default_ignore_file = f"{_user_directory(self.git_dir)}/ignore"
         return self._selection[1]
 
     def rules_stamp(self) -> tuple[object, ...]:
         """A value that changes with the ignore rules and settings that lie outside the checkout's files."""
         selection = self.selection()
-        users_file = os.path.expanduser(selection.ignore_file) or f"{_user_directory(self.git_dir)}/ignore"
+        users_file = os.path.expanduser(selection.ignore_file) or self._default_ignore_file
         places = (f"{self.common_dir}/info/exclude", os.path.join(self.root, users_file))
         return selection, *map(files.stamp, places)
 

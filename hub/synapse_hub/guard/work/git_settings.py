@@ -10,7 +10,7 @@ import logging
 import os
 
 from synapse_git.agents import agent_names
-from synapse_git.base import layout, processes
+from synapse_git.base import files, layout, processes
 from synapse_git.base.errors import CheckoutError
 from synapse_git.repo import config_places, git_config, settings
 from synapse_git.repo.checkout import Checkout
@@ -18,6 +18,10 @@ from synapse_git.repo.config_places import Places
 from synapse_hub.guard.transport.hook_call import HookCall
 
 _MOVED_BY = {"global": "GIT_CONFIG_GLOBAL", "system": "GIT_CONFIG_SYSTEM"}
+_MAX_CACHED = 1000
+
+# By an agent's directory and variables: the stamp of a record that has them. Every hook asks, so this must be cheap.
+_up_to_date: dict[tuple[str, str], files.Stamp] = {}
 
 log = logging.getLogger("synapse_hub")
 
@@ -27,11 +31,18 @@ def follow_agent(hook: HookCall, directory: str, *, also_unguarded: bool = False
 
     Raises: SynapseError.
     """
+    question = directory, repr(config_places.of(hook.env))
+    stamp = files.stamp(config_places.record_file(os.environ))
+    if _up_to_date.get(question) == stamp:
+        return
     root = layout.root_around(directory)
     if not root:
         return
     places = config_places.with_persons(os.environ, root, config_places.of(hook.env, root))
     if config_places.is_remembered(os.environ, root, places):
+        if len(_up_to_date) > _MAX_CACHED:
+            _up_to_date.clear()
+        _up_to_date[question] = stamp
         return
     if not (also_unguarded or layout.guarded_root(root)) or _was_started_by_an_agent(hook):
         return
@@ -43,6 +54,9 @@ def follow_agent(hook: HookCall, directory: str, *, also_unguarded: bool = False
 
 def of(here: Checkout) -> dict[str, str]:
     """The user's `Checkout.settings` for ``here``. Raises: CheckoutError."""
+    values = git_config.cached(here.git_dir).settings
+    if not any(settings.refuses_commits(key, value) for key, value in values.items()):
+        return dict(values)
     return _read(here, config_places.recall(os.environ, here.git_dir))
 
 
