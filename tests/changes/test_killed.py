@@ -19,7 +19,7 @@ from tests.waiting import until
 UNDO_AND_DIE = """
 import contextlib, os, sys
 from synapse_git.base import watchdog
-from synapse_git.changes import undo
+from synapse_git.changes.undo import undoing as undo
 from synapse_git.history.storage import moved_repository
 from synapse_git.history.storage import replacing
 from synapse_git.history.recording.git_objects import GitObjects
