@@ -20,6 +20,7 @@ from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS
 from synapse_git.base.errors import EXIT_REFUSED, AnotherHub, CheckoutError, SynapseError
 from synapse_git.cli.admin import agent_findings, history_findings, self_test, setting_findings
 from synapse_git.cli.admin.finding import Finding
+from synapse_git.cli.admin.install import other_sides
 from synapse_git.cli.common import agent_setup, output, worktree_setup
 from synapse_git.cli.common.command import command
 from synapse_git.cli.common.context import Context
@@ -236,6 +237,8 @@ def _ids(context: Context, here: Checkout) -> Iterator[Finding]:
     bound, usual = checkout_ids.read(here.outer.common_dir), hub_process.state_dir(context.env)
     if bound and hub_process.state_dir(context.hub) != usual:
         yield Finding(None, f"claims here are granted by the hub of {bound.state or bound.socket}, not that of {usual}")
+    for note in other_sides(here):
+        yield Finding(None, note)
     for kind, git_dir in (("worktree", here.outer.git_dir), ("repository", here.outer.common_dir)):
         try:
             checkout_ids.lookup(git_dir, kind)
