@@ -76,7 +76,7 @@ class Services:
         self.journal_path = journal_path
         self.checkouts = CheckoutMemory()
         self.changes = Changes()
-        self.overview = Overview(hub, self.leases, self.checkouts, self.changes, journal_path)
+        self.overview = Overview(hub, self.leases, self.checkouts, self.changes, journal_path, self.outlines)
         self.notifications = Notifications(self.overview.attention)
         # Up to which message each agent was told that something waits for it.
         self.mentioned: dict[str, int] = {}
