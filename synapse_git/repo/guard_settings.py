@@ -15,8 +15,6 @@ from synapse_git.repo.settings import POLICIES, Kind, Setting
 
 FILE = ".synapse.toml"
 MAX_FILE_BYTES = 65_536
-SHARE = settings.SHARE.key
-LAND_TEST = settings.LAND_TEST.key
 
 
 class Policy:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 
 from synapse_git.landing.destinations import forges
-from synapse_git.repo import checkout, guard_settings, remotes
+from synapse_git.repo import checkout, guard_settings, remotes, settings
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.sessions.notices import Notices
 
@@ -20,7 +20,7 @@ def mention_land(notices: Notices, agent: str, here: Checkout) -> None:
 
 def _landing_advice(here: Checkout) -> str:
     """'' unless a setting shows that the user finishes branches with `land`."""
-    has_tests = bool(here.settings.get(guard_settings.LAND_TEST, "").strip())
+    has_tests = bool(settings.LAND_TEST.get(here.settings))
     if remotes.uses_pull_requests(here.settings):
         steps = "rebases your commits, runs the tests" if has_tests else "rebases your commits"
         text = "Branches here end in pull requests. "

@@ -42,7 +42,7 @@ DEFAULT = PATHS[:5]
 def test_the_settings_choose_what_is_shared(box, values, tracked, shared, by_lines):
     box.done("git", "init", "-q")
     for value in values:
-        box.done("git", "config", "--add", guard_settings.SHARE, value)
+        box.done("git", "config", "--add", "synapse.guard.share", value)
     box.write(".synapse.toml", f"[guard]\n{tracked}\n")
     here = checkout.find(str(box.cwd), box.env)
     assert guard_settings.read(here).problems == []
@@ -166,7 +166,7 @@ def test_a_write_waits_for_the_one_under_way_and_is_checked_against_its_result(b
 
 
 def test_simultaneous_edits_of_any_file_lose_nothing_if_all_are_shared(box, pair):
-    box.done("git", "config", guard_settings.SHARE, "*")
+    box.done("git", "config", "synapse.guard.share", "*")
     agents = [*pair, SimulatedAgent(box, box.cwd, "s3")]
 
     def add(agent):
