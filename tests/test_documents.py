@@ -50,7 +50,8 @@ from tests.waiting import until
 
 ROOT = Path(__file__).resolve().parent.parent
 REFERENCE = ROOT / "docs/reference"
-PAGES = [page for page in (*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")) if page.name != "LICENSE.md"]
+CODE_READMES = [ROOT / package / "README.md" for package in ("hub", "hooks", "synapse_git")]
+PAGES = [*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md"), *CODE_READMES]
 SESSIONS = [page for page in PAGES if "```console\n$ " in page.read_text()]
 TWO_MACHINES = ROOT / "docs/how-to/team.md"
 STANDBY = ROOT / "docs/reference/teams.md"
@@ -141,7 +142,7 @@ def _matches(expected: list[str], printed: str) -> bool:
 
 
 # The pages about an agent's work. `nox -s docs` runs the sessions of all pages.
-DAILY = ("tutorial", "review", "recover", "share", "land")
+DAILY = ("README", "tutorial", "review", "recover", "share", "land")
 
 
 @pytest.mark.parametrize("page", variants(SESSIONS, short=[page for page in SESSIONS if page.stem in DAILY]), ids=_name)
@@ -149,6 +150,8 @@ def test_the_sessions_in_a_page_run_as_printed(page: Path, box: Box) -> None:
     """Typed into one shell, one after the other, the commands print what the page shows."""
     steps = _steps(page)
     (box.home / "synapse-git").symlink_to(ROOT)  # the reader's clone
+    if page.name == "README.md":
+        box.cwd = box.init()
     if page.name == "tutorial.md":  # a new user has a coding agent, but no hub yet
         (box.home / ".claude").mkdir()
     else:
