@@ -87,7 +87,7 @@ class LineNotices:
         shown = repo_paths.show(path)
         for owner in other_live_agents(self._sessions, agent, (owner for line in lines for owner in line.added_by)):
             own = [line for line in lines if any(writer.may_be(owner) for writer in line.added_by)]
-            keys = [f"{agent} rewrote {path} {zlib.crc32(line.text):x}" for line in own]
+            keys = [f"{agent} rewrote {path} {_digest(line):x}" for line in own]
             if all(self._notices.has_told(owner, key) for key in keys):
                 continue
             self._notices.remember(owner, keys)
@@ -116,6 +116,12 @@ class LineNotices:
             holders=(Holder(here.namespace(), "", owner),),
         )
         self._hub.transact(RecordEvent(event))
+
+
+def _digest(line: Line) -> int:
+    """Identify a line by its text and its writers. Unlike `hash`, this is the same after a restart."""
+    writers = sorted(line.added_by), sorted(line.removed_by)
+    return zlib.crc32(line.text + repr(writers).encode())
 
 
 def _replaced_by(agent: str, lines: Sequence[Line]) -> list[Line]:
