@@ -75,9 +75,9 @@ function reporter(directory, parentOf) {
       const { reason } = await tell("tool.execute.before", id, describe(tool, given))
       if (reason) throw new Error(reason)
     },
-    after: async (id, tool, given) => {
+    after: async (id, tool, given, more = {}) => {
       if (HARMLESS.includes(tool)) return ""
-      const { context } = await tell("tool.execute.after", id, describe(tool, given))
+      const { context } = await tell("tool.execute.after", id, { ...describe(tool, given), ...more })
       return context ? `\n${context}` : ""
     },
   }
@@ -121,8 +121,10 @@ async function setup(context) {
   })
   await context.tool.hook("execute.after", async (call) => {
     if (call.tool === "shell") commands.delete(call.input.command)
-    const told = await report.after(call.sessionID, call.tool, call.input)
-    if (!told || call.status !== "completed") return
+    // A failed call has no result to add to, so the hub keeps its notices for the next one.
+    const failed = call.status !== "completed"
+    const told = await report.after(call.sessionID, call.tool, call.input, { drops_answer: failed })
+    if (!told || failed) return
     const { content = "" } = call.result
     const parts = typeof content === "string" ? [{ type: "text", text: content }] : content
     call.result = { ...call.result, content: [...parts, { type: "text", text: told }] }

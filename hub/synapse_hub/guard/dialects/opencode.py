@@ -27,7 +27,7 @@ class OpenCode(Dialect):
     late_hook_s = 0.7
 
     def read(self, payload: Mapping[str, Any], event: str) -> AgentEvent:
-        found = super().read(payload, event)
+        found = super().read(payload, event)._replace(may_drop_answer=payload.get("drops_answer") is True)
         # A subagent has one turn only.
         return (
             found._replace(moment=Moment.SUBAGENT_END) if found.moment is Moment.TURN_END and found.subagent else found
