@@ -1,0 +1,80 @@
+"""The story of ``demo --team``: a warning of a conflict, a forwarded claim, and a refused commit."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Mapping
+from contextlib import ExitStack
+from functools import partial
+
+from synapse_git.base import texts
+from synapse_git.cli.admin.demo.machine import CODE, GUIDE, Machine, new_machine
+from synapse_git.cli.admin.demo.stage import Actor, Edit, Scene, Story
+from synapse_git.client import hub_client
+from synapse_git.merging.outlines import outline
+from synapse_git.views.replies.decoding import decode
+from synapse_git.views.replies.teams import Invitation
+
+_TEAM = "acme/shop"
+_TIMEOUT_S = 30.0
+_POLL_S = 0.05
+
+
+def set_up(env: Mapping[str, str], place: str, hubs: ExitStack) -> Story:
+    # The directories have short names, since the path of a socket is limited.
+    owner, member = new_machine(env, f"{place}/a", hubs), new_machine(env, f"{place}/b", hubs)
+    _form_team(owner, member)
+    ana = Actor("ana", "green", owner)
+    anas_agent = Actor("ana/claude-1", "cyan", owner, session="claude-1")
+    bens_agent = Actor("ben/claude-1", "magenta", member, session="claude-2")
+    return Story(
+        f"Ana and Ben each have a machine, a branch and a coding agent. Ben has joined Ana's team, {_TEAM}.\n"
+        "Edits warn of conflicts. A typed claim is forwarded to her machine, and counts on both.",
+        [
+            Scene(anas_agent, edit=Edit("login(user)", "login(user, remember=False)")),
+            Scene(
+                bens_agent,
+                edit=Edit("login(user)", "login(user, code)"),
+                shows=True,
+                must_say="will conflict",
+                wait=partial(_wait_for_outline, member),
+            ),
+            Scene(bens_agent, f"synapse-git claim {GUIDE} -t rewrite", shows=True),
+            Scene(
+                ana,
+                f"echo 'Use a passkey.' >>{GUIDE} && git commit -q -m 'Mention passkeys' {GUIDE}",
+                refused=True,
+                must_say="SCOPE_CONFLICT",
+            ),
+        ],
+        "To start a team of your own:       synapse-git team init NAME --edits warn",
+    )
+
+
+def _form_team(owner: Machine, member: Machine) -> None:
+    owner.create_repository()
+    member.run(f"git clone -q {texts.shell(owner.root)} .")
+    for machine, branch in ((owner, "remember-me"), (member, "two-factor")):
+        machine.run(f"git switch -q -c {branch}", f"git config synapse.namespace {_TEAM}")
+        machine.install_hooks()
+    owner.run(f"synapse-git team init {_TEAM} --edits warn --listen 127.0.0.1:0 --name ana")
+    invitation = decode(hub_client.command(owner.env, "/v2/team/invite", {"namespace": _TEAM}).document, Invitation)
+    # Other users can read a command's arguments, but not its environment.
+    invited = member._replace(env={**member.env, "TOKEN": invitation.token})
+    invited.run(f'printf %s "$TOKEN" | synapse-git team join {invitation.url} --name ben')
+
+
+def _wait_for_outline(machine: Machine) -> None:
+    """Wait until the machine knows of the other's edit. After a timeout the scene fails, and says so."""
+    deadline = time.monotonic() + _TIMEOUT_S
+    while CODE not in _changed_elsewhere(machine) and time.monotonic() < deadline:
+        time.sleep(_POLL_S)
+
+
+def _changed_elsewhere(machine: Machine) -> list[object]:
+    reply = hub_client.query(machine.env, "/v2/outlines").document
+    paths: list[object] = []
+    for other in decode(reply["machines"], list[outline.Machine]):
+        for work in other.outlines:
+            paths += [file.path for file in work.files]
+    return paths

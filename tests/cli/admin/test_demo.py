@@ -1,0 +1,38 @@
+"""`demo --team` plays two real hubs."""
+
+import tempfile
+from pathlib import Path
+
+import psutil
+
+from synapse_git.cli.admin.demo import stage
+from synapse_git.client import hub_client
+from tests.waiting import until
+
+
+def test_two_machines_show_a_claim_a_refusal_and_a_warning_and_leave_nothing(box, monkeypatch):
+    scratch = Path(box.env["XDG_RUNTIME_DIR"], "t p")  # short enough for the sockets
+    scratch.mkdir()
+    monkeypatch.setattr(tempfile, "tempdir", str(scratch))
+    hubs, play = set(), stage.play
+
+    def note_hubs_and_play(story, **options):
+        hubs.update(hub_client.serving(scene.actor.machine.env) for scene in story.scenes)
+        return play(story, **options)
+
+    monkeypatch.setattr(stage, "play", note_hubs_and_play)
+    ended = box.synapse("demo", "--team", env={"TMPDIR": str(scratch)})
+    assert ended.code == 0, ended.text
+    story = ["will conflict with branch", "claimed docs/guide.md", "SCOPE_CONFLICT", "held by ben/", "team init"]
+    places = [ended.out.index(text) for text in story]
+    assert places == sorted(places) and "remember-me" in ended.out
+    assert list(scratch.iterdir()) == [] and not (box.state / "hub.toml").exists()
+    assert len(hubs) == 2
+    until(lambda: all(map(has_ended, hubs)))
+
+
+def has_ended(pid):
+    try:
+        return psutil.Process(pid).status() == psutil.STATUS_ZOMBIE
+    except psutil.NoSuchProcess:
+        return True
