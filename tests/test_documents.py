@@ -38,7 +38,14 @@ from synapse_hub.core.commands import (
 )
 from synapse_hub.core.events import RETIRED
 from synapse_hub.core.offer_withdrawal import WithdrawResource
-from synapse_hub.team.joining import TeamAdmitBody, TeamInitBody, TeamJoinBody, TeamLeaveBody, TeamRemoveBody
+from synapse_hub.team.joining import (
+    TeamAdmitBody,
+    TeamInitBody,
+    TeamInviteBody,
+    TeamJoinBody,
+    TeamLeaveBody,
+    TeamRemoveBody,
+)
 from synapse_hub.team.outline_board import Report
 from synapse_hub.team.transfer import TeamInheritBody, TeamTransferBody
 from tests import cli_reference
@@ -79,6 +86,7 @@ BODIES: dict[str, type[Body]] = {
     "POST /v2/conflicts": ConflictsBody,
     "POST /v2/worktrees": RegisterWorktree,
     "POST /v2/team/init": TeamInitBody,
+    "POST /v2/team/invite": TeamInviteBody,
     "POST /v2/team/join": TeamJoinBody,
     "POST /v2/team/admit": TeamAdmitBody,
     "POST /v2/team/leave": TeamLeaveBody,
@@ -181,7 +189,7 @@ def test_two_machines_come_to_a_refused_commit_as_the_page_shows(box: Box, tmp_p
             lines = [line.replace("10.0.0.7:8731", place) for line in expected]
             assert _matches(lines, ended.out), f"{step}\n{ended.out}\nis not what the page shows:\n" + "\n".join(lines)
             codes.append(ended.code)
-            if told := re.search(r"counts once: (\S+)", ended.out):
+            if told := re.search(r"which counts .*: (\S+)", ended.out):
                 token = told[1].encode()
     assert codes == [0, 0, 0, 0, 0, 1]
 

@@ -1,6 +1,6 @@
 # Two hubs that share a team's claims, and PostgreSQL with a standby that has each claim before it is granted.
 # From a checkout of synapse-git: docker compose -f docs/reference/standby/compose.yaml up
-# Then let a machine in:          docker compose -f docs/reference/standby/compose.yaml exec hub1 synapse-git team init acme/api
+# Then let a machine in:          docker compose -f docs/reference/standby/compose.yaml exec hub1 synapse-git team invite
 # It has to find this machine under the names hub1 and hub2: put them into its /etc/hosts.
 # If db1 is gone:                 docker compose -f docs/reference/standby/compose.yaml exec db2 pg_ctl promote
 
