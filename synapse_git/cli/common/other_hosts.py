@@ -91,9 +91,11 @@ def describe_peer(peer: PeerStatus, now: float) -> str:
     if peer.heard_at:
         heard = f", last heard {texts.span(max(now - peer.heard_at, 0.0))} ago"
     if peer.standing == "unreachable":
-        return f"{peer.id}: cannot be reached ({texts.said(peer.detail, most=None)}){heard}"
-    if peer.standing == "following" or peer.connected:
-        return f"{peer.id}: connected{heard}"
+        return f"{peer.id} cannot be reached ({texts.said(peer.detail, most=None)}){heard}"
+    if peer.standing == "following":
+        return f"{peer.id} can be reached{heard}"
+    if peer.connected:
+        return f"{peer.id}: connected"
     if peer.standing == "starting":
         return f"{peer.id}: connecting"
     return f"{peer.id}: not connected"

@@ -102,5 +102,5 @@ def test_what_is_said_about_the_other_machines_is_true(hosts):
     b.stop_hub()
     until(lambda: "b: not connected" in a.synapse("team", "status").out, PROMPTLY_S)
     a.stop_hub()
-    until(lambda: "a: cannot be reached" in b.synapse("team", "status").out, PROMPTLY_S)
-    assert "nothing is claimed on other" not in b.synapse("status", "--all-hosts").out
+    until(lambda: "a cannot be reached" in b.synapse("team", "status").out, PROMPTLY_S)
+    assert "nothing is claimed" not in b.synapse("status", "--all-hosts").out
