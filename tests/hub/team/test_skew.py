@@ -45,13 +45,14 @@ def timed(box: Box, tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[
             a.clone(upstream)
             b.clone(upstream)
             url, token = found(a)
+            # Before the feed opens: what it brings across a step of the clock counts as a minute old.
+            owners.set(0.0)
+            edges.set(0.0)
             with Proxy(int(url.rpartition(":")[2])) as way:
                 joined = join(b, f"https://127.0.0.1:{way.port}", token)
                 assert joined.code == 0, joined.text
                 for host in (a, b):
                     host.done("git", "config", "synapse.guard.unclaimed", "refuse")
-                owners.set(0.0)
-                edges.set(0.0)
                 yield Timed(a, b, way, owners, edges)
 
 

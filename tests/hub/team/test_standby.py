@@ -10,7 +10,7 @@ import pytest
 
 from synapse_git.base import hub_process
 from tests.faults.scale import long_only
-from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, free_port, join
+from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, edits_of, free_port, invite, join, switch
 from tests.waiting import until
 
 
@@ -95,3 +95,18 @@ def test_tables_of_a_newer_format_are_refused_and_left_alone(tmp_path, leader, d
             assert "format 2, written by a newer synapse-git" in text and "Upgrade" in text, text
         assert contents() == before
         assert not Path(hub_process.state_dir(other.env), "hub.toml").exists()
+
+
+def test_a_standby_takes_over_with_the_setting_edits_and_the_invitations(tmp_path, leader, database):
+    with Host(tmp_path, "m") as member, Host(tmp_path, "b") as standby:
+        stand_by(standby, database)
+        _, revoked = invite(leader)
+        leader.done("synapse-git", "team", "invite", "--revoke")
+        _, token = invite(leader)
+        switch(leader, "warn")
+        leader.stop_hub()
+        until(lambda: standby.synapse("team", "invite").code == 0, PROMPTLY_S)
+        url, _ = invite(standby)
+        assert "revoked" in join(member, url, revoked).err
+        assert join(member, url, token).code == 0
+        assert edits_of(standby) == edits_of(member) == "warn"

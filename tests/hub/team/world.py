@@ -35,10 +35,12 @@ from synapse_hub.core.decide import decide
 from synapse_hub.core.events import Event, NamespaceGoverned
 from synapse_hub.core.refusals import Decided, Outcome
 from synapse_hub.core.state import State, apply_all
+from synapse_hub.hub_config import HubFile
 from synapse_hub.team.feed import AnyLine, Feed
 from synapse_hub.team.feed_client import Batch, FeedReader
 from synapse_hub.team.lease_cache import Moment, OwnerClaims, OwnerClock, claim_of
 from synapse_hub.team.membership import Names
+from synapse_hub.team.outline_board import OutlineBoard
 from synapse_hub.team.signatures import SeenNonces
 
 NAMESPACE = "acme/api"
@@ -119,8 +121,10 @@ class Owner(Machine):
         self.id = name
         self.names = Names(name, ("b", "c"))
         self.urls = ()
+        self.new_url = ""
+        self.settings = HubFile()
         self.rollback = self
-        self.feed = Feed(self, self)  # type: ignore[arg-type]  # as much of both as it needs
+        self.feed = Feed(self, self, OutlineBoard(self))  # type: ignore[arg-type]  # as much of both as it needs
 
     def known_until(self) -> float:
         return self.lease(self.true)
@@ -133,6 +137,9 @@ class Owner(Machine):
 
     def owned(self) -> list[str]:
         return [NAMESPACE]
+
+    def edits(self, _namespace: str) -> str:
+        return ""
 
     def stamp(self) -> str:
         return ""
@@ -147,7 +154,7 @@ class Owner(Machine):
     def crash(self) -> None:
         """Nobody listens to its feed any more."""
         self.state = apply_all(State(), self._journal)
-        self.feed = Feed(self, self)  # type: ignore[arg-type]  # as above
+        self.feed = Feed(self, self, OutlineBoard(self))  # type: ignore[arg-type]  # as above
 
 
 class Request:
