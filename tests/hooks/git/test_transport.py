@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from synapse_git.agents import agent_names
+from synapse_git.agents import agent_names, programs
 from synapse_git.base import files, hub_process
 from synapse_git.base.constants import MAX_HOOK_PAYLOAD_BYTES
 from synapse_git.client import hook_protocol, hub_client
@@ -92,6 +92,8 @@ def test_every_variable_that_tells_who_asks_is_sent():
     nodes = ast.walk(ast.parse(Path(agent_names.__file__).read_text()))
     texts = {node.value for node in nodes if isinstance(node, ast.Constant) and isinstance(node.value, str)}
     variables = {text for text in texts if re.fullmatch("[A-Z][A-Z_]{4,}", text)} - {"INVALID_REQUEST"}
+    for program in programs.PROGRAMS.values():
+        variables.update(program.session_variables, program.marker_variables)
     assert "CLAUDE_CODE_SESSION_ID" in variables
     assert variables <= set(hook_protocol.VARIABLES)
 
