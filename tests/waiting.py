@@ -12,13 +12,23 @@ _LONGEST_PAUSE_S = 0.05
 
 
 def until(condition: Callable[[], T], timeout_s: float = 30.0) -> T:
-    """The first true value of ``condition``. Fails after the timeout."""
+    """The first true value of ``condition``. Fails only if an attempt that began after the timeout is false too."""
     deadline, pause_s = time.monotonic() + timeout_s, _FIRST_PAUSE_S
-    while not (value := condition()):
-        assert time.monotonic() < deadline, f"still {value!r} after {timeout_s:g} s"
+    while True:
+        is_last = time.monotonic() >= deadline
+        if value := condition():
+            return value
+        assert not is_last, f"still {value!r} after {timeout_s:g} s"
         time.sleep(pause_s)
         pause_s = min(2 * pause_s, _LONGEST_PAUSE_S)
-    return value
+
+
+def until_housekeeping_has_run(box: Box) -> None:
+    """Wait for one whole round of the hub's periodic work. Each round begins by restoring the PID file."""
+    pid_file = box.state / "pipes/pid"
+    for _ in range(2):
+        pid_file.unlink(missing_ok=True)
+        until(pid_file.exists)
 
 
 def until_files_are_newer(box: Box) -> None:

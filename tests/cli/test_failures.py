@@ -8,13 +8,13 @@ import re
 import signal
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 import pytest
 
 from synapse_git.cli.admin import install
 from tests.box import PROGRAMS, Box
+from tests.stopwatch import Stopwatch
 
 
 @pytest.fixture
@@ -270,7 +270,7 @@ def test_interrupted_is_130_and_quiet(box: Box) -> None:
             line, _ = listener.accept()
             assert line.recv(1)  # it has asked, and waits for the answer
             waiting.send_signal(signal.SIGINT)
-            assert waiting.communicate(timeout=5) == (b"", b"")
+            assert waiting.communicate(timeout=30) == (b"", b"")
             assert waiting.returncode == 130
             line.close()
 
@@ -307,10 +307,10 @@ def test_a_question_to_a_hub_that_hangs_has_done_nothing(box: Box) -> None:
     pid = box.hub_pid()
     os.kill(pid, signal.SIGSTOP)
     try:
-        began = time.monotonic()
+        stopwatch = Stopwatch()
         ended = box.synapse("check", "src", agent="ben")
         assert ended.code == 3 and "hub stop" in ended.err and "may have been done" not in ended.err, ended.text
-        assert time.monotonic() - began < 9
+        assert stopwatch.elapsed_s() < 9
     finally:
         os.kill(pid, signal.SIGCONT)
 

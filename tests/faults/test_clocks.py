@@ -166,13 +166,13 @@ def test_a_machine_that_slept_lets_leases_run_out(tmp_path: Path, slept: int, re
 
 @long_only
 def test_a_process_that_was_paused_lets_leases_run_out(tmp_path: Path) -> None:
-    """SIGSTOP for three times the lease: the first answer after it knows."""
+    """SIGSTOP for longer than the lease: the first answer after it knows."""
     with Served(tmp_path) as hub:
         with hub.line(10.0) as line:
             assert ask(line, "/v2/claim", CLAIM | {"ttl_s": 30})["http"] == 200
             assert ask(line, "/v2/claim", CLAIM | {"task_id": "t2", "agent": "ben"})["reason"] == "SCOPE_CONFLICT"
         hub.signal(signal.SIGSTOP)
-        time.sleep(90)
+        time.sleep(times(32, 90))
         hub.signal(signal.SIGCONT)
         with hub.line(10.0) as line:
             assert ask(line, "/v2/claim", CLAIM | {"task_id": "t2", "agent": "ben"})["http"] == 200

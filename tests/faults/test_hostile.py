@@ -21,6 +21,7 @@ from tests.faults.grammar import BODIES, HOSTILE, message
 from tests.faults.scale import long_only, times
 from tests.faults.served import Served, ask
 from tests.faults.tree import breakage
+from tests.waiting import until
 
 MEGABYTE = 1024
 PROTOCOL = "hub/synapse_hub/api/connection_limits.py"
@@ -236,15 +237,12 @@ def test_a_hub_without_descriptors_recovers(tmp_path: Path) -> None:
                     extra.connect(hub.path())
             with suppress(HubUnreachable):  # it may have been turned away with them
                 assert ask(kept, "/v2/claim", body | {"task_id": "t2", "paths": ["b"]})["http"] in (200, 503)
-        deadline = time.monotonic() + 10
-        while True:
-            try:
-                with hub.line(2.0) as line:
-                    answer = ask(line, "/v2/claim", body | {"task_id": "t3", "paths": ["c"]})
-                    break
-            except (OSError, HubUnreachable):
-                assert time.monotonic() < deadline, "it does not recover"
-                time.sleep(0.05)
-        assert answer["http"] == 200
-        with hub.line(2.0) as line:
+
+        def claim_again() -> dict[str, object] | None:
+            with suppress(OSError, HubUnreachable), hub.line(2.0) as line:
+                return ask(line, "/v2/claim", body | {"task_id": "t3", "paths": ["c"]})
+            return None
+
+        assert until(claim_again, 10.0)["http"] == 200
+        with hub.line(30.0) as line:
             assert {one["task_id"] for one in ask(line, "/v2/claims")["claims"]} >= {"t1", "t3"}

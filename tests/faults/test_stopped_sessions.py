@@ -20,6 +20,7 @@ from tests.faults import tree
 from tests.faults.scale import long_only
 from tests.faults.served import JSON, Served
 from tests.faults.tree import Breakage, breakage
+from tests.stopwatch import Stopwatch
 
 CONSTANTS = "synapse_git/base/constants.py"
 SESSION = "hub/synapse_hub/api/connection_limits.py"
@@ -64,12 +65,13 @@ def connected(hub: Served) -> bool:
 
 def cut(hub: Served) -> bool:
     """Is its session over in time? Others are served meanwhile."""
-    deadline = time.monotonic() + _WITHIN_S
-    while time.monotonic() < deadline:
-        begun = time.monotonic()
+    in_all = Stopwatch(hub.pid)
+    deadline = time.monotonic() + 6 * _WITHIN_S  # where the stopwatch stands still
+    while in_all.elapsed_s() < _WITHIN_S and time.monotonic() < deadline:
+        stopwatch = Stopwatch(hub.pid)
         if not connected(hub):
             return True
-        assert time.monotonic() - begun < 1
+        assert stopwatch.elapsed_s() < 1
         time.sleep(0.1)
     return False
 

@@ -236,13 +236,14 @@ def test_twenty_kills_under_load_lose_nothing_and_reuse_no_epoch(box: Box) -> No
             if answer["http"] == 200:
                 acknowledged[f"{task} {answer['epoch']}"] = answer
 
-    workers = [threading.Thread(target=work, args=(f"w{number}",)) for number in range(4)]
+    workers = [threading.Thread(target=work, args=(f"w{number}",), daemon=True) for number in range(4)]
     chance = random.Random(7)
     ask(box, "GET", "/v2/health")
     for worker in workers:
         worker.start()
     for _ in range(20):
-        time.sleep(chance.uniform(0.02, 0.15))
+        wanted = len(acknowledged) + chance.randint(3, 40)
+        until(lambda: len(acknowledged) >= wanted)  # noqa: B023
         if box.hub_pid():
             kill(box)
         ask(box, "GET", "/v2/health", seconds=30)

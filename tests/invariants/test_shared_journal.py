@@ -134,11 +134,12 @@ def test_a_new_hub_knows_what_was_compacted(tmp_path: Path, database: str, monke
         first.answer(take("old"))
         for number in range(200):
             first.answer(take("t", paths=(f"d{number}",)))
-            time.sleep(0.002)
-        deadline = time.monotonic() + 5
-        while rows(database)[0] == 1 and time.monotonic() < deadline:
+
+        def is_compacted() -> bool:
             first.answer(take("t", paths=("d",)))
-            time.sleep(0.01)
+            return rows(database)[0] > 1
+
+        until(is_compacted)
         before = first.hub.state
     assert rows(database)[0] > 1
     with running(b, database=database) as second:

@@ -7,11 +7,11 @@ import os
 import pty
 import subprocess
 import threading
-import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
+import psutil
 import pytest
 
 from synapse_git.client import hub_client
@@ -129,7 +129,10 @@ def test_following_goes_on_without_a_gap_over_a_restart(busy: Box, way: str) -> 
         else:
             os.kill(busy.synapse("hub", "status", "--json").json()["pid"], 9)
         assert "went away" in process.stderr.readline()
-        time.sleep(0.5)  # time to start a hub, which it must not do
+        follower = psutil.Process(process.pid)
+        pauses = follower.num_ctx_switches().voluntary
+        until(lambda: follower.num_ctx_switches().voluntary > pauses + 2)  # it has looked for a hub again
+        assert follower.children() == []
         assert busy.synapse("hub", "status").code == 3
         busy.done("synapse-git", "claim", "docs", "-t", "more", agent="ana")
         busy.done("synapse-git", "release", "-t", "login", agent="ana")

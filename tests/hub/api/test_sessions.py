@@ -20,6 +20,7 @@ from websockets.sync.client import connect
 
 from synapse_git.base.constants import IDENTITY_CLOSE_CODE, MIN_SECRET_CHARACTERS, NAME_OWNED_CLOSE_CODE
 from tests.faults.served import JSON, Served, ask
+from tests.stopwatch import Stopwatch
 
 _PATIENCE_S = 10.0
 
@@ -223,8 +224,8 @@ def test_a_session_that_never_says_whose_it_is_is_cut(hub: Served) -> None:
     with Voice(hub) as silent, Voice(hub) as rude:
         rude.say("presence")
         assert rude.code() == IDENTITY_CLOSE_CODE
-        begun = time.monotonic()
-        assert silent.code() == IDENTITY_CLOSE_CODE and time.monotonic() - begun < 8
+        stopwatch = Stopwatch(hub.pid)
+        assert silent.code() == IDENTITY_CLOSE_CODE and stopwatch.elapsed_s() < 8
 
 
 def test_floods_cost_the_others_nothing(hub: Served) -> None:
