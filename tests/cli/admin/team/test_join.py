@@ -43,6 +43,14 @@ def test_an_unrelated_repository_is_left_alone_until_the_printed_command_adds_it
     assert "SCOPE_CONFLICT" in b.commit("src/a.py", "cy").text
 
 
+def test_a_password_in_the_owners_remote_stays_there(hosts):
+    a, b = hosts
+    found(a, "--remote", "https://ana:made-up@example.invalid/acme/api")
+    b.done("git", "remote", "set-url", "origin", "git@example.invalid:acme/api.git")
+    assert "Installed the Git hooks" in join(b, *invite(a)).out
+    assert "made-up" not in (b.state / "hub.toml").read_text()
+
+
 def test_a_refused_join_changes_nothing(hosts):
     a, b = hosts
     url, token = invite(a)
