@@ -38,8 +38,6 @@ class Clock:
             "LD_PRELOAD": library(),
             "FAKETIME_TIMESTAMP_FILE": str(self._file),
             "FAKETIME_NO_CACHE": "1",
-            # With shifted file times Python would recompile each module that it imports, and miss deadlines.
-            "NO_FAKE_STAT": "1",
             "FAKETIME_DONT_FAKE_MONOTONIC": "0" if every else "1",
         }
 
