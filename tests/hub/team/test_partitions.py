@@ -18,14 +18,14 @@ import pytest
 
 from synapse_git.base.constants import HUB_AGENT, LEASE_CACHE_SECONDS, REVOCATION_SECONDS
 from synapse_hub import hub_config
-from tests.faults.scale import long_only
+from tests.faults.scale import long_only, times
 from tests.hub.team.hosts import PROMPTLY_S, Host, heard
 from tests.hub.team.network import Network, Wired
 from tests.waiting import until
 
-ROUNDS = 25
+ROUNDS = times(4, 25)
 PATHS = ("src/a.py", "docs/guide.md")
-LETTERS = 15
+LETTERS = times(4, 15)
 HARMS = ("none", "unplugged", "lossy", "mute owner", "mute edge", "killed owner", "killed edge")
 EXPECTED = {"", "SCOPE_CONFLICT", "OWNER_UNREACHABLE", "HUB_UNREACHABLE", "EXPIRED"}
 
@@ -140,6 +140,7 @@ def test_inv_mh_2_a_cached_lease_counts_for_its_time_and_no_longer(wired: Wired)
         asked = time.monotonic()
         last = asked if covered(b, "src/a.py") else last
         assert asked < after + REVOCATION_SECONDS + 5
+        time.sleep(0.25)  # polling without a pause would take a core for the whole minute
     assert uncovered(b, "src/a.py")
     assert last - before > LEASE_CACHE_SECONDS - 3 and last - after < LEASE_CACHE_SECONDS
     net.plug("b")
