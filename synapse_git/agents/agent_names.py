@@ -26,10 +26,7 @@ from synapse_git.repo import checkout_ids
 
 _DEFAULT = "agent"
 _DIGEST_LENGTH = 8
-_LOST = (
-    "the name under which this worktree acts cannot be read from {}, so nobody can tell whose work this is. "
-    "Say it again: synapse-git install --agent NAME"
-)
+_LOST = "this worktree's agent name cannot be read from {}. Set it again: synapse-git install --agent NAME"
 # What the sessions of an agent are named after that has no hooks, and uses our tools.
 _WITHOUT_HOOKS = "mcp"
 PROOF = "synapse-git-doctor-"

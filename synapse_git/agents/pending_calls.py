@@ -127,12 +127,12 @@ def allow(env: Mapping[str, str], call: PendingCall) -> None:
     require_person(env)
     current = find(env, call)
     if not current or current.reason != call.reason:
-        detail = "this question has ended or changed meanwhile, so nothing was allowed"
-        raise Refused({"reason": "NOT_HELD", "detail": detail, "fix": "See what waits now: synapse-git allow"})
+        detail = "this request has expired or changed, so nothing was allowed"
+        raise Refused({"reason": "NOT_HELD", "detail": detail, "fix": "To see what is waiting: synapse-git allow"})
     try:
         put(env, call._replace(allowed=True))
     except OSError as error:
-        raise CheckoutError(f"your yes cannot be stored in {_folder(env)}: {error.strerror}") from error
+        raise CheckoutError(f"your approval cannot be saved in {_folder(env)}: {error.strerror}") from error
 
 
 def require_person(env: Mapping[str, str], what: str = "allow a call", typed: str = "synapse-git allow") -> None:

@@ -29,7 +29,7 @@ def parse(text: str) -> float:
 
     Raises: ValueError, with a message for the user, unless it is a positive length of time.
     """
-    invalid = ValueError(f"{text!r} is no length of time. Give seconds, or 90m, 2h, 1h 30m, 1d, 1w")
+    invalid = ValueError(f"{text!r} is not a valid duration. Use seconds, or 90m, 2h, 1h 30m, 1d, 1w")
     seconds = 0.0
     for part in _SEPARATOR.split(text.strip().lower()):
         found = _PART.fullmatch(part)

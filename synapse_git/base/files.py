@@ -17,12 +17,12 @@ Stamp = tuple[int, ...]
 def read(path: str, most: int) -> bytes:
     """The first ``most`` bytes of the file at ``path``.
 
-    Raises: OSError, where it cannot be read, or is no regular file.
+    Raises: OSError, where it cannot be read, or is not a regular file.
     """
     descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_NOCTTY | os.O_CLOEXEC)
     try:
         if not stat.S_ISREG(os.fstat(descriptor).st_mode):
-            raise OSError(errno.EINVAL, "it is no regular file", path)
+            raise OSError(errno.EINVAL, "it is not a regular file", path)
         found = b""
         while len(found) < most and (part := os.read(descriptor, most - len(found))):
             found += part

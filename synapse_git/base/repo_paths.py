@@ -45,12 +45,12 @@ def normalise(path: str) -> str:
     Raises: InvalidScope, where it is absolute, climbs out with ``..``, holds a NUL, or is over `MAX_PATH_BYTES`.
     """
     if "\0" in path:
-        raise InvalidScope("a path cannot hold a NUL byte")
+        raise InvalidScope("a path cannot contain a NUL byte")
     if path.startswith("/"):
         raise InvalidScope(f"{path} is absolute; give it relative to the root of the worktree")
     parts = [part for part in path.split("/") if part not in ("", ".")]
     if ".." in parts:
-        raise InvalidScope(f"{path} still holds '..'; give it relative to the root of the worktree")
+        raise InvalidScope(f"{path} contains '..'; give it relative to the root of the worktree")
     clean = "/".join(parts)
     if len(to_bytes(clean)) > MAX_PATH_BYTES:
         raise InvalidScope(f"{clean[:60]}… is over {MAX_PATH_BYTES} bytes; claim a directory above it")

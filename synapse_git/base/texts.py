@@ -30,10 +30,10 @@ def relocation(answer: Mapping[str, Any], namespace: str) -> str:
     """What became of claims in a checkout that belongs to ``namespace`` by now, as its registration told, or ''."""
     told = []
     if moved := answer.get("moved"):
-        told.append(f"what was held here goes on in {said(namespace)}: {', '.join(map(said, moved))}")
+        told.append(f"this checkout's claims moved to {said(namespace)}: {', '.join(map(said, moved))}")
     if stayed := answer.get("stayed"):
         told.append(
-            f"what is held here stays in the project it was taken in, unknown to others of {said(namespace)}: "
+            f"these claims stay in their original project, so others in {said(namespace)} do not see them: "
             f"{', '.join(map(said, stayed))}. {said(answer.get('why', ''), most=None)}"
         )
     return "\n".join(told)
@@ -116,8 +116,9 @@ def with_code(text: str, reason: str) -> str:
 
 
 def conflict(item: Mapping[str, Any], ahead: float = 0.0) -> str:
-    """``src/b.py is held by ana (task login) until 14:05: "note"``; ``src/b.py, in src, is …`` where src was asked.
+    """``src/b.py is held by ana (task login) for another 28 min: "note"``.
 
+    If src was asked for, it begins ``src/b.py, in src, is``.
     ``ahead``: how many seconds the wall clock is ahead of the hub's.
     """
     held = [repo_paths.from_wire(path) for path in item.get("paths") or []] or [repo_paths.ROOT]
@@ -126,13 +127,16 @@ def conflict(item: Mapping[str, Any], ahead: float = 0.0) -> str:
     total = item.get("changed_total") or len(changed)
     verb = "are" if total > 1 else "is"
     note = f': "{said(item["note"])}"' if item.get("note") else ""
-    until = moment(item.get("lease_expires_at", 0.0) + ahead)
-    until = "its command ends" if item["task_id"].startswith(COMMAND) else until
-    quiet = f", and has shown nothing for {span(item['quiet_s'])}" if item.get("quiet_s") else ""
+    if item["task_id"].startswith(COMMAND):
+        how_long = "until its command ends"
+    else:
+        left_s = item.get("lease_expires_at", 0.0) + ahead - time.time()
+        how_long = f"for another {span(left_s)}"
+    quiet = f" (no activity for {span(item['quiet_s'])})" if item.get("quiet_s") else ""
     about = [] if item["task_id"].startswith((AUTOMATIC, COMMAND)) else [f"task {said(item['task_id'])}"]
     about += ["which holds everything"] * (held == [repo_paths.ROOT])
     task = f" ({', '.join(about)})" if about else ""
-    return f"{few(changed, total, total)} {verb} held by {said(item['owner'])}{task} until {until}{quiet}{note}"
+    return f"{few(changed, total, total)} {verb} held by {said(item['owner'])}{task} {how_long}{quiet}{note}"
 
 
 def task(task_id: str) -> str:
@@ -145,7 +149,7 @@ def task(task_id: str) -> str:
 def takeover(item: Mapping[str, Any]) -> str:
     """What a person, and no agent, may type about the claim of a holder that may be gone."""
     gone, task = said(item["owner"]), shell(str(item["task_id"]))
-    return f"If {gone} is gone for good, take it away, on record:  synapse-git release -t {task} --force --reason WHY"
+    return f"If {gone} is gone, release its claim (this is logged):  synapse-git release -t {task} --force --reason WHY"
 
 
 def _named(path: str, held: list[str]) -> str:
@@ -162,8 +166,12 @@ def moment(instant: float) -> str:
 
 
 def size(count: int) -> str:
-    """``512 B``, ``3.1 kB``, ``5.0 MB``."""
-    return f"{count} B" if count < 1000 else f"{count / 1000:.1f} kB" if count < 1_000_000 else f"{count / 1e6:.1f} MB"
+    """``512 B``, ``3.1 kB``, ``5 MB``, ``4 GB``."""
+    for unit, unit_bytes in (("GB", 10**9), ("MB", 10**6), ("kB", 10**3)):
+        if count >= unit_bytes:
+            number = f"{count / unit_bytes:.1f}".removesuffix(".0")
+            return f"{number} {unit}"
+    return f"{count} B"
 
 
 def span(seconds: float) -> str:

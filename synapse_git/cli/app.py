@@ -29,16 +29,16 @@ COMPLETE = "_SYNAPSE_GIT_COMPLETE"
 _INTERRUPTED = 130
 
 SECTIONS = {
-    "Set up": ("setup", "doctor", "uninstall"),
-    "See and review": ("status", "diff", "turns", "seen", "log", "web"),
-    "Keep or take back": ("comment", "commit", "undo", "recover", "adopt", "allow"),
+    "Set up": ("setup", "install", "agents", "doctor", "uninstall"),
+    "Claim and share": ("claim", "release", "team"),
+    "Review": ("status", "diff", "turns", "seen", "log", "web"),
+    "Keep or undo": ("comment", "commit", "undo", "recover", "adopt", "allow"),
     "Test and branch": ("alone", "split", "prepare", "port", "land", "tidy", "conflicts"),
-    "One repository or agent": ("install", "agents"),
-    "Claims by hand": ("claim", "release", "check", "renew", "handoff", "update", "checkpoint", "heartbeat", "with"),
+    "Manage claims": ("check", "renew", "handoff", "update", "checkpoint", "heartbeat", "with"),
     "Messages": ("send", "inbox"),
     "Agents": ("session", "names", "statusline", "mcp"),
-    "Machines": ("hub", "team"),
-    "This program": ("demo", "completion", "help"),
+    "Hub": ("hub",),
+    "Other": ("demo", "completion", "help"),
 }
 """What `help --all` lists, in its order; `help` lists the first `_EVERY_DAY` sections."""
 _EVERY_DAY = 5
@@ -113,15 +113,13 @@ class Program(click.Group):
 @click.version_option(__version__, message="synapse-git %(version)s")
 @click.pass_context
 def program(ctx: click.Context) -> int:
-    """Agents and people in one Git repository, without overwriting each other.
+    """A guard for coding agents that share a Git repository.
 
     \b
       synapse-git setup  # once, for all your repositories and coding agents
 
-    Then start your agents as before. Each line that they write is recorded, and they are kept from discarding or
-    committing others' work. Without a command it shows who works on what here.
-
-    To reserve files by hand, see: synapse-git help claim
+    Then start your agents as usual. The guard records who wrote each line, and stops agents from discarding or
+    committing others' work. With no command, this runs `status`.
     """
     if ctx.invoked_subcommand:
         return 0
@@ -198,7 +196,7 @@ def _as_it_is(ctx: click.Context) -> list[str]:
 @command()
 @click.argument("shell", metavar="SHELL", type=click.Choice(["bash", "zsh", "fish"]))
 def completion(context: Context, shell: str) -> None:
-    """Print what makes your shell complete commands and files. `install.sh` has done that for you.
+    """Print a shell completion script. `install.sh` installs it for you.
 
     \b
       synapse-git completion bash  # in ~/.bashrc: eval "$(synapse-git completion bash)"
@@ -261,7 +259,7 @@ def _run(argv: Sequence[str], context: Context) -> int:
         context.json = context.json or "--json" in argv
         where, what = wrong.ctx.command_path if wrong.ctx else name, " ".join(wrong.format_message().split())
         if type(wrong) is click.UsageError and wrong.ctx and isinstance(wrong.ctx.command, Group):
-            what = f"say what to do, one of: {', '.join(wrong.ctx.command.commands)}"
+            what = f"missing subcommand. Choose one of: {', '.join(wrong.ctx.command.commands)}"
         raise UsageError(f"{what}\nMore: {where} --help") from wrong
 
 
@@ -282,7 +280,7 @@ def _explain(bug: Exception, context: Context) -> int:
     except OSError as error:
         output.discard()
         status = EXIT_OUTPUT
-        text = f"the answer cannot be written: {error.strerror}. It may have been done: synapse-git status"
+        text = f"the output cannot be written: {error.strerror}. The command may have succeeded: synapse-git status"
     if status == EXIT_BUG:
         text += f". Details: {hub_process.log_bug(bug, 'cli.log', context.env)}"
         if context.json:

@@ -160,7 +160,7 @@ class Checkout:
         if len(found) > 1:
             names = " and ".join(one.namespace for one in found)
             raise CheckoutError(
-                f"the remotes of {self.root} belong to {names}. Say which it is: "
+                f"the remotes of {self.root} belong to {names}. Choose one: "
                 f"git config synapse.namespace {texts.shell(found[0].namespace)}"
             )
         return found[0] if found else None
@@ -200,11 +200,11 @@ class Checkout:
         hooks = self.settings.get("core.hookspath", "")
         if self.guarded() and self.guarded("pre-push"):
             is_elsewhere = bool(hooks) and layout.stand_ins_owner(hooks) not in ("", os.path.realpath(self.common_dir))
-            return "the guard did not follow when this repository was copied or moved" if is_elsewhere else ""
+            return "the guard was not reinstalled after this repository was copied or moved" if is_elsewhere else ""
         if not self.installed():
             return ""
         if hooks and not self.guarded("pre-applypatch"):
-            return f"core.hooksPath leads to {hooks}, past the guard"
+            return f"core.hooksPath points to {hooks}, which bypasses the guard"
         return "hooks of the guard were displaced here"
 
     def folds(self) -> bool:
@@ -230,7 +230,7 @@ class Checkout:
     def claimable(self, inner: str) -> str:
         """What claims call a path that is relative to ``root``. Raises: CheckoutError, for one in a git dir."""
         if ".git" in inner.lower().split("/"):
-            raise CheckoutError(f"{inner} is Git's own, which no commit can hold: nothing to claim there")
+            raise CheckoutError(f"{inner} is internal to Git and cannot be committed: nothing to claim there")
         return self.fold(repo_paths.normalise(_join(self.prefix, inner)))
 
     def relative(self, given: str, cwd: str) -> str:
@@ -240,7 +240,7 @@ class Checkout:
         follow = last in ("", ".", "..") or os.path.realpath(full) == root
         inner = os.path.relpath(os.path.realpath(full) if follow else f"{os.path.realpath(parent)}/{last}", root)
         if inner.split("/")[0] == "..":
-            raise CheckoutError(f"{given} is outside the worktree {self.root}. Say which one it is in: -C DIR")
+            raise CheckoutError(f"{given} is outside the worktree {self.root}. Name its worktree: -C DIR")
         return repo_paths.ROOT if inner == "." else _as_git(inner)
 
 
@@ -290,7 +290,7 @@ def locate(cwd: str, env: Mapping[str, str]) -> Directories:
 
 def _unusable(cwd: str, complaint: str, env: Mapping[str, str]) -> str:
     if "not a git repository" in complaint:
-        return f"{os.path.normpath(cwd)} is not in a Git repository. Go into one, or name it: synapse-git -C DIR …"
+        return f"{os.path.normpath(cwd)} is not in a Git repository. Run this in one, or name it: synapse-git -C DIR …"
     if "must be run in a work tree" in complaint:
         where, known = os.path.normpath(cwd), [*map(texts.shell, all_of(cwd, env))]
         go = f"Go into a worktree: cd {' or '.join(known[:3])}" if known else "Make a worktree: git worktree add DIR"

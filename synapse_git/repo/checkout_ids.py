@@ -30,10 +30,7 @@ _LATER_FORMAT = "1"
 _MOST_SIDES = 8
 _ID_BYTES = 10
 _MOST_BYTES = 16384
-_LOST_HUB = (
-    "which hub grants in this repository cannot be read from {}, so nobody can tell whom to ask. "
-    "If it is that of your usual HOME, have it written down anew: synapse-git install"
-)
+_LOST_HUB = "the address of this repository's hub cannot be read from {}. To use your default hub: synapse-git install"
 
 
 # ---- records ----
@@ -121,8 +118,8 @@ def lookup(git_dir: str, name: str) -> str:
     Raises: CheckoutError, where one was made and cannot be read any more.
     """
     lost = (
-        f"the id of this {name}, by which its claims are known, cannot be read from {{}}, "
-        "so nobody can tell what is held here. Get it back: synapse-git doctor --fix"
+        f"the id of this {name} cannot be read from {{}}, "
+        "so its claims cannot be looked up. To repair it: synapse-git doctor --fix"
     )
     found = recall(git_dir, name, _parsed, lost)
     if found is None:
@@ -292,7 +289,7 @@ def under(env: Mapping[str, str], common_dir: str) -> Mapping[str, str]:
     place = bound.state or bound.socket
     try:
         owner = os.stat(place).st_uid
-        why = "" if owner == os.geteuid() else f"is that of uid {owner}, not yours"
+        why = "" if owner == os.geteuid() else f"belongs to uid {owner}, not to you"
     except OSError as error:
         why = f"cannot be reached from here ({error.strerror})"
     if why and bound.state != hub_process.state_dir(env):

@@ -116,12 +116,12 @@ def describe_mistake(key: str, value: str) -> str:
     """Say what is wrong with an entry of Git's configuration, in whole sentences."""
     setting = settings.ALL.get(key.lower())
     if setting is None:
-        text = f"{texts.said(key)} in Git's configuration is no setting that this version knows."
+        text = f"{texts.said(key)} in Git's configuration is not a known setting."
         if near := settings.nearest(key):
             text += f" Did you mean {' or '.join(one.key for one in near)}?"
         return text
     if setting.words:
-        return f"{setting.key} = {texts.said(value)} in Git's configuration is none of {', '.join(setting.words)}."
+        return f"{setting.key} = {texts.said(value)} in Git's configuration is not one of {', '.join(setting.words)}."
     return f"{setting.key} = {texts.said(value)} in Git's configuration is not {setting.kind.value}."
 
 
@@ -161,7 +161,7 @@ def read_file(root: str, errors: list[str], unknown: list[str]) -> dict[Setting,
     try:
         document = _load(path)
     except (OSError, ValueError, RecursionError) as error:
-        errors.append(f"{path} cannot be read: {error}. Mend it")
+        errors.append(f"{path} cannot be read: {error}. Fix the file")
         return {}
     known = {name.replace("_", ""): setting for setting, name in POLICIES.items()}
     found = {}
@@ -169,11 +169,13 @@ def read_file(root: str, errors: list[str], unknown: list[str]) -> dict[Setting,
         if table.lower() == "prepare":
             unknown.append(
                 f"{path}: [prepare] is ignored, since no command is taken from a tracked file. "
-                "Take it out, and set: git config synapse.prepare.run COMMAND"
+                "Remove it, and set: git config synapse.prepare.run COMMAND"
             )
             continue
         if table.lower() not in ("guard", "watch", "land") or not isinstance(entries, dict):
-            errors.append(f"{path}: {texts.said(table)} is no table of it. There are [guard], [watch], [land]. Mend it")
+            errors.append(
+                f"{path}: {texts.said(table)} is not a known table. Use [guard], [watch], [land]. Fix the file"
+            )
             continue
         for name, value in entries.items():
             where = f"{path}: {table}.{texts.said(name)}"
@@ -183,13 +185,13 @@ def read_file(root: str, errors: list[str], unknown: list[str]) -> dict[Setting,
                 if all(isinstance(pattern, str) for pattern in patterns):
                     found[settings.SHARE] = "\n".join(patterns)
                 else:
-                    errors.append(f"{where} is neither false nor a list of patterns. Mend it")
+                    errors.append(f"{where} is neither false nor a list of patterns. Fix the file")
             elif key is None:
-                errors.append(f"{where} is no policy. There are {', '.join(POLICIES.values())}. Mend it")
+                errors.append(f"{where} is not a known policy. Use {', '.join(POLICIES.values())}. Fix the file")
             elif word := _word(key, value):
                 found[key] = word
             else:
-                errors.append(f"{where} = {texts.said(value)} is none of {', '.join(key.words)}. Mend it")
+                errors.append(f"{where} = {texts.said(value)} is not one of {', '.join(key.words)}. Fix the file")
     return found
 
 

@@ -32,7 +32,7 @@ class LeftAlone(StrEnum):
     MADE_BY_AGENT = "an agent has made this repository"
     HOME = "this repository is your home directory, or an installation"
     OTHER_USER = "this repository belongs to another user"
-    NESTED = "this repository lies inside another one, where an agent could have configured it"
+    NESTED = "this repository is inside another one, where an agent could have configured it"
     CHANGED = "this repository was configured while the agent was running"
     EXCLUDED = f"{SETUP_EXCLUDE.key} covers this repository"
     PROGRAMS = "this repository's own configuration names a program, which the hub would run"

@@ -168,7 +168,7 @@ def test_commit_says_whose_touch_up_it_has_and_undo_takes_it_out(box):
     assert (repo.status(), repo.read("b.py")) == ([" M b.py"], "top\nx = old()\n")
 
     repo.run("ben", "perl -pi -e s/old/new/ a.py b.py")
-    assert "with a touch-up by ben" in repo.synapse("commit", "-m", "x", "--of", "ana")
+    assert "with renames or formatting by ben" in repo.synapse("commit", "-m", "x", "--of", "ana")
     assert (repo.status(), repo.git("show", "HEAD:b.py")) == ([" M a.py"], "top\nx = new()\n")
 
 

@@ -58,7 +58,7 @@ def test_an_undo_is_told_ends_claims_is_no_loss_and_can_be_reversed(box, repo, o
     assert "lost" not in box.done("synapse-git", "log") + box.done("synapse-git", "status")
     call = one.run("synapse-git undo claude-1")
     ended, heard = call.result, call.told
-    assert ended.code == 0 and "src/a.py: as in HEAD again" in ended.out and "undone" not in heard
+    assert ended.code == 0 and "src/a.py: restored to HEAD" in ended.out and "undone" not in heard
     box.done(*shlex.split(told.partition("Reverse it: ")[2]))
     assert box.done("synapse-git", "diff") == owners
     assert "your changes in long.txt are back" in one.run("true").told

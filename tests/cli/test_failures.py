@@ -26,12 +26,13 @@ def box(shared_box: Box) -> Box:
 def test_help_starts_with_the_setup_and_lists_the_daily_commands(box: Box) -> None:
     """Everything else is in `help --all`."""
     out = box.synapse("--help").out
-    story = [out.index(part) for part in ("synapse-git setup  ", "help claim", "Set up:")]
+    story = [out.index(part) for part in ("synapse-git setup  ", "Set up:")]
     assert story == sorted(story)
     listed = re.findall(r"^  ([a-z]+)  ", out.partition("Set up:")[2], re.MULTILINE)
-    daily = "setup doctor uninstall status diff turns seen log web comment commit undo recover adopt allow"
+    daily = "setup install agents doctor uninstall claim release team"
+    daily += " status diff turns seen log web comment commit undo recover adopt allow"
     daily += " alone split prepare port land tidy conflicts"
-    assert listed == [*daily.split(), "install", "agents"]
+    assert listed == daily.split()
     assert box.synapse("-h").out == out
     everything = box.synapse("help", "--all").out
     for command in ("claim", "send", "log", "handoff", "hub start", "team join", "uninstall", "session run"):
@@ -57,7 +58,7 @@ def test_version(box: Box) -> None:
         (["xyzzy"], "there is no command 'xyzzy'"),
         (["claim", "--nonsense"], "--nonsense"),
         (["claim", "-t"], "-t"),
-        (["claim", "--ttl", "soon", "src"], "is no length of time"),
+        (["claim", "--ttl", "soon", "src"], "is not a valid duration"),
         (["release", "--epoch", "x"], "is not a valid integer"),
         (["show"], "TASK"),
         (["handoff", "ben", "stray"], "stray"),
@@ -75,7 +76,7 @@ def test_wrong_usage_with_json_is_a_document(box: Box) -> None:
     """A program that asked for JSON gets JSON, whatever is wrong."""
     ended = box.synapse("claim", "--json", "--ttl", "soon", "src")
     assert (ended.code, ended.err) == (2, "")
-    assert "no length of time" in ended.json()["detail"]
+    assert "not a valid duration" in ended.json()["detail"]
 
 
 def test_options_for_every_verb_stand_before_or_after_it(box: Box) -> None:

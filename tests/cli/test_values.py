@@ -36,7 +36,7 @@ def test_a_time_that_is_none_is_named(given: str) -> None:
     if given == "1.":
         assert command.duration(given) == 1
         return
-    with pytest.raises(click.BadParameter, match="time"):
+    with pytest.raises(click.BadParameter, match="not a valid duration"):
         command.duration(given)
 
 
@@ -129,7 +129,7 @@ _BEN = {"agent": "ben", "worktree": "wt:1", "namespace": "n", "paths": ["src/a"]
         ),
         (
             {"kind": "ownership_contested", "namespace": "acme/api", "by": "c"},
-            "the hub c says that it grants claims in acme/api too",
+            "the hub c also claims to own acme/api",
         ),
         (
             {"kind": "guard_denial", "agent": "ben", "reason_text": "git stash would take away a"},

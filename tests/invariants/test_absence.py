@@ -73,6 +73,6 @@ def test_a_person_is_told_how_to_take_it_away(agent: str, known: bool, capsys: p
     problem = {"reason": "SCOPE_CONFLICT", "detail": "", "conflicts": [held | {"quiet_s": 720.0}]}
     assert app._fail(Refused(problem), Context(env)) == EXIT_REFUSED
     for text in (refusal_text.text(problem, around), capsys.readouterr().err):
-        assert ", and has shown nothing for 12 min" in text
+        assert "(no activity for 12 min)" in text
         assert ("synapse-git release -t 'my task' --force --reason WHY" in text) is known
     assert "release" not in refusal_text.text(problem | {"conflicts": [held]}, around)

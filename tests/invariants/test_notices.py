@@ -62,7 +62,7 @@ def test_a_holder_hears_of_a_claim_that_was_refused_for_its_sake(rig: Rig) -> No
     rig.answer(take("my docs", "cyd", ("docs",)))
     rig.reason(take("t2", "ben", ("src/a", "docs/x")))
     assert told(rig, "ana") == [
-        "ben was refused a claim of src/a, docs/x, which you hold, or part of it, for task t1. When you are done: "
+        "ben was refused a claim of src/a, docs/x, which overlaps your claim for task t1. When you are done: "
         "synapse-git release -t t1, or hand it over: synapse-git handoff ben -t t1"
     ]
     assert "synapse-git release -t 'my docs'" in told(rig, "cyd")[0] and told(rig, "ben") == []
@@ -108,8 +108,8 @@ def test_an_override_is_told_to_those_it_went_over(rig: Rig) -> None:
         rig.answer(RecordOverride(**CHANGE, action="commit", reason_text=reason))
     first, second = told(rig, "ana")
     assert first.startswith(
-        "ben went over your claim: the guard let through a commit that changes src/a, which you hold for task t1, "
-        'because "urgent\\x1b[2J". Whether it was made then: git log'
+        "ben overrode your claim: the guard let through a commit that changes src/a, which you hold for task t1, "
+        'because "urgent\\x1b[2J". To see if it happened: git log'
     )
     assert '"again"' in second
 
@@ -175,7 +175,7 @@ def test_a_takeover_is_told_to_whom_it_was_taken_from(rig: Rig) -> None:
     rig.answer(take("t1", "ana", ("src", "a b")))
     rig.answer(ReleaseClaim(agent="ben", namespace="", task_id="t1", force=True, reason_text="ana is away"))
     assert told(rig, "ana") == [
-        'ben took task t1 (src, a b in /srv/shop) away from you: "ana is away". Before you go on there, claim it '
+        'ben took task t1 (src, a b in /srv/shop) away from you: "ana is away". Before you continue, claim it '
         "again: synapse-git claim -t t1 src 'a b'"
     ]
     rig.answer(take("t2", "cyd", ()))
@@ -190,7 +190,7 @@ def test_a_handover_is_told_to_its_recipient(rig: Rig) -> None:
     rig.answer(keyed(HandOff(agent="ana", namespace="", task_id="t1", to="ben")))
     rig.answer(keyed(HandOff(agent="ana", namespace="", task_id="t1", to="ben")))
     assert told(rig, "ben") == [
-        "ana handed task t1 (the whole tree) over to you; you hold it now. What was left with it: "
+        "ana handed task t1 (the whole tree) over to you; you hold it now. Its checkpoint: "
         "synapse-git checkpoint --show -t t1"
     ]
     assert told(rig, "ana") == []
@@ -208,10 +208,12 @@ def test_an_expiry_is_told_to_its_owner(rig: Rig) -> None:
     rig.answer(ExpireDue(tasks=tuple(sorted(rig.hub.state.claims))))
     (text,) = told(rig, "ana")
     assert text.startswith("your lease ran out on tasks t00 (d00), t01 (d01), ")
-    assert text.endswith("t09 (d09) and 2 more. If you are still at it, claim again: synapse-git claim -t t00 d00")
+    assert text.endswith(
+        "t09 (d09) and 2 more. If you are still working on it, claim again: synapse-git claim -t t00 d00"
+    )
     one, other = sorted(told(rig, "ben"))
     assert one == (
-        "your lease ran out on task b1 (b1). cyd holds the task now; ask before you go on: "
+        "your lease ran out on task b1 (b1). cyd holds the task now; ask before you continue: "
         "synapse-git send --to cyd TEXT"
     )
     assert other.endswith("claim again: synapse-git claim -t b2 b2")

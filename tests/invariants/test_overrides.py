@@ -75,7 +75,7 @@ def test_inv_cr_1_an_override_is_on_record_once_by_whichever_way_it_comes(rig: R
     for step in steps if first == "told" else reversed(steps):
         step()
         rig.clock.at += 60
-    assert len(letters(rig)) == 1 and "went over your claim" in letters(rig)[0]
+    assert len(letters(rig)) == 1 and "overrode your claim" in letters(rig)[0]
     leave(tmp_path / "spool", "k-2")
     take_in(rig, tmp_path / "spool")
     assert len(letters(rig)) == 2
@@ -98,6 +98,6 @@ def test_a_refusal_that_is_overridden_is_none(rig: Rig) -> None:
     verdict = post(rig, "/v2/guard", CHANGE, synapse_overriding="1")
     assert verdict.json()["reason"] == "SCOPE_CONFLICT"
     tell(rig)
-    assert len(letters(rig)) == 1 and "went over your claim" in letters(rig)[0]
+    assert len(letters(rig)) == 1 and "overrode your claim" in letters(rig)[0]
     assert post(rig, "/v2/guard", CHANGE).json()["reason"] == "SCOPE_CONFLICT"
     assert "was refused a commit" in letters(rig)[1]

@@ -129,13 +129,13 @@ def test_what_is_no_policy_in_git_is_named(tmp_path: Path, settings: dict[str, s
 @pytest.mark.parametrize(
     ("text", "said"),
     [
-        ('[guard]\n\nunclaimed = "maybe"\n', "guard.unclaimed = maybe is none of"),
+        ('[guard]\n\nunclaimed = "maybe"\n', "guard.unclaimed = maybe is not one of"),
         ("[guard]\nhub_down = true\n", "guard.hub_down"),
         ("[guard]\nauto_claim = 2\n", "guard.auto_claim"),
         ("[guard]\npre_push = [1]\n", "guard.pre_push"),
-        ('[guard]\nhub_dwn = "warn"\n', "guard.hub_dwn is no policy"),
-        ("# x\n[gaurd]\n", "gaurd is no table"),
-        ('unclaimed = "refuse"\n', "unclaimed is no table"),
+        ('[guard]\nhub_dwn = "warn"\n', "guard.hub_dwn is not a known policy"),
+        ("# x\n[gaurd]\n", "gaurd is not a known table"),
+        ('unclaimed = "refuse"\n', "unclaimed is not a known table"),
         ("[guard\n", "cannot be read"),
         ("[guard]\nunclaimed =\n", "cannot be read"),
         (b"[guard]\nunclaimed = '\xff'\n", "cannot be read"),

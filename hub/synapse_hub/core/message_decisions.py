@@ -42,14 +42,14 @@ def _full(mail: Mail, to: str, now: float) -> Refusal | None:
     if letters >= constants.MAX_MAILBOX_LETTERS:
         return Refusal(
             "QUOTA_EXCEEDED",
-            f"{letters} messages wait for that agent already, and none that was promised to be kept is dropped",
-            "Wait until it has read some, or say it to everyone",
+            f"that agent's inbox is full ({letters} unread messages)",
+            "Wait until it has read some, or send it to everyone",
         )
     if not mail.letters.has_room(now, constants.LETTER_RETENTION_SECONDS, constants.MAX_LETTERS):
         return Refusal(
             "QUOTA_EXCEEDED",
-            f"{len(mail.letters)} messages wait to be read, and none that was promised to be kept is dropped",
-            "Have those who are here read and acknowledge theirs, or say it to everyone",
+            f"the hub's mailbox is full ({len(mail.letters)} unread messages)",
+            "Have the recipients read and acknowledge theirs, or send it to everyone",
         )
     return None
 

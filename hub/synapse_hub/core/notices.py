@@ -144,10 +144,10 @@ def _conflict(state: State, event: ClaimDenied | GuardDenied) -> Iterator[Word]:
         if isinstance(event, GuardDenied) and event.moved:
             which, who = _which(state, event, held), agent or "somebody"
             if event.action == "commit":
-                text = f"{who} committed {which}{where}, past the guard. Look before you go on: git log"
+                text = f"{who} committed {which}{where}, bypassing the guard. Check before you continue: git log"
             else:
                 did = f"{who} merged, checked out or reset to commits made elsewhere"
-                text = f"{which}{where}, changed under you: {did}. Look before you go on: git status, git log"
+                text = f"{which}{where}, changed under you: {did}. Check before you continue: git status, git log"
             yield owner, ("committed " if event.action == "commit" else _MOVED) + about, text
             continue
         if isinstance(event, GuardDenied):
@@ -161,7 +161,7 @@ def _conflict(state: State, event: ClaimDenied | GuardDenied) -> Iterator[Word]:
             continue  # it ends with the command, and nobody can hurry that
         else:
             what = _listed(event.paths) or "the whole tree"
-            did = f"was refused a claim of {what}, which you hold, or part of it,{_for(held)}".removesuffix(",")
+            did = f"was refused a claim of {what}, which overlaps your claim{_for(held)}".removesuffix(",")
         task = shell(first.task_id)
         done = f"When you are done: synapse-git release -t {task}, or hand it over: "
         receiver = f"-t {task} {shell_operand(agent)}" if agent.startswith("-") else f"{shell(agent)} -t {task}"
@@ -175,9 +175,9 @@ def _override(state: State, event: GuardOverridden) -> Iterator[Word]:
     for owner, held in _others(event.holders, event.agent):
         agent = _called(state, event.agent, owner, held[0].namespace)
         text = (
-            f"{agent} went over your claim{'s' * (len(held) > 1)}: the guard let through {_CHANGES[event.action]} "
+            f"{agent} overrode your claim{'s' * (len(held) > 1)}: the guard let through {_CHANGES[event.action]} "
             f'{_which(state, event, held)}{_where(state, event)}, because "{said(event.reason_text)}". '
-            f"Whether it was made then: git log; ask: synapse-git send --to {shell(agent)} TEXT"
+            f"To see if it happened: git log. To ask: synapse-git send --to {shell(agent)} TEXT"
         )
         yield owner, "", text
 
@@ -191,10 +191,10 @@ def _foreign(state: State, event: ForeignEditSeen) -> Iterator[Word]:
         # Whoever granted the claim tells holders elsewhere.
         if any(one.key in state.claims for one in held):
             which = _which(state, event, held)
-            look = "Look at it: git diff. Get your own work back: synapse-git recover"
+            look = "Review it: git diff. Get your own work back: synapse-git recover"
             if all(one.task_id.startswith(AUTOMATIC) for one in held):
                 # Its agent has hooks, so a loss gets a report of its own. This may be the person's touch-up.
-                look = "Read it again before you go on"
+                look = "Read it again before you continue"
             if event.agent:
                 yield owner, about, f"{_called(state, event.agent, owner, namespace)} changed {which}{where}. {look}"
             else:
@@ -218,7 +218,7 @@ def _takeover(state: State, event: ClaimReleased | ClaimRevoked) -> Iterator[Wor
         text = f"{what} was taken away from you, since {why}"
     else:
         text = f'{_called(state, event.by, event.owner, event.namespace)} took {what} away from you: "{why}"'
-    yield event.owner, "", f"{text}. Before you go on there, claim it again: {_again(claim)}"
+    yield event.owner, "", f"{text}. Before you continue, claim it again: {_again(claim)}"
 
 
 def lost_claim(state: State, claim: Claim, owner: str) -> str:
@@ -226,8 +226,8 @@ def lost_claim(state: State, claim: Claim, owner: str) -> str:
 
     It was put back to an older state, gave way to another owner, or removed this hub from its team.
     """
-    text = f"task {claim.task_id} ({_held(state, claim)}) is not yours any more, says {owner}"
-    return f"{text}. Before you go on there, claim it again: {_again(claim)}"
+    text = f"task {claim.task_id} ({_held(state, claim)}) is no longer yours, according to {owner}"
+    return f"{text}. Before you continue, claim it again: {_again(claim)}"
 
 
 def _from_own_subagent(event: TaskHandedOff) -> bool:
@@ -239,7 +239,7 @@ def _handover(state: State, event: TaskHandedOff) -> Word:
     claim = event.claim
     task = shell(claim.task_id)
     more = (
-        f"What was left with it: synapse-git checkpoint --show -t {task}"
+        f"Its checkpoint: synapse-git checkpoint --show -t {task}"
         if claim.checkpoint is not None
         else f"See it: synapse-git show {shell_operand(claim.task_id)}"
     )
@@ -269,9 +269,9 @@ def _ran_out(state: State, claims: Sequence[Claim], takers: dict[tuple[str, str]
     named = few([f"{claim.task_id} ({_held(state, claim)})" for claim in claims], MAX_NAMED_CONFLICTS)
     if taker := takers.get(claims[0].key, ""):
         taker = _called(state, taker, claims[0].owner, claims[0].namespace)
-        then = f"{taker} holds the task now; ask before you go on: synapse-git send --to {shell(taker)} TEXT"
+        then = f"{taker} holds the task now; ask before you continue: synapse-git send --to {shell(taker)} TEXT"
     else:
-        then = f"If you are still at it, claim again: {_again(claims[0])}"
+        then = f"If you are still working on it, claim again: {_again(claims[0])}"
     return f"your lease ran out on task{'s' if len(claims) > 1 else ''} {named}. {then}"
 
 

@@ -29,7 +29,7 @@ def paths(cuts: Sequence[Cut]) -> list[str]:
 
 def note(unchecked: Sequence[str]) -> str:
     listed = texts.few([repo_paths.show(path) for path in unchecked], _SHOWN)
-    return f"no full check of names in {listed} (no parser, or a syntax error). Test the result"
+    return f"could not fully check for undefined names in {listed} (no parser, or a syntax error). Test the result"
 
 
 def _linked(cuts: Sequence[Cut], origins: Sequence[Version], opposites: Sequence[Version]) -> set[str]:

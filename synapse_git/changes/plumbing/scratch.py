@@ -56,7 +56,7 @@ def _create(tree: WorkingTree) -> str:
         with suppress(OSError):
             os.mkdir(folder, 0o700)
             return folder
-    raise CheckoutError("no temporary directory can be made. Set TMPDIR to a writable one outside the checkout")
+    raise CheckoutError("cannot create a temporary directory. Set TMPDIR to a writable one outside the checkout")
 
 
 def _delete(folder: str) -> None:

@@ -115,7 +115,7 @@ def _without_lines(proposal: Proposal, file: FileWork, strip: Strip) -> Step | N
         proposal.left.append(Left(file.path, "shared", names_of(sharing)))
     for line, touch_up in line_owners.touch_ups(remainder.lines):
         if line.touch_up and not (touch_up.committed or strip(touch_up.by)):
-            detail = "a later touch-up lies on top of this one"
+            detail = "a later rename or reformatting depends on this one"
             proposal.obstacles.append(Left(file.path, "built_on", names_of(line.touch_up.by), detail=detail))
             break
     whole = strip(file.owned.whole)

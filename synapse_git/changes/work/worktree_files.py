@@ -105,7 +105,7 @@ def _make_parents(tree: WorkingTree, path: str, private: Collection[int]) -> Non
             os.mkdir(full)
             os.chmod(full, 0o700 if depth in private else stat.S_IMODE(os.stat(os.path.dirname(full)).st_mode))
         elif not stat.S_ISDIR(os.lstat(full).st_mode):
-            raise NotADirectoryError(0, f"{repo_paths.show(above)} is no directory any more")
+            raise NotADirectoryError(0, f"{repo_paths.show(above)} is no longer a directory")
 
 
 def _permissions(full: str, mode: int, model_mode: int) -> int:

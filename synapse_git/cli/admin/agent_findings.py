@@ -38,7 +38,7 @@ def _of_hooks(status: Status, directory: str, env: Mapping[str, str]) -> Iterato
     if status["state"] == "installed":
         yield Finding(True, f"{title(name)}: hooks installed ({status['file']})")
         if PROGRAMS[name].disables_git_hooks and not hook_config.git_reads_hooks(env):
-            what = f"{title(name)} has Git run no hooks: its commits are checked, its merges, picks and rebases not"
+            what = f"{title(name)} disables Git hooks: commits are checked, but not merges, cherry-picks or rebases"
             yield Finding(None, what, "install Git 2.54 or newer, which runs them there as well")
     elif status["state"] == "off":
         what = f"{title(name)}: the hooks do not run ({status['file']}): {status['detail']}"

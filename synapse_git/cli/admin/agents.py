@@ -17,20 +17,20 @@ from synapse_hooks.agents.install import plugin_path as make_plugin
 NAMES = tuple(PROGRAMS)
 """The coding agents that can have hooks."""
 
-agents = Group("agents", "Have coding agents ask before they edit.")
+agents = Group("agents", "Manage the hooks in your coding agents.")
 
 _which = click.argument("which", nargs=-1, required=True, metavar="NAME…", type=click.Choice(NAMES))
 _project = click.option(
     "--project",
     "place",
     flag_value="project",
-    help="For everybody who works on the project, in a file that Git tracks.",
+    help="For everyone on the project, in a file that Git tracks.",
 )
 _user = click.option(
     "--user",
     "place",
     flag_value="user",
-    help="In your own configuration of the agent, for all repositories with the guard.",
+    help="Use the agent's user settings, for all repositories with the guard.",
 )
 
 
@@ -39,10 +39,10 @@ _user = click.option(
 @_project
 @_user
 def install(context: Context, which: tuple[str, ...], place: str | None) -> None:
-    """Put hooks into the configuration of coding agents.
+    """Add the guard's hooks to coding agents.
 
-    From then on an edit of what others claimed is refused before it is made, and a free file is claimed by editing
-    it. The rest of the configuration stays as it is.
+    The hooks refuse edits to files that others have claimed. Editing a free file claims it. The rest of the
+    configuration stays as it is.
 
     \b
       synapse-git agents install claude         # for you, in this checkout
@@ -52,7 +52,7 @@ def install(context: Context, which: tuple[str, ...], place: str | None) -> None
     _change(context, "install", which, place, "hooks installed")
     here = context.checkout_if_any
     if here and not here.installed() and not setup_scope.is_set_up(context.env):
-        output.message("note: edits are not checked here before you set up the repository: synapse-git install")
+        output.message("note: edits are not checked here until you set up the repository: synapse-git install")
 
 
 @agents.command()
@@ -60,7 +60,7 @@ def install(context: Context, which: tuple[str, ...], place: str | None) -> None
 @_project
 @_user
 def uninstall(context: Context, which: tuple[str, ...], place: str | None) -> None:
-    """Take these hooks out again. The rest of the configuration stays as it is."""
+    """Remove the guard's hooks from coding agents. The rest of the configuration stays as it is."""
     _change(context, "uninstall", which, place, "hooks removed")
     if place == "user":
         setup_scope.leave_out_agents(context.env, which)

@@ -41,17 +41,17 @@ _NAMESPACES = {"mnt": "mounts", "pid": "processes", "user": "users"}
 
 
 @command()
-@click.option("--fix", is_flag=True, help="Repair what is safe to repair, and say what that was.")
+@click.option("--fix", is_flag=True, help="Make safe repairs, and list them.")
 def doctor(context: Context, fix: bool) -> int:
-    """Check that everything works, and say what to do if not.
+    """Check the installation, and suggest fixes.
 
-    It makes a real commit that must be refused, in a scratch worktree of this repository that is removed again. The
-    exit status is 1 if anything is wrong.
+    It tests the guard by trying to commit a claimed file in a temporary worktree of this repository. The exit
+    status is 1 if anything is wrong.
 
     \b
       synapse-git doctor         # after installing, and when in doubt
-      synapse-git doctor --fix   # repair what is safe to repair, then look
-      synapse-git doctor --json  # healthy or not, and every finding
+      synapse-git doctor --fix   # make safe repairs, then check
+      synapse-git doctor --json  # the result and all findings
     """
     fixed: list[str] = []
     while fix:
@@ -146,13 +146,13 @@ def _programs(env: Mapping[str, str]) -> Iterator[Finding]:
 
 def _address(env: Mapping[str, str]) -> Iterator[Finding]:
     if chosen := hub_process.configured(env):
-        yield Finding(None, f"SYNAPSE_HUB={chosen} is used; the usual hub is not looked at")
+        yield Finding(None, f"SYNAPSE_HUB={chosen} is used; the default hub is not checked")
         return
     state = hub_process.state_dir(env)
     socket = hub_process.recorded(state)
     if os.path.exists(socket) and not stat.S_ISSOCK(os.stat(socket).st_mode):
         remove = partial(os.unlink, hub_process.address_file(state))
-        yield Finding(False, f"{socket}, where the hub should be, is no socket", "synapse-git doctor --fix", remove)
+        yield Finding(False, f"the hub's address, {socket}, is not a socket", "synapse-git doctor --fix", remove)
 
 
 def _hub(context: Context) -> Finding:
@@ -164,14 +164,12 @@ def _hub(context: Context) -> Finding:
     except AnotherHub as error:
         return Finding(False, str(error))
     except SynapseError as error:
-        return Finding(False, f"no hub that grants claims: {error}", _way_back(context.env))
+        return Finding(False, f"the hub is not available: {error}", _way_back(context.env))
     if broken := health.get("team_broken"):
-        return Finding(False, str(broken), "mend the file, then: synapse-git hub stop")
+        return Finding(False, str(broken), "fix the file, then: synapse-git hub stop")
     if standing_by := health.get("stands_by"):
-        return Finding(None, f"{standing_by}. Here nothing else can be checked", gap="this hub only stands by")
-    return Finding(
-        True, f"the hub grants claims (pid {health['pid']}, version {health['version']}, {health['journal']})"
-    )
+        return Finding(None, f"{standing_by}. The remaining checks are skipped", gap="this hub is a standby")
+    return Finding(True, f"the hub is running (pid {health['pid']}, version {health['version']}, {health['journal']})")
 
 
 def _shared_journal(team: Mapping[str, Any]) -> Iterator[Finding]:
@@ -179,18 +177,18 @@ def _shared_journal(team: Mapping[str, Any]) -> Iterator[Finding]:
     if not (database := team["database"]):
         return
     yield Finding(
-        database["write_s"] < _SLOW_S or None, f"its database takes a write in {database['write_s'] * 1e3:.0f} ms"
+        database["write_s"] < _SLOW_S or None, f"a write to its database takes {database['write_s'] * 1e3:.0f} ms"
     )
     if not database["waits_for"]:
-        lost = "the database waits for no standby: if its machine fails, the last claims may be lost"
+        lost = "the database has no synchronous standby: if its machine fails, the last claims may be lost"
         yield Finding(None, lost, "set synchronous_standby_names in postgresql.conf")
     if not database["private"]:
         yield Finding(
             None, "the connection to the database is not encrypted", "add ?sslmode=verify-full to its address"
         )
     if abs(database["ahead_s"]) > 1:
-        off = f"this machine's clock is {texts.span(abs(database['ahead_s']))} off that of the database"
-        yield Finding(False, off, "set both right: timedatectl")
+        off = f"this machine's clock differs from the database's by {texts.span(abs(database['ahead_s']))}"
+        yield Finding(False, off, "synchronize both clocks: timedatectl")
     if not [hub for hub in team["hubs"] if not hub["since"] and hub["age_s"] < _SILENT_S]:
         yield Finding(
             None, "no other hub would take over from this one", "on another machine: synapse-git team standby"
@@ -204,7 +202,7 @@ def _way_back(env: Mapping[str, str]) -> str:
     with suppress(SynapseError):
         hanging = hub_client.serving(env)
     if hanging:
-        return f"synapse-git hub stop    It ends one that hangs (pid {hanging}); the next command starts another"
+        return f"synapse-git hub stop    This kills the hung hub (pid {hanging}); the next command starts another"
     return f"read {hub_process.log_file(hub_process.state_dir(env))}; then: synapse-git hub start"
 
 
@@ -223,9 +221,9 @@ def _surroundings(context: Context) -> Iterator[Finding]:
     if other:
         yield Finding(
             None,
-            f"the hub sees other {' and '.join(other)} than you: it was started in a sandbox or a container, or you "
-            "were. It ends with that, and the same path may be another file there",
-            "outside: synapse-git hub stop    For good: synapse-git hub install-service",
+            f"the hub and this shell see different {' and '.join(other)}: one of them is in a sandbox or a "
+            "container. A hub in there stops with it, and may see different files",
+            "outside: synapse-git hub stop    Permanent fix: synapse-git hub install-service",
         )
 
 
@@ -363,7 +361,7 @@ def _try(context: Context) -> Finding:
         wrong, fix = self_test.refused_commit(context, fit), "synapse-git install" if fit else ""
     except SynapseError as error:
         elsewhere = error.reason in ("OWNER_UNREACHABLE", "UNGOVERNED", "CONTESTED")
-        wrong, fix = f"a refusal could not be tried: {error}", "synapse-git team status" if elsewhere else ""
+        wrong, fix = f"the test commit could not run: {error}", "synapse-git team status" if elsewhere else ""
     if wrong:
         return Finding(False, f"{wrong} (tried in {where})", fix)
-    return Finding(True, f"a commit of what somebody else claimed was refused (tried in {where})")
+    return Finding(True, f"a test commit of a claimed file was refused (tried in {where})")

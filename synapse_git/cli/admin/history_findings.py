@@ -42,20 +42,20 @@ def _set_aside(folder: str, at: float) -> Finding:
     return Finding(
         False,
         f"the edit history in {folder} was damaged, and was set aside {texts.span(time.time() - at)} ago. Recording "
-        "goes on in a new one. Work that was uncommitted then counts as yours, and `recover` has no earlier copies",
+        "continues in a new one. Work that was uncommitted then counts as yours, and `recover` has no earlier copies",
         f"review that work with git diff. Then delete what was set aside: {damage.erase_command(folder)}",
     )
 
 
 def _disk_use(used: Mapping[str, int], max_bytes: int) -> Finding:
     total = sum(used.values())
-    what = f"the edit histories take {texts.size(total)} on disk, and their bound is {texts.size(max_bytes)}"
+    what = f"the edit histories take {texts.size(total)} on disk (limit: {texts.size(max_bytes)})"
     if total <= max_bytes:
         return Finding(True, what)
     largest = max(used, key=used.__getitem__)
     return Finding(
         None,
-        f"{what}. The hub drops the oldest versions, but no copies of uncommitted or lost work. "
+        f"{what}. The hub drops the oldest versions, but keeps copies of uncommitted or lost work. "
         f"The largest is {largest}, with {texts.size(used[largest])}",
         "in that repository, erase the copies that you do not need: synapse-git recover --forget PATH",
     )

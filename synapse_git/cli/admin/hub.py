@@ -28,25 +28,25 @@ from synapse_git.client import hub_client
 # What programs build on; the hub tells more.
 _TOLD = ("socket", "pid", "version", "hub_id", "seq", "journal")
 
-hub = Group("hub", "The one process on this machine that grants claims.")
+hub = Group("hub", "Manage the hub, the background process that grants claims.")
 
 
 @hub.command()
 def start(context: Context) -> None:
-    """Start the hub, and wait until it grants claims. Other commands do this by themselves."""
+    """Start the hub, and wait until it is ready. Other commands start it automatically."""
     deadline = time.monotonic() + CLIENT_DEADLINE_SECONDS
     while not (health := hub_client.query(context.env, "/v2/health").document).get("granting", True):
         if health.get("stands_by"):
             break
         if time.monotonic() > deadline:
-            raise HubUnreachable(f"the hub runs but grants nothing yet. Its log: {_log(context.env)}")
+            raise HubUnreachable(f"the hub is running, but is not ready yet. Its log: {_log(context.env)}")
         time.sleep(0.02)
     _tell(context, health)
 
 
 @hub.command()
 def status(context: Context) -> None:
-    """Show whether the hub runs, and where its journal is. Starts nothing."""
+    """Show whether the hub is running, and where its journal is. This does not start it."""
     try:
         answer = hub_client.ask_running(context.env, "/v2/health")
     except HubUnreachable as error:
@@ -57,10 +57,10 @@ def status(context: Context) -> None:
 
 
 def _tell(context: Context, health: Mapping[str, Any]) -> None:
-    shares = "in no team, so claims count on this machine only"
+    shares = "not in a team, so claims count on this machine only"
     if team := health.get("team"):
         shares = f"called {team} in its team: synapse-git team status"
-    does = "runs" if health.get("stands_by") else "runs and grants claims"
+    does = "runs" if health.get("stands_by") else "is running"
     context.answer(
         {name: health.get(name) for name in _TOLD},
         f"hub {health['hub_id']} {does} (pid {health['pid']}, version {health['version']})\n"
@@ -79,7 +79,7 @@ def stop(context: Context) -> None:
     pid = hub_client.serving(context.env)
     hung = bool(pid) and not hub_process.end(pid, signal.SIGTERM)
     if hung and not hub_process.end(pid, signal.SIGKILL):
-        raise HubUnreachable(f"the hub (pid {pid}) does not end, not even when killed")
+        raise HubUnreachable(f"the hub (pid {pid}) is still running after SIGKILL")
     killed = f". It hung for {texts.span(CLIENT_DEADLINE_SECONDS)} and was killed" if hung else ""
     told = f"the hub (pid {pid}) is stopped{killed}" if pid else "no hub was running"
     context.answer({"stopped": bool(pid), "pid": pid or None}, told)
@@ -101,7 +101,7 @@ hub.add_command(legacy.metrics)
 
 @hub.command()
 def verify(context: Context) -> int:
-    """Check that the journal is whole and unaltered. The hub may run."""
+    """Check the journal's integrity. This is safe while the hub is running."""
     found = journal(context, "verify")
     context.answer(found, f"{found['events']} events, highest epoch {found['epoch']}: {found['detail']}")
     return 0 if found["ok"] else EXIT_REFUSED
@@ -110,31 +110,31 @@ def verify(context: Context) -> int:
 @hub.command()
 @click.argument("file", metavar="FILE", type=path, shell_complete=complete_files)
 def export(context: Context, file: str) -> None:
-    """Write the journal to a file. The hub may run."""
+    """Write the journal to a file. This is safe while the hub is running."""
     done = journal(context, "export", os.path.join(context.directory, file))
-    context.answer(done, f"{done['events']} events are in {done['file']}")
+    context.answer(done, f"exported {done['events']} events to {done['file']}")
 
 
 @hub.command("import")
 @click.argument("file", metavar="[FILE]", type=path, required=False, shell_complete=complete_files)
 def import_(context: Context, file: str | None) -> None:
-    """Start the journal again from a file.
+    """Restore the journal from a file.
 
-    FILE is an export, also of an earlier release, or a copy of journal.db. Without it, the journal goes on from what
-    is whole of the present one. What was there is kept. The hub must be stopped.
+    FILE is an export from any release, or a copy of journal.db. Without FILE, the undamaged part of the current
+    journal is used. The old journal is backed up. Stop the hub first.
 
     \b
       synapse-git hub import backup.db  # go back to a backup
-      synapse-git hub import            # after damage: go on from what is whole
+      synapse-git hub import            # after damage: keep the undamaged part
     """
     done = journal(context, "import", *([os.path.join(context.directory, file)] if file else []))
     context.answer(
         done,
-        f"the journal goes on from event {done['events']} (incarnation {done['incarnation']})\n"
-        f"what was there before is kept in {done['kept']}",
+        f"restored the journal up to event {done['events']} (incarnation {done['incarnation']})\n"
+        f"the previous journal is kept in {done['kept']}",
     )
     if done["detail"]:
-        output.message(f"note: not all of it was whole: {done['detail']}. Whoever lost a claim by it claims again")
+        output.message(f"note: part of it was damaged: {done['detail']}. Any lost claims must be made again")
     if not done["same_hub"]:
         output.message("note: the hub's id was lost, and it has a new one. In each repository: synapse-git install")
 
@@ -199,7 +199,7 @@ def service(platform: str, env: Mapping[str, str]) -> Service:
         return _systemd(env, shared)
     if platform == "darwin":
         return _launchd(env, shared)
-    raise UsageError(f"no service manager is known for {platform}. Have yours run this: synapse-git hub run")
+    raise UsageError(f"no service manager is known for {platform}. Configure yours to run: synapse-git hub run")
 
 
 def _systemd(env: Mapping[str, str], shared: Mapping[str, str]) -> Service:
@@ -241,13 +241,14 @@ def _launchd(env: Mapping[str, str], shared: Mapping[str, str]) -> Service:
 @click.option("--uninstall", is_flag=True, help="Stop the service and remove its file.")
 @click.option("--print", "only_print", is_flag=True, hidden=True, help="Print the file and change nothing.")
 def install_service(context: Context, uninstall: bool, only_print: bool) -> None:
-    """Start the hub at every login, by systemd or launchd.
+    """Start the hub at every login, with systemd or launchd.
 
-    Otherwise the hub belongs to whoever needed it first, and ends with their sandbox or container. Claims stay.
+    Otherwise the first command that needs the hub starts it, and the hub stops with that command's sandbox or
+    container. Claims are kept.
 
     \b
       synapse-git hub install-service              # once for this user
-      synapse-git hub install-service --uninstall  # and back
+      synapse-git hub install-service --uninstall  # remove the service
     """
     if hub_process.configured(context.env):
         raise UsageError("SYNAPSE_HUB names a hub that somebody else starts. Unset it for this command")
@@ -260,7 +261,7 @@ def install_service(context: Context, uninstall: bool, only_print: bool) -> None
         check_it_stays(context.env)
     there = os.path.lexists(wanted.file)
     if there and (os.path.islink(wanted.file) or "synapse_hub" not in Path(wanted.file).read_text(errors="replace")):
-        raise CheckoutError(f"{wanted.file} was made by somebody else, so it stays. Move it away first")
+        raise CheckoutError(f"{wanted.file} was not written by synapse-git, so it is unchanged. Move it away first")
     for one in wanted.stop:
         _run(context, one)
     if uninstall:
@@ -271,9 +272,9 @@ def install_service(context: Context, uninstall: bool, only_print: bool) -> None
     else:
         changed, kept = _write_unit(wanted)
         _start(context, wanted)
-        told = f"{wanted.manager} starts the hub at every login, by {wanted.file}"
+        told = f"{wanted.manager} starts the hub at every login ({wanted.file})"
         if kept:
-            told += f"\nwhat was there before is kept in {kept}"
+            told += f"\nthe previous file is saved in {kept}"
     # Commands that are left to type end in an error, so `to_type` is always empty here.
     context.answer(document | {"changed": changed, "kept": kept, "to_type": []}, told)
 
@@ -301,11 +302,15 @@ def _start(context: Context, wanted: Service) -> None:
         ended = _run_start_command(context, one)
         if ended.status:
             left = "\n".join(f"  {' '.join(map(texts.shell, argv))}" for argv in wanted.start[number:])
-            raise HubUnreachable(f"{wanted.manager} did not start the hub: {ended.said}. Type where it can:\n{left}")
+            raise HubUnreachable(
+                f"{wanted.manager} did not start the hub: {ended.said}. Run this in a login session:\n{left}"
+            )
     deadline = time.monotonic() + CLIENT_DEADLINE_SECONDS
     while not hub_client.serving(context.env):
         if time.monotonic() > deadline:
-            raise HubUnreachable(f"{wanted.manager} was told, but no hub answers. Its log: {_log(context.env)}")
+            raise HubUnreachable(
+                f"{wanted.manager} started the service, but no hub answers. Its log: {_log(context.env)}"
+            )
         time.sleep(0.05)
 
 

@@ -94,7 +94,7 @@ def _try(context: Context, root: str, env: Mapping[str, str]) -> str:
     finally:
         context.command("/v2/release", task)
     if ended.status == 0:
-        return "a commit of what somebody else claimed went through: the hooks do not run"
+        return "a test commit of a claimed file went through: the hooks do not run"
     if "SCOPE_CONFLICT" not in ended.said:
         return f"a commit failed, but not because of the claim: {ended.said.partition(chr(10))[0] or ended.status}"
     return ""
@@ -104,4 +104,4 @@ def must(argv: Sequence[str], env: Mapping[str, str], cwd: str) -> None:
     """Run it. Raises: CheckoutError, where it fails."""
     ended = run_program(argv, env, cwd)
     if ended.status:
-        raise CheckoutError(f"{' '.join(argv)} ended with {ended.status}: {ended.said}")
+        raise CheckoutError(f"{' '.join(argv)} exited with status {ended.status}: {ended.said}")

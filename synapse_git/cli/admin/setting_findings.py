@@ -54,8 +54,8 @@ def _tracked_file(here: Checkout) -> Iterator[Finding]:
     for text in ignored:
         yield Finding(None, text)
     for setting in guard_settings.Policy(here.settings, tracked).looser:
-        what = f"{settings.POLICIES[setting]} in {guard_settings.FILE} would weaken the checks, and does not count"
-        yield Finding(None, what, f"take it out, or set it for yourself: git config {setting.key} {tracked[setting]}")
+        what = f"{settings.POLICIES[setting]} in {guard_settings.FILE} would weaken the checks, so it is ignored"
+        yield Finding(None, what, f"remove it, or set it for yourself: git config {setting.key} {tracked[setting]}")
 
 
 def _other_files_in_hub(context: Context, here: Checkout, config: Config) -> Iterator[Finding]:

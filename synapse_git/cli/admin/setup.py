@@ -28,7 +28,7 @@ def setup(context: Context, yes: bool) -> int:
     \b
       synapse-git setup            # once for your user
       synapse-git uninstall        # leave this repository alone
-      synapse-git uninstall --all  # take everything out again
+      synapse-git uninstall --all  # remove the guard everywhere
     """
     check_it_stays(context.env)
     env = context.env
@@ -54,12 +54,12 @@ def setup(context: Context, yes: bool) -> int:
             lines.append(f"{name}: no hooks: {error}")
             continue
         installed.append(report)
-        lines.append(f"{name}: hooks {'installed' if report['changed'] else 'were installed already'}")
+        lines.append(f"{name}: hooks {'installed' if report['changed'] else 'already installed'}")
         lines += [f"  {report['note']}"] if report["note"] else []
     if installed:
         setup_scope.switch(env, on=True)
         lines.append("Start your agents as usual, and restart those that are running.")
-        lines.append(f"To leave a directory out: git config --global --add {SETUP_EXCLUDE.key} DIRECTORY")
+        lines.append(f"To exclude a directory: git config --global --add {SETUP_EXCLUDE.key} DIRECTORY")
     context.answer({"agents": installed, "failed": failed}, "\n".join(lines))
     return EXIT_REFUSED if failed else 0
 
@@ -67,5 +67,5 @@ def setup(context: Context, yes: bool) -> int:
 def _agrees() -> bool:
     """Raises: UsageError, where nobody can answer."""
     if not confirmation.is_interactive():
-        raise UsageError("there is no terminal to ask in, so nothing was changed. To go on: synapse-git setup --yes")
+        raise UsageError("there is no terminal to ask in, so nothing was changed. To confirm: synapse-git setup --yes")
     return confirmation.confirm("Go on?")

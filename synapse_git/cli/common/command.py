@@ -64,7 +64,7 @@ EVERYWHERE = tuple(
     for names, told, settings in (
         (["--json"], "Print one JSON document instead of text.", {"is_flag": True}),
         (["--agent", "agent_option"], "Act under this name.", {"metavar": "NAME", "type": text}),
-        (["-C", "directory_option"], "Act as if started in DIR.", {"metavar": "DIR", "type": path}),
+        (["-C", "directory_option"], "Run as if started in DIR.", {"metavar": "DIR", "type": path}),
     )
 )
 """Options that may stand before a command or after it."""
@@ -115,7 +115,7 @@ def command(name: str | None = None, **settings: Any) -> Callable[[Callable[...,
 
 
 task_option = click.option(
-    "-t", "--task", metavar="TASK", type=text, shell_complete=complete_tasks, help="The task. It may be left out."
+    "-t", "--task", metavar="TASK", type=text, shell_complete=complete_tasks, help="The task's name (optional)."
 )
 epoch_option = click.option("--epoch", metavar="N", type=click.IntRange(0), help="Only if its epoch is still N.")
 
@@ -133,7 +133,7 @@ def run_program(argv: Sequence[str], env: Mapping[str, str], cwd: str, patience_
     try:
         done = subprocess.run(argv, cwd=cwd, env=dict(env), stdin=null, stdout=pipe, stderr=both, timeout=patience_s)
     except subprocess.TimeoutExpired:
-        return Ended(124, f"it did not end within {patience_s:.0f} s")
+        return Ended(124, f"timed out after {patience_s:.0f} s")
     except OSError as error:
         return Ended(127, str(error))
     return Ended(done.returncode, done.stdout.decode("utf-8", "replace").strip())

@@ -37,7 +37,7 @@ class Context:
             found = os.path.join(os.getcwd(), given) if given else os.getcwd()
         except FileNotFoundError:
             if not os.path.isabs(given):
-                raise CheckoutError("the current directory is gone. Go into another, or name one: -C DIR") from None
+                raise CheckoutError("the current directory is gone. Change directory, or name one: -C DIR") from None
             found = given
         if not os.path.isdir(found):
             raise CheckoutError(f"-C {given}: there is no such directory")

@@ -36,7 +36,7 @@ def claim_on(context: Context, task: str, agent: str = "") -> Claim | None:
     fitting = [one for one in found if here and one["namespace"] == here.namespace()] or found
     if len(fitting) > 1:
         places = "\n".join(f"  {one['namespace']}: {output.paths(one)}" for one in fitting)
-        raise UsageError(f"several projects have a task {task}. Go into the one you mean, or name it: -C DIR\n{places}")
+        raise UsageError(f"several projects have a task {task}. Run this in one of them, or name it: -C DIR\n{places}")
     return fitting[0] if fitting else None
 
 
@@ -58,7 +58,7 @@ def _only_one(context: Context) -> Claim:
         return found[0]
     if found:
         choice = "\n".join(f"  -t {texts.shell(one['task_id'])}: {output.paths(one)}" for one in found)
-        raise UsageError(f"you work on several tasks here. Say which one you mean: -t TASK\n{choice}")
+        raise UsageError(f"you have several tasks here. Choose one: -t TASK\n{choice}")
     raise refused("NOT_HELD", f"{context.agent} has claimed nothing in this worktree", "See: synapse-git status")
 
 
@@ -66,12 +66,12 @@ def not_yours(context: Context, task: str) -> Refused:
     """Why the agent has no claim on ``task``: another one has, or nobody."""
     other = claim_on(context, task) or other_hosts.claim_elsewhere(context, task)
     if other is None:
-        what = f"nobody works on task {task}"
+        what = f"nobody holds task {task}"
         return refused("NOT_HELD", what, "It was released, or it expired. See: synapse-git log")
     owner = other["owner"]
     fix = f"Ask {owner} for it: synapse-git send --to {texts.shell(owner)} TEXT"
     if "host" not in other:
-        fix = f"If you are {owner}, say so: --agent {texts.shell(owner)}. Otherwise ask {owner}"
+        fix = f"If you are {owner}, add --agent {texts.shell(owner)}. Otherwise ask {owner}"
     if not agent_names.by_agent(context.env):
         fix += f". {texts.takeover(other)}"
     return refused("NOT_OWNER", f"task {task} is {owner}'s, not {context.agent}'s", fix, [other])

@@ -23,7 +23,7 @@ def refuse(verb: str, given: str, directory: str) -> None:
     above = texts.shell_path(os.path.dirname(parts[0]))
     raise UsageError(
         f"{repo_paths.show(given)} is a pattern, and {verb} takes files and directories. Nothing was {verb}ed. "
-        f"Let the shell fill it in, without quotes: synapse-git {verb} {unquoted}    "
+        f"Let the shell expand it, without quotes: synapse-git {verb} {unquoted}    "
         f"Or {verb} the directory: synapse-git {verb} {above}"
     )
 

@@ -58,7 +58,7 @@ def pathspecs(context: Context, work: Work, given: Sequence[str], among: Sequenc
     Raises: UsageError, CheckoutError.
     """
     if "" in given:
-        raise UsageError("a path is empty. For all files, name none")
+        raise UsageError("a path is empty. To select all files, omit the paths")
     included: list[str] = []
     excluded: list[str] = []
     for typed in given:
@@ -143,7 +143,7 @@ def check_known(context: Context, work: Work, writer: str) -> None:
     """Raises: UsageError, for a name that may be mistyped."""
     if not is_known(context, work, writer):
         names = names_of({owner for file in work.files() for owner in file.owners})
-        hint = f"These have some: {', '.join(map(texts.said, names))}" if names else "Nobody has any"
+        hint = f"Writers with changes: {', '.join(map(texts.said, names))}" if names else "Nor does anyone else"
         raise UsageError(f"nobody called {texts.said(writer)} has uncommitted changes here. {hint}")
 
 
@@ -263,7 +263,7 @@ def patch_document(patch: bytes) -> dict[str, Any]:
 
 def mention_unreadable(paths: Collection[str]) -> None:
     if paths:
-        output.message(f"Left out, for lack of permission to read: {output.listed(sorted(paths))}")
+        output.message(f"Left out (no read permission): {output.listed(sorted(paths))}")
 
 
 def unreadable(context: Context, work: Work, files: Iterable[FileWork]) -> set[str]:
@@ -319,7 +319,7 @@ def _open_store(context: Context) -> Store:
     folder = location.folder(context.env, common_dir)
     if not location.exists(folder) and not outer.installed():
         raise CheckoutError(
-            f"nobody has recorded who wrote what in {outer.root}, which has no guard. Install it: synapse-git install"
+            f"there is no edit history for {outer.root}, which has no guard. Install it: synapse-git install"
         )
     check_not_hidden(context.env, common_dir)
     try:

@@ -33,21 +33,26 @@ _POLL_S = 1.0
 
 
 @command()
-@click.option("--limit", metavar="N", type=click.IntRange(0), help="The newest N only. [50 on a terminal, else all]")
-@click.option("-f", "--follow", "following", is_flag=True, help="Go on as things happen, until interrupted.")
+@click.option(
+    "--limit",
+    metavar="N",
+    type=click.IntRange(0),
+    help="Show the last N entries. [default: 50 on a terminal, else all]",
+)
+@click.option("-f", "--follow", "following", is_flag=True, help="Keep printing new events until interrupted.")
 @click.option("--all", "everywhere", is_flag=True, help="Show all repositories on this machine. --json always does.")
-@click.option("-v", "--verbose", is_flag=True, help="Also the files that agents claim by editing, and new worktrees.")
+@click.option("-v", "--verbose", is_flag=True, help="Include automatic claims and new worktrees.")
 def log(context: Context, limit: int | None, following: bool, everywhere: bool, verbose: bool) -> None:
-    """Show what happened lately in this repository.
+    """Show recent activity in this repository.
 
-    Turns, commits, undos, losses, recoveries, landings, refusals, declined questions, messages and claims by hand, one
-    a line; the newest stands last.
+    It lists turns, commits, undos, losses, recoveries, landings, refusals, declined questions, messages and manual
+    claims, one per line, oldest first.
 
     \b
-      synapse-git log                  # what happened lately
+      synapse-git log                  # recent activity
       synapse-git log --limit 1000     # the last 1000
-      synapse-git log --follow         # and go on as things happen
-      synapse-git log --json --follow  # the journal's events, one document a line
+      synapse-git log --follow         # keep printing new events
+      synapse-git log --json --follow  # the journal's events, one per line
     """
     if context.json:
         _print_documents(context, limit, following=following)
@@ -108,7 +113,7 @@ def follow(context: Context, after: str) -> Iterator[Event]:
                 yield event
         except HubUnreachable:
             pass  # said below, as of a hub that ended in good order
-        output.message("the hub went away; this goes on when one runs again (Ctrl-C ends it)")
+        output.message("the hub stopped; waiting for it to restart (Ctrl-C to quit)")
         while not hub_grants(context):
             time.sleep(_LOOK_S)
 

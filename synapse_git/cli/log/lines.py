@@ -65,7 +65,7 @@ def date(instant: float) -> str:
 
 def _granted(event: Event) -> str:
     claim = event["claim"]
-    did = {"renewed": "renewed", "taken_over": "took over", "inherited": "goes on with"}.get(event["cause"], "claimed")
+    did = {"renewed": "renewed", "taken_over": "took over", "inherited": "resumed"}.get(event["cause"], "claimed")
     about = f"{texts.task(claim['task_id'])}, epoch {claim['epoch']}"
     return f"{claim['owner']} {did} {output.paths(claim)} ({about}){_noted(claim)}"
 
@@ -180,7 +180,7 @@ WORDS: dict[str, Callable[[Event], str]] = {
     "message_sent": _sent,
     "note_added": lambda e: f'{e["agent"]} noted on task {e["task_id"] or "none"}: "{repo_paths.show(e["text"])}"',
     "resource_offered": lambda e: f"{e['agent']} offers {e['name']} until {texts.moment(e['expires_at'])}",
-    "resource_withdrawn": lambda e: f"{e['agent']} does not offer {e['name']} any more",
+    "resource_withdrawn": lambda e: f"{e['agent']} no longer offers {e['name']}",
     "worktree_registered": lambda e: (
         f"worktree {repo_paths.show(repo_paths.from_wire(e['root']))} "
         f"is checked by {', '.join(e['layers']) or 'nothing'}"
@@ -190,17 +190,17 @@ WORDS: dict[str, Callable[[Event], str]] = {
     "name_released": lambda e: f"the session of {e['agent']} ended",
     "name_reclaimed": lambda e: f"the name {e['agent']} was taken back by its user ({e['principal']})",
     "key_pinned": lambda e: f"the name {e['agent']} belongs to the key {e['key']}",
-    "incarnation_started": lambda e: f"the journal started again from {e['source']} (incarnation {e['incarnation']})",
+    "incarnation_started": lambda e: f"the journal was restored from {e['source']} (incarnation {e['incarnation']})",
     "namespace_governed": lambda e: (
         f"claims in {e['namespace']} are granted by " + ("this hub" if e["mine"] else f"the hub {e['owner']}")
     ),
-    "namespace_ceded": lambda e: f"{e['namespace']} goes to the hub {e['owner']}",
-    "namespace_inherited": lambda e: f"this hub grants claims in {e['namespace']} now, and no longer {e['giver']}",
+    "namespace_ceded": lambda e: f"{e['namespace']} is being transferred to the hub {e['owner']}",
+    "namespace_inherited": lambda e: f"this hub took over {e['namespace']} from {e['giver']}",
     "namespace_freed": lambda e: f"this hub left the team of {e['namespace']}",
     "ownership_contested": lambda e: (
-        f"the hub {e['by']} says that it grants claims in {e['namespace']} too: nobody does until that is settled"
+        f"the hub {e['by']} also claims to own {e['namespace']}: no claims are granted until that is resolved"
     ),
-    "ownership_settled": lambda e: f"the hub {e['by']} does not grant claims in {e['namespace']} after all",
+    "ownership_settled": lambda e: f"the hub {e['by']} no longer claims to own {e['namespace']}",
     **dict.fromkeys(
         [
             "message_acknowledged",

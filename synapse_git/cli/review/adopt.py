@@ -29,11 +29,12 @@ _PATIENCE_S = 60.0
     help="Give the lines to this agent, or to `you`. The default is whoever runs the command.",
 )
 def adopt(context: Context, writer: str, paths: tuple[str, ...], to: str | None) -> int:
-    """Make a writer's uncommitted lines yours, or another writer's. No file changes.
+    """Reassign uncommitted lines to yourself or another writer.
 
-    Use it where `diff` shows the wrong writer, or to take over what an ended session has left. `diff`, `commit` and the
-    claims follow, and `log` shows it. In its own checkout an agent may adopt what is left over, uncertain, or only
-    probably an idle agent's. It may then commit those lines, but not discard them more freely than before.
+    Use it when `diff` shows the wrong writer, or to take over the work of an ended session. No file changes.
+    `diff`, `commit` and claims use the new writer, and `log` records it. In its own checkout, an agent may adopt
+    lines that are left over, of uncertain origin, or attributed to an idle agent by a guess. It may then commit
+    them, but gains no right to discard them.
 
     \b
       synapse-git adopt claude-1                       # all of its lines
@@ -67,14 +68,14 @@ def adopt(context: Context, writer: str, paths: tuple[str, ...], to: str | None)
     else:
         output.result(f"nothing to adopt: there are no such changes{' in those files' if paths else ''}")
     if left:
-        output.message(f"Left: those in {output.listed(left)}, which certainly are {texts.said(writer)}'s.")
+        output.message(f"Not adopted: the changes in {output.listed(left)} are known to be {texts.said(writer)}'s.")
     return 0
 
 
 def _check_receiver(context: Context, work: Work, writer: str, receiver: str) -> None:
     """Raises: UsageError."""
     if receiver == writer:
-        raise UsageError("those lines are that writer's already. Name another: synapse-git adopt WRITER --to OTHER")
+        raise UsageError("that writer already owns those lines. Name another: synapse-git adopt WRITER --to OTHER")
     if not receiver or receiver == GIT or is_uncertain(receiver) or not work_access.is_known(context, work, receiver):
         raise UsageError(f"--to: no writer is called {texts.shell(receiver)}. To see the names: synapse-git status")
 

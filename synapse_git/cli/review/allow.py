@@ -19,24 +19,24 @@ from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.output import refused
 from synapse_git.repo import checkout
 
-_HOW_LONG = "A call waits for ten minutes at most, and only while its session runs"
+_HOW_LONG = "Requests expire after ten minutes, or when their session ends"
 
 
 @command()
 @click.argument("which", metavar="[ID]", required=False, type=text)
-@click.option("--list", "only_list", is_flag=True, help="Only show the calls that wait.")
+@click.option("--list", "only_list", is_flag=True, help="Only list the waiting calls.")
 @click.option("-y", "--yes", is_flag=True, help="Do not ask on a terminal.")
 def allow(context: Context, which: str | None, only_list: bool, yes: bool) -> int:
-    """Say yes to an agent's call that needs you.
+    """Approve an agent's blocked command, once.
 
-    A call that would discard or commit only your own work waits for your yes. This shows the call and asks; in a script
-    it does not ask. A yes lets it through once: that session, exactly that command, within ten minutes. Then tell the
-    agent to repeat it. If several wait, they are listed and none is allowed. Agents cannot run this, and it lifts no
-    refusal that protects another agent.
+    A call that would discard or commit only your own work needs your approval. This shows the call and asks you to
+    confirm; in a script it does not ask. The approval covers one run of exactly that command, in that session,
+    within ten minutes. Then tell the agent to repeat it. If several calls are waiting, they are listed and none is
+    allowed. Agents cannot run this, and it cannot override a refusal that protects another agent.
 
     \b
-      synapse-git allow         # see the call that waits, and decide
-      synapse-git allow --list  # only look
+      synapse-git allow         # review the waiting call
+      synapse-git allow --list  # only list them
       synapse-git allow 3f9a1c  # one of several, by its ID or its agent's name
     """
     env = context.hub
@@ -52,14 +52,14 @@ def allow(context: Context, which: str | None, only_list: bool, yes: bool) -> in
     for refusal in newer:
         output.message(f"note: {refusal}")
     if only_list:
-        context.answer(_document(None, chosen), _listed(chosen) or "no call waits for your yes")
+        context.answer(_document(None, chosen), _listed(chosen) or "no call is waiting for approval")
         return 0
     if not chosen:
-        what = f"no call {texts.said(which)} waits" if which else "no call waits"
-        fix = "See which do: synapse-git allow --list" if waiting else _HOW_LONG
-        raise refused("NOT_HELD", f"{what} for your yes", fix)
+        what = f"no call {texts.said(which)} is waiting" if which else "no call is waiting"
+        fix = "To list them: synapse-git allow --list" if waiting else _HOW_LONG
+        raise refused("NOT_HELD", f"{what} for approval", fix)
     if len(chosen) > 1:
-        heading = f"{len(chosen)} calls wait for your yes, so none was allowed. Choose one:"
+        heading = f"{len(chosen)} calls are waiting for approval, so none was allowed. Choose one:"
         context.answer(_document(None, chosen), f"{heading}\n\n{_listed(chosen)}")
         return EXIT_REFUSED
     return _decide(context, chosen[0], waiting, asks=not yes and confirmation.is_interactive())

@@ -36,7 +36,14 @@ _SHOWN = 10
 
 @command()
 @click.argument("paths", nargs=-1, metavar="[-- PATH...]", shell_complete=complete_files)
-@click.option("-m", "--message", "messages", multiple=True, metavar="TEXT", help="Without it, Git opens your editor.")
+@click.option(
+    "-m",
+    "--message",
+    "messages",
+    multiple=True,
+    metavar="TEXT",
+    help="The commit message. Without it, Git opens your editor.",
+)
 @click.option("-F", "--file", metavar="FILE", help="Take the message from FILE, or from standard input for -.")
 @writers_option
 @click.option(
@@ -47,11 +54,13 @@ _SHOWN = 10
     type=turn_access.NUMBER,
     help="Only what the agent changed in turn N; see `turns`. Repeat it for several.",
 )
-@click.option("--force", is_flag=True, help="Also if a name would be missing, or no parser can check the result.")
+@click.option(
+    "--force", is_flag=True, help="Commit even if a definition would be missing, or no parser can check the result."
+)
 @click.option("-a", is_flag=True, expose_value=False, help="No effect: all of the writer's changes go in anyway.")
 @click.option("-q", "--quiet", is_flag=True, help="Leave out Git's summary of the commit.")
 @click.option("-s", "--signoff", is_flag=True, help="Add a Signed-off-by trailer.")
-@click.option("-S", "--gpg-sign", is_flag=True, help="Sign the commit, also without commit.gpgSign.")
+@click.option("-S", "--gpg-sign", is_flag=True, help="Sign the commit, even without commit.gpgSign.")
 @click.option("-n", "--no-verify", is_flag=True, help="Skip the project's pre-commit and commit-msg hooks.")
 def commit(
     context: Context,
@@ -63,10 +72,10 @@ def commit(
     force: bool,
     **flags: bool,
 ) -> None:
-    """Commit one writer's changes, and leave the others' lines uncommitted.
+    """Commit one writer's changes, and leave the rest uncommitted.
 
-    It runs `git commit`, so hooks, signing and filters work as usual. New files are included, whatever is staged. What
-    others have staged stays staged. An agent may commit its own changes, what an ended session has left, and the
+    It runs `git commit`, so hooks, signing and filters work as usual. New files are included, staged or not.
+    Others' staged changes stay staged. An agent may commit its own changes, what an ended session has left, and the
     changes of an idle agent in a file where one of the two has rewritten lines of the other.
 
     \b
@@ -130,7 +139,9 @@ def _is_joined(context: Context, work: Work, other: str, writers: Sequence[str],
 def _commit(
     context: Context, work: Work, names: Sequence[str], pathspecs: Sequence[str], invocation: Invocation, *, force: bool
 ) -> tuple[commit_plan.Plan, Outcome]:
-    with index.locked(work.tree, _LOCK_PATIENCE_S, lambda: output.message("Waiting for another Git command to end…")):
+    with index.locked(
+        work.tree, _LOCK_PATIENCE_S, lambda: output.message("Waiting for another Git command to finish…")
+    ):
         committing.check_possible(work.tree)
         for _ in range(_ATTEMPTS):
             head = refs.head(work.tree.git_dir)
@@ -170,7 +181,7 @@ def _plan(
         where = " in those paths" if pathspecs else ""
         where += " from the chosen turns" if isinstance(work, TurnWork) else ""
         detail = f"nothing to commit: there are no uncommitted changes{where} by {_listed(names)}"
-        raise _refused(detail, "See whose there are: synapse-git diff --stat")
+        raise _refused(detail, "To see who has changes: synapse-git diff --stat")
     if plan.ties:
         raise commit_refusal.refusal(context, work, asked, plan)
     return plan
@@ -204,7 +215,7 @@ def _failure(outcome: Outcome) -> BaseException:
             "Nothing was committed",
             "Run the hook's checks yourself and add --no-verify, or change the hook so that it does not run git add",
         )
-    return _refused("git commit has failed. Nothing was committed, and the index is as it was", "")
+    return _refused("git commit failed. Nothing was committed, and the index is unchanged", "")
 
 
 def _refused(detail: str, fix: str) -> Refused:
@@ -235,14 +246,14 @@ def _report(context: Context, work: Work, names: Sequence[str], plan: commit_pla
         path, others = repo_paths.show(part.file.path), part.file.others(chosen)
         whose = _called(context, others)
         if part.partial:
-            notes.append(f"{path} went in only in part: the changes by {whose} stay uncommitted.")
+            notes.append(f"{path} was partly committed: the changes by {whose} stay uncommitted.")
         elif others and part.file.owned.lines is None:
-            notes.append(f"{path} cannot be divided, so it went in with the changes by {whose}.")
-    more = [f"The same holds for {len(notes) - _SHOWN} more files."] if len(notes) > _SHOWN else []
+            notes.append(f"{path} cannot be divided, so the commit includes the changes by {whose}.")
+    more = [f"The same applies to {len(notes) - _SHOWN} more files."] if len(notes) > _SHOWN else []
     touched_up = {part.file.path: writers for part in planned if (writers := _touched_up_by(part, chosen))}
     if touched_up:
         whose = _called(context, NOBODY.union(*touched_up.values()))
-        more.append(f"Lines in {output.listed([*touched_up])} went in as they now read, with a touch-up by {whose}.")
+        more.append(f"Lines in {output.listed([*touched_up])} were committed with renames or formatting by {whose}.")
     if unchecked_paths:
         more.append(f"note: {unchecked.note(unchecked_paths)}")
     if any(part.partial for part in planned):

@@ -34,7 +34,7 @@ def adopt_needed(context: Context, work: Work, request: commit_plan.Request) -> 
 def mention(context: Context, work: Work, pathspecs: Sequence[str]) -> None:
     for name in _ended_writers(context, work, pathspecs):
         typed = f"synapse-git commit --of {texts.shell(name)} -m TEXT"
-        output.message(f"An ended session, {texts.said(name)}, has left changes. If those are meant: {typed}")
+        output.message(f"An ended session, {texts.said(name)}, has left changes. To commit them: {typed}")
 
 
 def _ended_writers(context: Context, work: Work, pathspecs: Collection[str]) -> list[str]:

@@ -26,7 +26,7 @@ _SHOWN_TIES = 3
 @click.option("--new", is_flag=True, help="The finished turns that you have not seen; see `seen`.")
 @click.option("--last", is_flag=True, help="What the agent changed in its last turn, committed or not.")
 @click.option("--turn", metavar="N", type=turn_access.NUMBER, help="The same for turn N; see `turns`.")
-@click.option("--branch", is_flag=True, help="All that the agent's branch has and main lacks, committed or not.")
+@click.option("--branch", is_flag=True, help="All unmerged changes on the agent's branch, committed or not.")
 def diff(
     context: Context,
     writer: str | None,
@@ -37,10 +37,10 @@ def diff(
     turn: int | None,
     branch: bool,
 ) -> None:
-    """Show one writer's uncommitted changes, or everybody's, grouped.
+    """Show uncommitted changes, grouped by writer.
 
-    WRITER is an agent's name, or `you` for the person. An agent's changes are found in any worktree. The output is a
-    patch against HEAD that `git apply` takes. It includes new files, and no ignored ones.
+    WRITER is an agent's name, or `you` for your own edits. An agent's changes are found in any worktree. The output
+    is a patch against HEAD that `git apply` takes. It includes new files, and no ignored ones.
 
     \b
       synapse-git diff --stat             # who has changed what
@@ -115,7 +115,7 @@ def _mention_ties(context: Context, work: Work, writer: str, pathspecs: Sequence
             f"note: this diff cannot stand alone. In {tie.place} it builds on changes by {whose}: {tie.detail}"
         )
     if len(ties) > _SHOWN_TIES:
-        output.message(f"note: the same holds at {texts.count(len(ties) - _SHOWN_TIES, 'more place')}")
+        output.message(f"note: the same applies to {texts.count(len(ties) - _SHOWN_TIES, 'more place')}")
 
 
 def _is_path(context: Context, work: Work, word: str) -> bool:

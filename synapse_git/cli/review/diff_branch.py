@@ -55,11 +55,11 @@ def show_branch(context: Context, work: Work, name: str | None, paths: Sequence[
     shown = made(pager.patch_options(work.tree.root, context.env, stat=stat), is_wanted)
     subject = branch.shown or work_access.typed_path(root)
     if branch.name == main.name:
-        output.message(f"That is {main.shown} itself, so this is all that is uncommitted there.")
+        output.message(f"That is {main.shown} itself, so only its uncommitted changes are shown.")
     elif shown or wanted.unreadable:
-        output.message(f"What {subject} has and {main.shown} lacks:")
+        output.message(f"Changes in {subject} that are not in {main.shown}:")
     else:
-        output.message(f"{subject} has nothing{' in those paths' * bool(paths)} that {main.shown} lacks.")
+        output.message(f"{subject} has no changes{' in those paths' * bool(paths)} that are not in {main.shown}.")
     pager.show(shown, work.tree.root, context.env)
     work_access.mention_unreadable(wanted.unreadable)
 

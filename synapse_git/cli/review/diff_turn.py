@@ -70,7 +70,7 @@ def _explain(work: Work, agent: str, summary: TurnSummary, *, in_paths: bool) ->
         output.message(f"No changes{' in those paths' * in_paths} in {name}.")
         earlier = next(turn_review.earlier_with_changes(work.store, agent, summary.turn), None)
         if earlier and not in_paths:
-            output.message(f"The last turn before it that has some: {turn_access.typed('diff', agent, earlier.number)}")
+            output.message(f"The previous turn with changes: {turn_access.typed('diff', agent, earlier.number)}")
     elif len(summary.parts) == 1 and summary.parts[0].root != work.tree.root:
         output.message(f"These changes were made in {work_access.typed_path(summary.parts[0].root)}.")
     mention_left_out(agent, summary)

@@ -32,9 +32,12 @@ _PROGRESS_EVERY = 200
 @command()
 @click.argument("paths", nargs=-1, metavar="[PATH]...")
 @click.option(
-    "--at", type=click.DateTime(_TIMES), metavar="TIME", help="As it was at 14:05:12, or 2026-08-14T14:05:12."
+    "--at",
+    type=click.DateTime(_TIMES),
+    metavar="TIME",
+    help="Restore the version from this time: 14:05:12 or 2026-08-14T14:05:12.",
 )
-@click.option("--list", "only_list", is_flag=True, help="Change nothing: list every content that PATH had.")
+@click.option("--list", "only_list", is_flag=True, help="List the saved versions of PATH.")
 @click.option("--undo", metavar="ID", type=text, help="Reverse this undo, not the last loss. `undo` prints the ID.")
 @click.option("--force", is_flag=True, help="Replace the whole file, instead of merging the lost lines into it.")
 @click.option("--forget", is_flag=True, help="Erase all copies of PATH, for example of a secret.")
@@ -47,14 +50,14 @@ def recover(
     force: bool,
     forget: bool,
 ) -> None:
-    """Bring back work that was lost: overwritten, deleted, reset or stashed before it was committed.
+    """Restore lost uncommitted work.
 
-    Without PATH, list what was lost, newest first, in all worktrees of this repository. With a file, bring it back;
-    with a directory, all that was lost in it last. The lost lines are added to the file as it stands, of which a copy
-    is kept first.
+    This covers work that was overwritten, deleted, reset or stashed. Without PATH, list the losses in all worktrees
+    of this repository, newest first. With a file, restore it; with a directory, restore the files of its latest
+    loss. The current file is backed up, and the lost lines are merged into it.
 
-    Copies are kept for 14 days, of ignored files such as .env too. They lie outside the repository, so this also works
-    after that was deleted.
+    Copies are kept for 14 days, even of ignored files such as .env. They are stored outside the repository, so they
+    survive its deletion.
     """
     if forget and (not paths or at or only_list or force):
         raise UsageError("--forget takes paths, and no other option: synapse-git recover --forget PATH")
@@ -119,9 +122,9 @@ def _bring_back(context: Context, paths: Sequence[str], at: float, undo: str, *,
         deleted = [(one, _still_deleted(one, recovered)) for one in places if not at and not undo]
     hints = [_restore_hint(place, files) for place, files in deleted if files]
     failed = [one for outcome in outcomes for one in outcome.failed]
-    problems += [f"{repo_paths.show(one.path)} is not back: {why}" for one, why in failed]
+    problems += [f"{repo_paths.show(one.path)} was not restored: {why}" for one, why in failed]
     if len(problems) > _SHOWN:
-        problems[_SHOWN:] = [f"and {len(problems) - _SHOWN} more are not back"]
+        problems[_SHOWN:] = [f"and {len(problems) - _SHOWN} more were not restored"]
     if not recovered:
         raise CheckoutError("\n".join([*problems, *hints]))
     document = {
@@ -196,11 +199,12 @@ def _recovered_lines(recovered: Sequence[Recovered], earlier: int) -> Iterator[s
         if version.copy.outdated:
             yield "  it changed after that, but no later copy was kept"
         if one.kept_at:
-            yield f"  what was there is kept: synapse-git recover {_typed(version.full)} --at {moment(one.kept_at)}"
+            restore = f"synapse-git recover {_typed(version.full)} --at {moment(one.kept_at)}"
+            yield f"  the replaced version is saved: {restore}"
     if len(recovered) > _SHOWN:
         yield f"and {len(recovered) - _SHOWN} more files are back"
     if earlier:
-        yield f"{earlier} more were lost there earlier, and were left: synapse-git recover"
+        yield f"{earlier} more were lost there earlier. To list them: synapse-git recover"
 
 
 def _restore_hint(place: Opened, deleted: Sequence[str]) -> str:
@@ -237,7 +241,7 @@ def _forget(context: Context, paths: Sequence[str]) -> None:
             twins = {path for path in (*twins, *forgotten.twins) if not repo_paths.covers(opened.path, path)}
             if archive.has_earlier(opened.path):
                 notes.add(_earlier_copies_note(archive.common_dir))
-    lines = [f"The copies of {count} file{'s' * (count != 1)} are erased." if count else "No copy is kept of that."]
+    lines = [f"The copies of {count} file{'s' * (count != 1)} are erased." if count else "No saved copies found."]
     if twins:
         lines.append(f"The same content is still kept as {texts.few([*map(repo_paths.show, sorted(twins))])}.")
     lines += sorted(notes)

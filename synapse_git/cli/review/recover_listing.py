@@ -35,7 +35,7 @@ class Section(NamedTuple):
 def _lost_files(opened: Opened) -> Section:
     found = opened.archive.lost() if opened.archive else []
     rows = _rows(found, opened.root, lost=True)
-    lines = ["Lost or changed since, newest first:", *rows, "Bring one back: synapse-git recover PATH"]
+    lines = ["Lost or overwritten work, newest first:", *rows, "To restore one: synapse-git recover PATH"]
     return Section("lost", [*map(document_of, found)], lines)
 
 
@@ -67,7 +67,7 @@ def list_lost(context: Context) -> None:
     for section in sections:
         if section.documents:
             lines += section.lines
-    hint = "Earlier contents of a file: synapse-git recover --list PATH"
+    hint = "To list a file's saved versions: synapse-git recover --list PATH"
     if lines:
         lines += caveats
     elif caveats:
@@ -87,7 +87,7 @@ def _caveats(recorded: Sequence[periods.Period], gaps: Sequence[periods.Period],
     lines = []
     if not recorded:
         lines.append(
-            "This checkout was not being recorded: that happens while an agent or a claim is in the repository."
+            "This checkout was not being recorded. Recording runs only while the repository has an agent or a claim."
         )
     elif gaps:
         spans = [f"from {moment(gap.start)} to {moment(gap.end)}" for gap in reversed(gaps)]
@@ -115,8 +115,8 @@ def list_versions(context: Context, paths: Sequence[str]) -> None:
             found = versions_at(opened)
             rows += _rows(found, opened.root, lost=False)
             documents += map(document_of, found)
-    lines = ["As it was, newest first:", *rows, "Bring one back: synapse-git recover PATH --at TIME"]
-    context.answer({"versions": documents}, "\n".join(lines) if rows else "No copy is kept of that.")
+    lines = ["Saved versions, newest first:", *rows, "To restore one: synapse-git recover PATH --at TIME"]
+    context.answer({"versions": documents}, "\n".join(lines) if rows else "No saved copies found.")
 
 
 def versions_at(opened: Opened) -> list[Version]:

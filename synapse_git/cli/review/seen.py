@@ -34,11 +34,11 @@ _CALLED = {
 def seen(context: Context, agent: str | None, everywhere: bool) -> None:
     """Mark finished turns and warnings as seen.
 
-    They leave the list of what needs you, and `diff --new` goes on from here. Nothing else changes: lost work can still
-    be recovered. A question or a conflict stays until it is settled. Agents cannot run this.
+    They leave the list of what needs you, and `diff --new` starts from here. Nothing else changes: lost work can
+    still be recovered. A question or a conflict stays until it is resolved. Agents cannot run this.
 
     \b
-      synapse-git seen           # all in this repository; outside of any, on this machine
+      synapse-git seen           # in this repository, or in all if run outside one
       synapse-git seen claude-1  # only what concerns this agent
     """
     needs_you.require_person(context.hub)

@@ -28,17 +28,19 @@ _FILES_WIDTH = 34
 
 @command()
 @click.argument("agent", required=False, type=text, shell_complete=work_access.complete_writers)
-@click.option("-n", "--limit", metavar="N", type=click.IntRange(1), default=_LISTED, help="The last N; 20 without it.")
-@click.option("--all", "everything", is_flag=True, help="All that the history has.")
+@click.option(
+    "-n", "--limit", metavar="N", type=click.IntRange(1), default=_LISTED, help="Show the last N turns. [default: 20]"
+)
+@click.option("--all", "everything", is_flag=True, help="Show all recorded turns.")
 def turns(context: Context, agent: str | None, limit: int, everything: bool) -> None:
-    """List an agent's turns, or all agents': each prompt, and the files and lines that it changed.
+    """List agents' turns: each prompt and what it changed.
 
     A turn is all that an agent does between two of your prompts, with its commands and subagents, in any worktree.
 
     \b
       synapse-git turns claude-1
       synapse-git diff claude-1 --turn 2  # see one
-      synapse-git undo claude-1 --turn 2  # take it out
+      synapse-git undo claude-1 --turn 2  # undo it
     """
     if agent == YOU:
         raise UsageError("only agents have turns. To see your changes: synapse-git diff you")

@@ -38,19 +38,19 @@ _EXPECTED = ("shared", "committed", "unconfirmed")
 @click.option("--turn", metavar="N", type=turn_access.NUMBER, help="Only what it changed in turn N; see `turns`.")
 @click.option("--since", metavar="N", type=turn_access.NUMBER, help="What it changed in turn N and all later ones.")
 @click.option("--dry-run", is_flag=True, help="Show the patch, and change nothing.")
-@click.option("--force", is_flag=True, help="Also where others have built on the lines, or no copy can be kept.")
+@click.option("--force", is_flag=True, help="Undo even if others built on the lines, or no backup is possible.")
 def undo(context: Context, writer: str | None, paths: tuple[str, ...], **options: Any) -> int:
-    """Take one writer's uncommitted changes out of the files and the index, and leave the others'.
+    """Discard one writer's uncommitted changes, and keep the rest.
 
-    WRITER is an agent's name, or `you` for the person. An agent's changes are found in any worktree. If somebody has
-    built on any of them, nothing is undone: the places are listed, and the exit status is 1. The agent is told.
-    `recover` reverses an undo. An agent may undo only its own changes. For a turn, WRITER may be left out where only
-    one agent has turns.
+    WRITER is an agent's name, or `you` for your own edits. An agent's changes are found in any worktree, and are
+    removed from both the files and the index. If somebody has built on any of them, nothing is undone: the places
+    are listed, and the exit status is 1. The agent is told. `recover` reverses an undo. An agent may undo only its
+    own changes. For a turn, WRITER may be left out where only one agent has turns.
 
     \b
       synapse-git undo claude-1                      # all of them
       synapse-git undo --last                        # those since your last prompt
-      synapse-git undo claude-1 --since 3 --dry-run  # see the way back to before turn 3
+      synapse-git undo claude-1 --since 3 --dry-run  # preview undoing turn 3 and later
     """
     choice = {f"--{name}": options[name] for name in ("last", "turn", "since")}
     turn_access.check_choice(writer, choice)
@@ -181,7 +181,7 @@ def _confirm_guesses(context: Context, work: Work, writer: str, body: Mapping[st
         return True
     output.message(
         f"{output.listed(guessed, most=_SHOWN_GUESSES)} changed while a command of {texts.said(writer)} ran. "
-        "That may also have been you."
+        "You may have made these changes yourself."
     )
     return confirmation.confirm("Undo these changes too?")
 

@@ -17,7 +17,7 @@ Row = Mapping[str, Any]
 
 _SHOWN = 30
 _MAX_TYPED_PATHS = 10
-_RESULTS = {"deleted": "deleted", "clean": "as in HEAD again", "restored": "restored (ignored by Git)"}
+_RESULTS = {"deleted": "deleted", "clean": "restored to HEAD", "restored": "restored (ignored by Git)"}
 _KEPT_VERSIONS = {
     "ignored": "Not undone, since these ignored files may also have been written by others or in later turns:",
     "unstaged": "The index had lines that were not in the file. Its version is kept:",
@@ -42,7 +42,7 @@ def lines(context: Context, work: Work, writer: str, answer: Mapping[str, Any], 
     if answer.get("refused"):
         report += _ways_out(context, work, writer, left, turns, forced)
     if any(place["why"] == "committed" for place in left):
-        report.append("undo changes no commits. To take one back, use git revert.")
+        report.append("undo does not change commits. Use git revert for those.")
     for key, heading in _KEPT_VERSIONS.items():
         if answer.get(key):
             report += [
@@ -72,7 +72,10 @@ def _undone(context: Context, writer: str, done: Sequence[Row], heading: str) ->
     sure = [file for file in done if not file.get("guessed")]
     guessed = [file for file in done if file.get("guessed")]
     report = []
-    for files, title in ((sure, ":"), (guessed, ", by a guess. These files changed while one of its commands ran:")):
+    for files, title in (
+        (sure, ":"),
+        (guessed, ", attributed by a guess. These files changed while one of its commands ran:"),
+    ):
         if files:
             report.append(heading + title)
             report += _limited([f"  {_path(file)}: {_result(context, writer, file)}" for file in files])
@@ -84,7 +87,7 @@ def _nothing(context: Context, writer: str, what: str, answer: Mapping[str, Any]
         return [f"Nothing to undo: no uncommitted changes by {work_access.called(context, writer)}."]
     report = [f"Nothing to undo: no change of {what} is in the files. There was none, or it is undone already."]
     if earlier := answer["earlier_turn"]:
-        report.append(f"The last turn before it that has some: {turn_access.typed('undo', writer, earlier)}")
+        report.append(f"The previous turn with changes: {turn_access.typed('undo', writer, earlier)}")
     return report
 
 
@@ -114,11 +117,11 @@ def _why(context: Context, writer: str, place: Row) -> str:
         "unverified": f"{detail}. Edit it by hand, or add --force and check the result",
         "shared": f"some of it is also by {others}",
         "inherited": "some of it is adopted. If an ended session wrote that, name the file; otherwise ask the user",
-        "no_copy": "the history has no copy of it (too large, or excluded). To undo it for good, add --force",
+        "no_copy": "the history has no copy of it (too large, or excluded). To undo it permanently, add --force",
         "submodule": "it is a submodule. To reset it: git submodule update",
         "conflict": "it has an unresolved conflict",
         "committed": "some or all of the change is committed",
-        "written_again": "its lines were taken out and written again since, as by a stash or a later turn",
+        "written_again": "its lines were since removed and rewritten, for example by a stash or a later turn",
     }.get(place["why"], detail)
 
 
@@ -135,7 +138,7 @@ def _ways_out(
         ways.append(_builders_first(work, writer, builders, path, is_turn=bool(turns)))
     ways.append("To undo only other files, name them: -- PATH")
     if any(place["line"] for place in built_on):
-        ways.append(f"To undo it anyway, and mend the rest by hand: {forced}")
+        ways.append(f"To undo it anyway, and fix the rest by hand: {forced}")
     return ways
 
 

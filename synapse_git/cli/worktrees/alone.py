@@ -18,11 +18,11 @@ from synapse_git.isolation.environment import ignored_files
 @writers_option
 @click.option("--clean", is_flag=True, help="Run it on HEAD, without anybody's changes.")
 def alone(context: Context, words: tuple[str, ...], writers: tuple[str, ...], clean: bool) -> int:
-    """Run a command on HEAD plus your changes, without the others'.
+    """Run a command on HEAD plus only your changes.
 
-    It runs in a private copy of the checkout, in the same subdirectory. The copy has the dependencies and files such
-    as .env, and editable installs lead into it. What the command writes stays in the copy, so run formatters in the
-    checkout. The exit status is the command's.
+    It runs in a private copy of the checkout, in the same subdirectory. The copy has the dependencies and files
+    such as .env, and editable installs point to it. What the command writes stays in the copy, so run formatters in
+    the checkout. The exit status is the command's.
 
     \b
       synapse-git alone -- npm test               # your own changes
@@ -31,7 +31,7 @@ def alone(context: Context, words: tuple[str, ...], writers: tuple[str, ...], cl
       synapse-git alone --of claude-1 -- pytest   # an agent's changes
     """
     if clean and writers:
-        raise UsageError("--clean takes nobody's changes. Leave out --clean or --of")
+        raise UsageError("--clean and --of cannot be used together")
     if not words[0]:
         raise UsageError("the command is empty")
     ignored = ignored_files.start_listing(os.path.realpath(context.checkout.root))

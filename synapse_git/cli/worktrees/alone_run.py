@@ -41,7 +41,9 @@ def run(context: Context, words: Sequence[str], writers: Sequence[str], ignored:
             try:
                 folder = stack.enter_context(places.reserved(context.env, here.common_dir, root, names))
             except OSError as error:
-                raise CheckoutError(f"no private copy can be made: {error}. To use another disk, set TMPDIR") from error
+                raise CheckoutError(
+                    f"cannot create a private copy: {error}. To use another disk, set TMPDIR"
+                ) from error
             with progress_line.shown(context.env) as progress:
                 copy = PrivateCopy(folder, root, context.env, progress)
                 with copy.refreshing([layer.content for layer in layers], ignored):

@@ -50,12 +50,12 @@ def land(
     remove: bool,
     dry_run: bool,
 ) -> int:
-    """Test a branch together with main, then move main to it or open a pull request.
+    """Test a branch with main, then merge it or open a pull request.
 
-    It waits for its turn, rebases the branch in its worktree, runs the command in synapse.land.test there, and moves
-    main and its checkout to the commit that passed. With --pr, or if synapse.land.by is pr, it takes the remote's main
-    and pushes the branch instead. A branch that fails is put back, and its agent is told. A worktree's path may stand
-    for its branch. The exit status is 1 if a branch did not land.
+    It waits for its turn, rebases the branch in its worktree, runs the command in synapse.land.test there, and
+    moves main and its checkout to the commit that passed. With --pr, or if synapse.land.by is pr, it takes the
+    remote's main and pushes the branch instead. A branch that fails is restored, and its agent is told. You can
+    name a branch by its worktree's path. The exit status is 1 if a branch did not land.
 
     \b
       synapse-git land                  # the branch of this worktree
@@ -65,9 +65,9 @@ def land(
       synapse-git land --all --remove   # land all that are finished, and clean up
     """
     if merge and squash:
-        raise UsageError("--merge or --squash: one of them")
+        raise UsageError("--merge and --squash cannot be used together")
     if everything and names:
-        raise UsageError("name the branches, or land them --all: one of them")
+        raise UsageError("--all cannot be used with branch names")
     here = context.checkout
     guard_settings.of(here)  # refuses invalid settings
     by_pr = _defaults_to_pr(here) if pr is None else pr

@@ -21,7 +21,7 @@ def local_base(context: Context, known: dict[str, Branch], into: str) -> str:
     """The name of the local branch that ``--into`` means."""
     branch = selection.named(known, into, context.directory)
     if branch.is_detached:
-        raise UsageError(f"--into needs a branch, and {branch.shown} is on none. See: git branch")
+        raise UsageError(f"--into needs a branch, and {branch.shown} has a detached HEAD. See: git branch")
     return branch.name
 
 
@@ -59,5 +59,5 @@ def _read_body(context: Context, name: str) -> str:
         raise UsageError(f"--body-file: cannot read {repo_paths.show(name)}: {error.strerror}") from error
     body = proposal.decode(content)
     if max(len(content), len(body.encode())) > proposal.MAX_BODY_BYTES:
-        raise UsageError(f"--body-file: a description may have {proposal.MAX_BODY_BYTES:,} bytes. Shorten it")
+        raise UsageError(f"--body-file: a description is limited to {proposal.MAX_BODY_BYTES:,} bytes. Shorten it")
     return body

@@ -16,10 +16,10 @@ from synapse_git.isolation.prepare import ports
 @command()
 @click.argument("name", required=False, type=text)
 def port(context: Context, name: str | None) -> None:
-    """Print a port for this worktree's server, which no other worktree gets.
+    """Print a port number reserved for this worktree.
 
-    It is free when it is first given, and stays the same until the worktree is removed. Each NAME has another. No
-    variable is set, so pass it on yourself.
+    The port is free when first assigned, and stays the same until the worktree is removed. Each NAME gets its own
+    port. No variable is set, so pass it on yourself.
 
     \b
       PORT=$(synapse-git port) npm run dev   # this worktree's port
@@ -29,6 +29,6 @@ def port(context: Context, name: str | None) -> None:
         number = ports.port_of(context.checkout.outer.git_dir, name or "", context.env)
     except OSError as error:
         is_denied = error.errno in (errno.EROFS, errno.EACCES, errno.EPERM)
-        fix = f". Once it is given, a sandbox can read it. {texts.OUTSIDE_SANDBOX}" if is_denied else ""
+        fix = f". Once it is assigned, a sandbox can read it. {texts.OUTSIDE_SANDBOX}" if is_denied else ""
         raise CheckoutError(f"a new port cannot be recorded: {error}{fix}") from error
     context.answer({"port": number, "name": name}, str(number))

@@ -26,11 +26,11 @@ _INTERRUPTED = 128 + signal.SIGINT
 @command()
 @click.argument("worktree", required=False, type=path, shell_complete=complete_files)
 def prepare(context: Context, worktree: str | None) -> int:
-    """Give a worktree the dependencies, .env and submodules of the main checkout.
+    """Copy dependencies, .env and submodules into a worktree.
 
-    WORKTREE is its path or its branch; the default is the one that you are in. It gets copies, so the main checkout
-    stays as it is, and tests there use the worktree's own code. Nothing is overwritten. If it is interrupted, run it
-    again. At the end it runs the command in synapse.prepare.run there, if that is set.
+    WORKTREE is its path or its branch; the default is the one that you are in. The files come from the main
+    checkout, which is not changed. Tests in the worktree use its own code. Nothing is overwritten. If it is
+    interrupted, run it again. At the end it runs the command in synapse.prepare.run there, if that is set.
 
     \b
       synapse-git prepare                           # this worktree
@@ -95,7 +95,7 @@ def _find_original(context: Context, root: str) -> str:
 
 
 def _explain(error: OSError, root: str) -> str:
-    fix = "Run it again when that is mended"
+    fix = "Fix that, and run it again"
     if error.errno in (errno.EROFS, errno.EACCES, errno.EPERM):
         fix = (
             "Check the permissions. In Claude Code's sandbox, run it from a session in that worktree, "

@@ -32,16 +32,19 @@ _SHOWN = 5
     shell_complete=work_access.complete_writers,
     help="An agent's name, or `you`. The default is whoever runs the command.",
 )
-@click.option("--from", "start", metavar="REF", type=text, help="Start the branch there, and not at HEAD.")
+@click.option("--from", "start", metavar="REF", type=text, help="Start the branch at this commit instead of HEAD.")
 @click.option(
     "--at", metavar="DIR", type=click.Path(readable=False), help="Put the worktree there, in a new or empty directory."
 )
-@click.option("--force", is_flag=True, help="Also if a name would be missing, or no parser can check the parts.")
+@click.option(
+    "--force", is_flag=True, help="Split even if a definition would be missing, or no parser can check the parts."
+)
 def split(context: Context, branch: str, writer: str | None, start: str | None, at: str | None, force: bool) -> int:
-    """Move your changes to a new worktree on the new branch BRANCH, and leave the others' here.
+    """Move your changes to a new branch in its own worktree.
 
-    By default the worktree is beside this checkout. It gets its environment as with `prepare`. Commit, push and land
-    from there as usual. An agent may move only its own changes. If it is interrupted, run it again.
+    Others' changes stay here. By default the worktree is beside this checkout. It gets its environment as with
+    `prepare`. Commit, push and land from there as usual. An agent may move only its own changes. If it is
+    interrupted, run it again.
 
     \b
       synapse-git split login                     # your own changes
@@ -126,5 +129,5 @@ def _text(branch: str, outcome: Outcome) -> str:
     else:
         lines = [f"There are no changes to move, but {place} is ready."]
     lines += [f"note: {note}" for note in outcome.notes]
-    lines.append(f"Go on there:  cd {texts.shell(outcome.root)}")
+    lines.append(f"Continue there:  cd {texts.shell(outcome.root)}")
     return "\n".join(lines)

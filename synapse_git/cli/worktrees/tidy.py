@@ -26,7 +26,7 @@ from synapse_git.landing.tidy.removal import Verdict
 @command()
 @click.option("--dry-run", is_flag=True, help="Show what would be removed, and remove nothing.")
 def tidy(context: Context, dry_run: bool) -> None:
-    """Remove the worktrees whose work is merged, and their branches.
+    """Remove merged worktrees and their branches.
 
     It fetches the remote's main first. A squashed or rebased pull request counts as merged. A worktree stays if it is
     in use, has files that exist nowhere else, or has had no commit of its own. Ignored build output and logs are
@@ -84,7 +84,7 @@ def _fetch(invocation: Invocation) -> list[str]:
     if done.ok:
         return []
     why = "".join(done.errors[:1]).removeprefix("fatal: ")
-    return [f"Git could not fetch {shown}, so this goes by the last fetch: {why}"]
+    return [f"Git could not fetch {shown}, so the last fetch is used: {why}"]
 
 
 def _line(verdict: Verdict, *, dry_run: bool) -> str:

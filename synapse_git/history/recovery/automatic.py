@@ -26,7 +26,7 @@ def put_back(store: Store, objects: GitObjects, loss: Loss) -> None:
             raise CheckoutError(f"{name} is one of several files of a database")
         result = reversals.of(lost)
         if result is None:
-            raise CheckoutError(f"the lost lines of {name} touch lines that came with the loss")
+            raise CheckoutError(f"the lost lines of {name} touch lines that were written when they were lost")
         results.append(result)
     with replacer_for(store) as replacer:
         for result in results:

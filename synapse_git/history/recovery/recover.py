@@ -30,8 +30,8 @@ from synapse_git.repo import checkout, git, uncommitted
 # Removals by one writer that follow each other within this time are one loss.
 _SAME_LOSS_S = 30.0
 _SAME_MISHAP_S = 600.0
-_FORCE = "To replace the present content, of which a copy is kept, add --force"
-_OVERWRITTEN = f"other content came with the loss, and stands in the place of what was lost. {_FORCE}"
+_FORCE = "To back up and replace the current content, add --force"
+_OVERWRITTEN = f"the lost lines were overwritten with other content. {_FORCE}"
 _CHANGED_SINCE = f"it has changed since, and the two cannot be merged. {_FORCE}"
 _HAS_LATER_LOG = f"the log beside this database has later changes. {_FORCE}"
 
@@ -217,7 +217,7 @@ class Archive:
             raise CheckoutError(f"no copy of {name} is kept from that time. See the copies: {_listing(path)}")
         differing = [one for one in _without_sidecars(chosen) if not self._stands(one, at)]
         if not differing:
-            raise CheckoutError(f"{name} is the same as its copy. Earlier contents: {_listing(path)}")
+            raise CheckoutError(f"{name} is the same as its copy. Saved versions: {_listing(path)}")
         return differing
 
     def _stands(self, version: Version, at: float) -> bool:
@@ -254,7 +254,7 @@ class Archive:
     def _why_nothing(self, root: str, path: str) -> str:
         name = repo_paths.show(path or root)
         if self.versions(root, path):
-            return f"no loss of {name} is on record, so it is left as it is. Earlier contents: {_listing(path)}"
+            return f"no loss of {name} is on record, so it is left as it is. Saved versions: {_listing(path)}"
         return f"no copy of {name} is kept. See what was lost: synapse-git recover"
 
     def _earlier(self) -> Iterator[tuple[Version, str]]:

@@ -70,7 +70,7 @@ def _check_way(root: str, path: str) -> None:
         if above == path and is_directory and not _remove_if_empty(full):
             raise CheckoutError(f"{repo_paths.show(path)} is a directory now. Move it away, and try again")
         if above != path and os.path.lexists(full) and not is_directory:
-            raise CheckoutError(f"{repo_paths.show(above)} is no directory any more. Move it away, and try again")
+            raise CheckoutError(f"{repo_paths.show(above)} is no longer a directory. Move it away, and try again")
 
 
 def _remove_if_empty(directory: bytes) -> bool:

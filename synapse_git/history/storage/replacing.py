@@ -82,7 +82,7 @@ def snapshot(full: str) -> Snapshot:
         with open_file(full) as file:
             blob = stream_id(file, status.st_size)
     else:
-        raise OSError(errno.EINVAL, "it is no regular file")
+        raise OSError(errno.EINVAL, "it is not a regular file")
     return Snapshot(status.st_mode, status.st_size, blob, _stamp(status))
 
 

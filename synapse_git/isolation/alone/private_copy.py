@@ -214,4 +214,4 @@ class PrivateCopy:
             path for path in links if repo_paths.covers(self.original, os.path.realpath(f"{tree.root}/{path}"))
         ]:
             shown = texts.few([repo_paths.show(layer.prefix + path) for path in back])
-            yield f"these links lead into the original checkout: {shown}"
+            yield f"these links point into the original checkout: {shown}"

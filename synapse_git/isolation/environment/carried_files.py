@@ -64,9 +64,9 @@ class FileCarrier:
     def warnings(self) -> Iterator[str]:
         yield from self._failures
         if self._unreadable:
-            yield f"not copied, for lack of permission to read: {_listed(self._unreadable)}"
+            yield f"not copied (no read permission): {_listed(self._unreadable)}"
         if self._leading_back:
-            yield f"a path in {_listed(self._leading_back)} leads into the original checkout. Make it relative"
+            yield f"a path in {_listed(self._leading_back)} points into the original checkout. Make it relative"
         if self._redirected and _NEEDS_QUOTES.search(self._root) and not _NEEDS_QUOTES.search(self._original):
             shown = repo_paths.show(self._root)
             yield f"the paths in {_listed(self._redirected)} now begin with {shown}. Check that they are quoted"

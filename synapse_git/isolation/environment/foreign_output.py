@@ -67,11 +67,11 @@ def without_compiled(
     notes = []
     if compiled:
         notes.append(
-            f"{_listed(compiled)} did not come along: the source of the same name is different there. "
+            f"{_listed(compiled)} was not copied: the source of the same name is different there. "
             f"Build there. To copy such a file anyway, list it in {ignored_files.INCLUDE_FILE}"
         )
     if doubtful := later - compiled:
-        notes.append(f"{_listed(doubtful)} came along, but may be built from changes that are not there. Build there")
+        notes.append(f"{_listed(doubtful)} was copied, but may be built from changes that are not there. Build there")
     return environment._replace(small_files=sorted(small_files - compiled)), notes
 
 

@@ -102,7 +102,7 @@ def left_out(original: str, root: str, environment: Environment) -> list[str]:
 
 def left_out_note(paths: Sequence[str]) -> str:
     shown = texts.few([*map(repo_paths.show, paths)], _MOST_NAMED)
-    return f"Git ignores {shown}, which did not come along. Build there, or list what is needed in {INCLUDE_FILE}"
+    return f"Git ignores {shown}, which was not copied. Build there, or list what is needed in {INCLUDE_FILE}"
 
 
 def not_ignored_in(root: str, paths: Collection[str]) -> list[str]:

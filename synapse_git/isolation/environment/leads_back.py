@@ -16,7 +16,7 @@ def warnings(original: str, root: str, env: Mapping[str, str]) -> Iterator[str]:
     yield from _of_python(original, root, env)
     if links := [link for link in _package_links(root) if _is_source(link, original, root)]:
         link, shown = repo_paths.show(links[0]), repo_paths.show(original)
-        yield f"{link} leads to the sources in {shown}. Install the dependencies in the worktree"
+        yield f"{link} points to the sources in {shown}. Install the dependencies in the worktree"
     yield from _of_cargo(root, env)
 
 
@@ -47,15 +47,15 @@ def _of_python(original: str, root: str, env: Mapping[str, str]) -> Iterator[str
     owns = own_virtualenvs(root)
     for own in owns:
         if _imports_from(own, original, root, env):
-            yield f"{repo_paths.show(own)} imports the project from {shown}. Make a virtualenv of the worktree's own"
+            yield f"{repo_paths.show(own)} imports the project from {shown}. Create a virtualenv in the worktree"
     usable = [own for own in owns if not _imports_from(own, original, root, env)]
     for prefix in pythons_into(original, root, env):
-        fix = "Use a virtualenv of the worktree's own"
+        fix = "Use a separate virtualenv for the worktree"
         if usable:
-            fix = f"Use that of the worktree:  . {texts.shell(usable[0])}/bin/activate"
+            fix = f"Activate the worktree's virtualenv:  . {texts.shell(usable[0])}/bin/activate"
         yield f"the Python in {repo_paths.show(prefix)} imports the project from {shown}. {fix}"
     if any(_is_source(path, original, root) for path in env.get("PYTHONPATH", "").split(":")):
-        yield f"PYTHONPATH leads to the sources in {shown}. Make it relative"
+        yield f"PYTHONPATH points to the sources in {shown}. Make it relative"
 
 
 def pythons_into(original: str, root: str, env: Mapping[str, str]) -> list[str]:

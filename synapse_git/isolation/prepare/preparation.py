@@ -68,7 +68,9 @@ class Preparation:
         self._notes += leads_back.warnings(self._original, self._root, self._env)
         if names := variables.leading_back(self._env, self._relocation):
             shown = texts.few([*map(repo_paths.show, names)])
-            self._notes.append(f"in this shell, {shown} leads into the original checkout. Change that for the worktree")
+            self._notes.append(
+                f"in this shell, {shown} points into the original checkout. Change that for the worktree"
+            )
         return [*dict.fromkeys(self._notes)]
 
     def left_out(self) -> list[str]:
@@ -121,7 +123,7 @@ class Preparation:
                     raise
                 denied.append(path)
         if denied:
-            self._notes.append(f"not copied, for lack of permission to write: {_listed(denied)}")
+            self._notes.append(f"not copied (no write permission): {_listed(denied)}")
         return arrived
 
     def _fill(self, original: str, root: str, prefix: str, submodule: submodules.Submodule, staged: str) -> bool:
@@ -132,7 +134,7 @@ class Preparation:
         path = prefix + submodule.path
         why = "the original has not checked it out"
         if is_in_original:
-            self._progress(f"Filling the submodule {repo_paths.show(path)}…")
+            self._progress(f"Checking out the submodule {repo_paths.show(path)}…")
             try:
                 if submodules.fill(original, root, submodule, staged):
                     self.filled.append(path)
@@ -142,7 +144,7 @@ class Preparation:
                 why = texts.first_line(str(error))
             self.failed.append(path)
         fix = f"git -C {texts.shell(root)} submodule update --init --recursive -- {texts.shell(submodule.path)}"
-        self._notes.append(f"the submodule {repo_paths.show(path)} is not filled: {why}. To fill it: {fix}")
+        self._notes.append(f"the submodule {repo_paths.show(path)} is not checked out: {why}. To check it out: {fix}")
         return False
 
     def _link_local_packages(self, layer: _Layer) -> None:
@@ -163,7 +165,7 @@ class Preparation:
             yield f"do not commit {shown}: the rule that ignores it in the original is not on the branch"
         if links := [prefix + path for path in environment.carried if self._leads_back(f"{root}/{path}")]:
             yield (
-                f"{_listed(links)} leads into the original checkout, and a write there changes that. "
+                f"{_listed(links)} points into the original checkout, and a write there changes that. "
                 "Remove the link, then run: synapse-git prepare"
             )
 

@@ -26,7 +26,7 @@ def command(root: str) -> str:
     if _is_tracked_in_repository_of(root, path):
         raise CheckoutError(
             f"{PREPARE_RUN.key} is not run, because it comes from the tracked file {repo_paths.show(path)}. "
-            f"Take it out there, and set it yourself: git config {PREPARE_RUN.key} COMMAND"
+            f"Remove it there, and set it yourself: git config {PREPARE_RUN.key} COMMAND"
         )
     return entry.value.strip()
 

@@ -67,7 +67,7 @@ def exclude(here: Checkout, root: str) -> str:
 def _check_wanted(here: Checkout, path: str) -> None:
     inner = _inner_path(here, path)
     if not _is_free(path):
-        why = "exists already, and is not an empty directory"
+        why = "already exists, and is not an empty directory"
     elif repo_paths.covers(os.path.realpath(here.common_dir), path):
         why = "is inside Git's own directory"
     elif selection.is_dependency(os.path.dirname(inner)):

@@ -91,7 +91,7 @@ def move(origin: Recorder, target: Recorder, request: Request, cause_of: CauseOf
     _write(there, files)
     _record(target, files, request.writer)
     if wrong := [file.path for file in files if not file.is_in(_snapshot(there, file.path))]:
-        raise CheckoutError(f"{_listed(wrong)} did not arrive whole in {there.tree.root}. Nothing was removed here")
+        raise CheckoutError(f"{_listed(wrong)} was not fully copied to {there.tree.root}. Nothing was removed here")
     return undo.undo(origin, request._replace(is_move=True), cause_of)
 
 

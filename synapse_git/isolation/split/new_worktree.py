@@ -46,21 +46,23 @@ class NewWorktree:
         """Raises: UsageError, unless the name is valid, and free or that of an earlier run."""
         status, _, _ = git.ask(["check-ref-format", self._ref], git.scrubbed(os.environ))
         if status or self._branch.startswith("-") or self._branch in ("HEAD", "@"):
-            raise UsageError(f"{texts.said(self._branch)} is no valid name for a branch. Choose another")
+            raise UsageError(f"{texts.said(self._branch)} is not a valid branch name. Choose another")
         if not refs.head(self._here.git_dir):
             raise CheckoutError("there is no commit yet, so there can be no second branch. Commit first")
         if tip := git.commit_id(self._here.root, self._ref):
             log = self._git("reflog", "show", "--format=%H %gs", self._ref, "--").splitlines()
             is_here = refs.branch(self._here.git_dir) == self._branch
             if is_here or log[-1:] != [f"{tip} {self._reflog_message}"]:
-                raise UsageError(f"the branch {texts.said(self._branch)} exists already. Choose another name")
+                raise UsageError(f"the branch {texts.said(self._branch)} already exists. Choose another name")
 
     def first_commit(self) -> str:
         """Where the branch begins, or has begun in an earlier run. Raises: also UsageError."""
         root = self._here.root
         if commit := git.commit_id(root, self._ref) or git.commit_id(root, self._start):
             return commit
-        raise UsageError(f"--from {texts.said(self._start)} is no commit here. Check the name, or fetch it: git fetch")
+        raise UsageError(
+            f"--from {texts.said(self._start)} is not a known commit. Check the name, or fetch it: git fetch"
+        )
 
     def make(self, commit: str) -> str:
         """Returns its root. ``commit``: from `first_commit`. Raises: also OSError."""

@@ -110,9 +110,9 @@ class Split:
     def _check_movable(self, commit: str) -> None:
         work, request = self.work, self.request
         if obstacles := moving.obstacles(work, request.writer, ignores_names=request.force):
-            fix = "Split once those files are committed. To see whose the lines are: synapse-git diff"
+            fix = "Split once those files are committed. To see who wrote the lines: synapse-git diff"
             if not request.force and not moving.obstacles(work, request.writer, ignores_names=True):
-                fix = "Split once those files are committed. To move the changes all the same, add --force"
+                fix = "Split once those files are committed. To move the changes anyway, add --force"
             raise NotMovable(obstacles, fix)
         if request.start and (obstacles := [*start_point.obstacles(work, request.writer, commit, request.start)]):
             raise NotMovable(obstacles, "Split without --from, then commit and rebase in the new worktree")
@@ -166,7 +166,7 @@ class Split:
         moved = [*map(repo_paths.from_wire, answer["moved"])]
         notes = []
         if left := [*map(repo_paths.from_wire, answer["left"])]:
-            notes.append(f"{_listed(left)} could not be taken out here, so those changes are in both places")
+            notes.append(f"{_listed(left)} could not be removed here, so those changes are in both places")
         if unstaged := [*map(repo_paths.from_wire, answer["unstaged"])]:
             notes.append(f"the index had other lines of {_listed(unstaged)}. See: synapse-git recover --list PATH")
         return Outcome(root, moved, left, notes)

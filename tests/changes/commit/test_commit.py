@@ -37,7 +37,7 @@ def test_what_others_have_staged_stays_staged_and_theirs(repo):
     told = repo.synapse("commit", "-m", "subject", "-m", "# body", "--of", "ana")
 
     assert told.splitlines() == [
-        "a went in only in part: the changes by you stay uncommitted.",
+        "a was partly committed: the changes by you stay uncommitted.",
         "That version was never tested. To test it:  synapse-git alone --clean -- COMMAND",
     ]
     assert repo.git("log", "-1", "--format=%B") == "subject\n\n# body\n\n"
@@ -89,7 +89,7 @@ def test_a_hook_may_put_the_others_lines_aside_and_reformat(repo):
 
 @pytest.mark.parametrize(
     ("hook", "said"),
-    [("exit 1", "git commit has failed"), ("git add a", "staged all of a,"), ("git add b", "staged all of b,")],
+    [("exit 1", "git commit failed"), ("git add a", "staged all of a,"), ("git add b", "staged all of b,")],
 )
 def test_a_hook_that_fails_or_stages_the_others_lines_leaves_everything_as_it_was(repo, hook, said):
     repo.write("you", "b", "half done\n")

@@ -32,7 +32,7 @@ def guarded(box, files):
 @pytest.mark.parametrize("command", [COMMIT, UNDO, SPLIT])
 def test_one_line_names_the_files_without_a_check_of_names(box, command):
     said = guarded(box, FILES).synapse(*command)
-    (note,) = [line for line in said.splitlines() if "check of names" in line]
+    (note,) = [line for line in said.splitlines() if "check for undefined names" in line]
     assert [path for path in FILES if path in note] == UNCHECKED
 
 

@@ -49,7 +49,7 @@ def test_without_a_writer_it_groups_everybody(box):
         stat = repo.synapse("diff", "--stat", *paths)
         assert "src/b.txt (gone)" in stat and "a.txt" not in stat
     mistyped = box.synapse("diff", "claude-9")
-    assert mistyped.code == 2 and "These have some: claude-1, you" in mistyped.err
+    assert mistyped.code == 2 and "Writers with changes: claude-1, you" in mistyped.err
 
 
 def test_ignored_and_hidden_files_stay_out_of_all_three_commands(box):

@@ -88,7 +88,7 @@ def test_a_guard_that_does_not_run_is_found_out(repo: Path, box: Box) -> None:
     ended = box.synapse("doctor")
     assert ended.code == 1, ended.text
     assert f"ok    the hooks are in {repo}" in ended.out and "--fix" not in ended.out
-    assert "WRONG a commit of what somebody else claimed went through: the hooks do not run" in ended.out
+    assert "WRONG a test commit of a claimed file went through: the hooks do not run" in ended.out
     _clean(repo, box)
 
 
@@ -121,14 +121,14 @@ def test_the_proof_stays_out_of_the_log(repo: Path, box: Box) -> None:
 
 def test_a_hub_inside_a_sandbox_is_named(alone: Box) -> None:
     """One that sees other mounts is told apart from one that lives where the command does."""
-    assert "the hub sees other" not in alone.synapse("doctor").out
+    assert "the hub and this shell see different" not in alone.synapse("doctor").out
     alone.stop_hub()
     apart = ["unshare", "--user", "--map-root-user", "--mount"]
     if not shutil.which("unshare") or alone.run(*apart, "true").code:
         pytest.skip("no namespaces here")
     allowed(alone.run(*apart, PROGRAMS / "synapse-git", "hub", "start"))
     told = allowed(alone.synapse("doctor")).out
-    assert "the hub sees other mounts and users" in told
+    assert "the hub and this shell see different mounts and users" in told
 
 
 def test_a_hub_that_hangs_is_to_be_stopped(repo: Path, box: Box) -> None:
@@ -138,7 +138,7 @@ def test_a_hub_that_hangs_is_to_be_stopped(repo: Path, box: Box) -> None:
     told = box.synapse("doctor")
     os.kill(pid, signal.SIGCONT)
     assert told.code == 1
-    assert f"synapse-git hub stop    It ends one that hangs (pid {pid})" in told.out
+    assert f"synapse-git hub stop    This kills the hung hub (pid {pid})" in told.out
 
 
 def test_no_hub_is_the_first_thing_to_mend(alone: Box) -> None:
@@ -147,7 +147,7 @@ def test_no_hub_is_the_first_thing_to_mend(alone: Box) -> None:
     alone.state.write_text("in the way")
     ended = alone.synapse("doctor")
     assert ended.code == 1
-    assert "no hub that grants claims" in ended.out
+    assert "the hub is not available" in ended.out
     assert ended.out.endswith("1 wrong\n"), "--fix cannot move what is in the way"
 
 

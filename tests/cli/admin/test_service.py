@@ -60,7 +60,7 @@ def test_the_service_takes_over_from_a_hub_that_runs(managed: Box) -> None:
     before = managed.hub_pid()
     ended = managed.synapse("hub", "install-service")
     assert ended.code == 0, ended.text
-    assert ended.out == f"systemd starts the hub at every login, by {_unit(managed)}\n"
+    assert ended.out == f"systemd starts the hub at every login ({_unit(managed)})\n"
     assert managed.hub_pid() not in (0, before)
     assert [claim["task_id"] for claim in managed.synapse("status", "--json").json()["claims"]] == ["login"]
     assert [line.split()[1] for line in _asked(managed)] == ["disable", "daemon-reload", "enable", "restart"]

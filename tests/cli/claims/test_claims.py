@@ -27,7 +27,7 @@ def test_claim_says_when_nothing_would_be_refused(place: Box) -> None:
     assert place.synapse("install").code == 0
     assert place.synapse("claim", "src/b.py", agent="ana").err == ""
     place.git("config", "core.hooksPath", ".husky")
-    assert "leads to .husky, past the guard" in place.synapse("claim", "docs", agent="ana").err
+    assert "points to .husky, which bypasses the guard" in place.synapse("claim", "docs", agent="ana").err
 
 
 def test_git_s_own_files_are_no_claim(place: Box) -> None:
@@ -284,7 +284,7 @@ def test_release_of_what_another_holds_is_refused(place: Box) -> None:
     ended = place.synapse("release", "-t", "t", agent="ben")
     assert ended.code == 1
     assert "NOT_OWNER" in ended.err
-    assert "If ana is gone for good" in ended.err and "release -t t --force --reason WHY" in ended.err
+    assert "If ana is gone, release its claim" in ended.err and "release -t t --force --reason WHY" in ended.err
     agents = place.synapse("release", "-t", "t", agent="ben", env={"CLAUDE_CODE_CHILD_SESSION": "1"})
     assert "NOT_OWNER" in agents.err and "--force" not in agents.err
     ended = place.synapse("release", "-t", "none", agent="ben")
@@ -349,7 +349,7 @@ def test_shared_claims_lie_in_no_worktree(place: Box) -> None:
     claim = place.synapse("claim", "--json", "--shared", "-t", "t", "src", agent="ana").json()
     assert claim["worktree"] == ""
     told = place.synapse("claim", "-t", "mine", "a.py", agent="ben", cwd=place.cwd / "src")
-    assert told.code == 0 and "src/a.py is held by ana (task t) until" in told.err
+    assert told.code == 0 and "src/a.py is held by ana (task t) for another" in told.err
     assert "in the tree that all worktrees share" in told.err and "send --to ana" in told.err
     ended = place.synapse("claim", "--shared", "-t", "u", "src/a.py", agent="ben")
     assert ended.code == 1

@@ -128,7 +128,7 @@ def test_following_goes_on_without_a_gap_over_a_restart(busy: Box, way: str) -> 
             busy.done("synapse-git", "hub", "stop")
         else:
             os.kill(busy.synapse("hub", "status", "--json").json()["pid"], 9)
-        assert "went away" in process.stderr.readline()
+        assert "the hub stopped" in process.stderr.readline()
         follower = psutil.Process(process.pid)
         pauses = follower.num_ctx_switches().voluntary
         until(lambda: follower.num_ctx_switches().voluntary > pauses + 2)  # it has looked for a hub again

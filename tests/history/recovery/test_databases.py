@@ -86,7 +86,7 @@ def test_both_files_go_back_in_time_and_forth_again(box, migrates):
     sql(repo, "you", "insert into t values(4)", killed=True)
     told = repo.synapse("recover", "dev.db", "--at", then)
     assert rows(repo) == [1, 2, 3]
-    box.done(*shlex.split(re.findall("what was there is kept: (.*)", told)[0]))
+    box.done(*shlex.split(re.findall("the replaced version is saved: (.*)", told)[0]))
     assert rows(repo) == [1, 2, 3, 4]
 
 

@@ -103,7 +103,7 @@ def test_what_is_there_now_is_kept_and_the_printed_command_brings_it_back(box, p
     file.write_text("somebody else's\n")
     told = recover(box, "my notes", "--force")
     assert file.read_text() == "mine\n"
-    (command,) = re.findall("what was there is kept: (.*)", told)
+    (command,) = re.findall("the replaced version is saved: (.*)", told)
     box.done("sh", "-c", command)
     assert file.read_text() == "somebody else's\n"
 
@@ -158,8 +158,8 @@ def test_a_directory_gets_its_last_loss_back_and_says_what_is_missing(box, place
     box.write("src/rewritten", "newer work\n")
     assert "src/many/" in recover(box, "--list", "src")
     ended = box.synapse("recover", "src")
-    assert ended.code and "src/large is not back: no copy was kept" in ended.err
-    assert "src/rewritten is not back: it has changed since" in ended.err
+    assert ended.code and "src/large was not restored: no copy was kept" in ended.err
+    assert "src/rewritten was not restored: it has changed since" in ended.err
     assert "1 more were lost there earlier" in ended.out
     assert len(os.listdir(place / "src/many")) == 40 and (place / "src/rewritten").read_text() == "newer work\n"
     assert lost(box).keys() == {"docs/guide.md", "src/large", "src/old", "src/rewritten"}
@@ -204,9 +204,9 @@ def test_nothing_is_written_through_what_is_in_the_way(box, place):
     box.done("sh", "-c", "rm -r one two three && mkdir ../outside && ln -s ../outside one && echo file >two")
     box.write("three/inner")
     assert "outside/file is outside the worktree" in refused(box, "one/file")
-    assert "two is no directory any more" in refused(box, "two/file")
+    assert "two is no longer a directory" in refused(box, "two/file")
     assert "three is a directory now" in refused(box, "three")
-    assert "one is no directory any more" in refused(box, ".")
+    assert "one is no longer a directory" in refused(box, ".")
     assert os.listdir(place.parent / "outside") == []
     assert "outside the worktree" in refused(box, "../elsewhere")
     assert "no copy of src/never is kept" in refused(box, "src/never")

@@ -66,7 +66,7 @@ def test_what_protects_work_stays_above_the_bound_and_doctor_says_so(box, stores
     disk_use.shrink([first.folder, second.folder], later, max_bytes=1000)
     assert kept(stores) == {"lost", "uncommitted", "just written"}
     (finding,) = history_findings.find(box.env, None, max_bytes=1000)
-    assert finding.ok is None and "their bound is 1.0 kB" in finding.what and second.folder in finding.what
+    assert finding.ok is None and "(limit: 1 kB)" in finding.what and second.folder in finding.what
 
 
 def test_a_removed_worktree_is_forgotten_once_its_entries_have_expired(stores, tmp_path, later):

@@ -176,7 +176,7 @@ def test_a_policy_file_that_never_ends_keeps_nobody(box: Box, held: Path, kind: 
         (held / ".synapse.toml").symlink_to("/dev/zero")
     ended = box.git("commit", "-qm", "x", "src/a.py", agent="ana")
     assert ended.code == 1
-    assert "no regular file" in ended.err  # a hub that read it would never answer
+    assert "not a regular file" in ended.err  # a hub that read it would never answer
 
 
 def test_a_reader_that_left_makes_no_bug(box: Box, held: Path) -> None:

@@ -109,7 +109,7 @@ def test_husky_after_us(box: Box, bare: Path, fetch: Fetch) -> None:
     assert not status["guarded"]
     assert ".husky/_" in status["detail"]
     told = allowed(box.synapse("claim", "-t", "t1", "src/b.py", agent="bob")).err
-    assert "past the guard. It is back now" in told
+    assert "bypasses the guard. It is back now" in told
     _judged_and_run(box)
     _husky(box, fetch)
     assert not act(box, "install")["changed"]

@@ -119,7 +119,11 @@ def test_a_damaged_binding_leads_nobody_astray(box: Box, repo: Path, stray: dict
     for copy in copies:
         copy.write_bytes(left)
     for ended in (_commit(box, "src/a.py", stray), box.synapse("claim", "-t", "t2", "docs", agent="ben", env=stray)):
-        assert ended.code != 0 and "which hub grants" in ended.err and "synapse-git install" in ended.err, ended.text
+        assert (
+            ended.code != 0
+            and "the address of this repository's hub" in ended.err
+            and "synapse-git install" in ended.err
+        ), ended.text
     allowed(box.synapse("install"))
     assert [copy.read_bytes() for copy in copies] == [whole, whole]
     refused(_commit(box, "src/a.py", stray), "src/a.py")

@@ -177,7 +177,9 @@ def test_inv_mh_1_an_owner_from_a_plain_copy_grants_nothing_twice(between: tuple
     a.stop_hub()
     a.done("synapse-git", "hub", "import")
     assert a.synapse("claim", "src", agent="ana").code == 0
-    until(lambda: "task login (src/a.py) is not yours any more, says a" in b.synapse("inbox", agent="ben").out, 30.0)
+    until(
+        lambda: "task login (src/a.py) is no longer yours, according to a" in b.synapse("inbox", agent="ben").out, 30.0
+    )
 
 
 def test_another_certificate_is_not_the_owner(between: tuple[Host, Host, Proxy]) -> None:

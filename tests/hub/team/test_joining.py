@@ -36,7 +36,7 @@ def test_what_agents_hold_goes_along_when_their_machine_joins(strangers: tuple[H
     assert b.synapse("claim", "src/a.py", "-t", "login", "--note", "mine", agent="ben").code == 0
     assert b.synapse("checkpoint", "-t", "login", "--data", '{"at": 7}', agent="ben").code == 0
     joined = join(b, url, token)
-    assert joined.code == 0 and f"goes on in {NAMESPACE}: login" in joined.err, joined.text
+    assert joined.code == 0 and f"claims moved to {NAMESPACE}: login" in joined.err, joined.text
     assert (NAMESPACE, "login", "b/ben", "") in held(a)
     assert sorted(one[1] for one in held(b)) == ["login", "other"]
     shown = b.synapse("show", "login", "--json").json()

@@ -35,7 +35,7 @@ def test_who_is_removed_may_ask_no_more(team: tuple[Host, Host]) -> None:
     heard(b)
     until(lambda: "nothing is claimed" in b.synapse("status").out, PROMPTLY_S)
     told = b.synapse("inbox", agent="ben").out
-    assert "task login (src/a.py) is not yours any more, says a" in told
+    assert "task login (src/a.py) is no longer yours, according to a" in told
     refused = b.synapse("claim", "docs", "--json", agent="ben").json()
     assert refused["reason"] == "NOT_AUTHORISED" and "team join" in refused["fix"]
     assert b.commit("docs/guide.md", "ben").code == 1

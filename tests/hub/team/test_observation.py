@@ -77,7 +77,7 @@ def test_a_holder_on_another_host_is_told_what_concerns_it(team: tuple[Host, Hos
     until(lambda: "a/ana was refused a claim of src" in inbox(b, "ben"), PROMPTLY_S)
     a.write("src/a.py", "over it\n")
     a.done("git", "commit", "-qam", "x", agent="ana", env={"SYNAPSE_OVERRIDE": "it burns"})
-    until(lambda: "a/ana went over your claim" in inbox(b, "ben") and "it burns" in inbox(b, "ben"), PROMPTLY_S)
+    until(lambda: "a/ana overrode your claim" in inbox(b, "ben") and "it burns" in inbox(b, "ben"), PROMPTLY_S)
     a.done("synapse-git", "release", "-t", "login", "--force", "--reason", "gone home", agent="ana")
     until(lambda: "a/ana took task login" in inbox(b, "ben"), PROMPTLY_S)
     assert inbox(b, "ben").count("gone home") == 1
@@ -99,7 +99,7 @@ def test_an_override_is_told_to_the_holder_at_the_owner(shared: tuple[Host, Host
     a.done("synapse-git", "claim", "src/a.py", "-t", "login", agent="ana")
     b.write("src/a.py", "over it\n")
     b.done("git", "commit", "-qam", "x", agent="ben", env={"SYNAPSE_OVERRIDE": "it burns"})
-    until(lambda: "b/ben went over your claim" in inbox(a, "ana"), PROMPTLY_S)
+    until(lambda: "b/ben overrode your claim" in inbox(a, "ana"), PROMPTLY_S)
 
 
 def test_agents_of_two_hosts_talk_to_each_other(team: tuple[Host, Host]) -> None:

@@ -40,7 +40,7 @@ def test_doctor_says_whether_another_hub_would_take_over(tmp_path: Path, leader:
         pid = standby.hub_pid()
         assert "leads" in stand_by(standby, database) and standby.hub_pid() == pid
         told = leader.synapse("doctor").text
-        assert "takes a write in" in told and "waits for no standby" in told
+        assert "a write to its database takes" in told and "has no synchronous standby" in told
 
 
 def test_nothing_is_lost_by_standing_by(tmp_path: Path, leader: Host, database: str) -> None:

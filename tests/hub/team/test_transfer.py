@@ -55,7 +55,7 @@ def test_claims_move_with_the_namespace_and_every_member_follows(box, tmp_path):
         assert waiter.wait(10) == 0
         assert held(b)["next"][1] > max(epoch for _, epoch in before.values())
         assert "c/ana" in a.commit("src/c.py", "dan").text
-        assert "not yours any more" not in c.synapse("inbox", agent="ana").out + b.synapse("inbox", agent="ana").out
+        assert "no longer yours" not in c.synapse("inbox", agent="ana").out + b.synapse("inbox", agent="ana").out
 
         c.stop_hub()
         assert "not told yet: c" in b.synapse("team", "transfer", NAMESPACE, "a").err

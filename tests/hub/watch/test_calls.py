@@ -221,7 +221,7 @@ def test_recover_works_inside_a_sandbox_whose_mount_points_are_no_loss(box, repo
         told = box.done(*sandbox, "synapse-git", "recover", "src/a.py", "notes", "--force", env=claude.shell_env)
         (repo / ".bashrc").unlink()
     assert (repo / "src/a.py").read_text() == "by hand\n" and (repo / "notes").read_text() == "by hand too\n"
-    assert "what was there is kept: synapse-git recover notes --at" in told
+    assert "the replaced version is saved: synapse-git recover notes --at" in told
     assert claude.heard() == "" and ".bashrc" not in lost(box)
     assert "outside the sandbox" in box.run(*sandbox, "synapse-git", "recover", "--forget", "notes").err
     box.stop_hub()

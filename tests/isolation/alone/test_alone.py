@@ -87,7 +87,7 @@ def test_it_says_where_the_copy_is_not_just_the_writers_work(project):
     project.run("ana", r"printf '\0a' >image; echo 'def f():' >>long.txt")
     project.run("ben", f"printf '\\0b' >image; echo '    pass' >>long.txt; ln -s {project.root}/src back")
     notes = "\n".join(project.alone(f"ls {project.root}/src", "--of", "ben")["notes"])
-    for expected in ("build on those of ana", "lead into the original checkout: back", "names the original checkout"):
+    for expected in ("build on those of ana", "point into the original checkout: back", "names the original checkout"):
         assert expected in notes
     assert "runs on HEAD" in project.alone("true")["notes"][0]
     assert "HEAD has moved" in project.box.synapse("alone", "--of", "ana", "git", "commit", "-qam", "x").err

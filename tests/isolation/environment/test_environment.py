@@ -112,4 +112,4 @@ def test_an_ignored_file_that_may_not_be_read_is_named_and_its_old_copy_goes(pro
     assert project.seen("cat .env") == "KEY=1\n"
     box.write(".env", "KEY=2\n").chmod(0)
     ended = box.run(*CONFINED, PROGRAMS / "synapse-git", "alone", "--", "test", "!", "-e", ".env")
-    assert ended.code == 0 and "not copied, for lack of permission to read: .env" in ended.err, ended.text
+    assert ended.code == 0 and "not copied (no read permission): .env" in ended.err, ended.text

@@ -31,7 +31,7 @@ def test_a_path_that_cannot_be_redirected_is_named(project, box):
     project.run("you", 'echo "DB=$PWD/db" >.env.test; git add .; git commit -qm settings')
     (project.root / ".env").write_text(f"DB={project.root}/db\n", encoding="utf-16")
     assert project.alone("true", "--clean")["notes"] == [
-        "a path in .env, .env.test leads into the original checkout. Make it relative"
+        "a path in .env, .env.test points into the original checkout. Make it relative"
     ]
 
 
@@ -89,7 +89,7 @@ def test_what_is_compiled_from_anothers_source_stays_out_and_a_bundle_is_named(p
 
     compiled, bundle = answer["notes"]
     assert answer["out"] == "src/y.js\n"
-    assert compiled.startswith("src/x.js did not come along") and bundle.startswith("bundle.js came along, but")
+    assert compiled.startswith("src/x.js was not copied") and bundle.startswith("bundle.js was copied, but")
     answer = project.alone("cat src/x.js", "--of", "ana")
     assert (answer["out"], answer["notes"]) == ("half done\n", [])
 

@@ -83,7 +83,7 @@ def test_nothing_is_overwritten_but_a_directory_of_caches_is_filled(project, box
     assert sorted(os.listdir(there / "node_modules")) == [".vite", "dep", "other"]
     assert (there / "docs").is_file() and (there / ".env").read_text() == f"DB={project.root}/dev.db\n"
     notes = "\n".join(answer["notes"])
-    assert "a path in .env leads into the original" in notes and "src/a.local leads into the original" in notes
+    assert "a path in .env points into the original" in notes and "src/a.local points into the original" in notes
     assert prepared(box, there)["copied"] == []
 
 
@@ -131,7 +131,9 @@ def test_a_submodule_that_cannot_be_filled_stays_empty_and_is_named(project, box
     there = add_worktree(box, project.root)
     box.done("git", "update-index", "--cacheinfo", f"160000,{'1' * 40},library", cwd=there)
     ended = box.synapse("prepare", cwd=there)
-    assert ended.code == 1 and "the submodule library is not filled" in ended.out and "submodule update" in ended.out
+    assert (
+        ended.code == 1 and "the submodule library is not checked out" in ended.out and "submodule update" in ended.out
+    )
     assert os.listdir(there / "library") == [] and (there / ".env").exists()
 
 

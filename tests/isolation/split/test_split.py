@@ -86,7 +86,7 @@ def test_what_is_refused_leaves_no_branch_and_no_worktree(project, box):
 def test_an_ignored_file_that_may_not_be_read_is_named(box, repo, one):
     box.write(".env", "KEY=1\n").chmod(0)
     ended = box.run(*CONFINED, PROGRAMS / "synapse-git", "split", "cart", "--of", "claude-1")
-    assert ended.code == 0 and "not copied, for lack of permission to read: .env" in ended.out, ended.text
+    assert ended.code == 0 and "not copied (no read permission): .env" in ended.out, ended.text
     assert "by one" in repo.with_name("repo-cart").joinpath("long.txt").read_text()
 
 
@@ -121,7 +121,7 @@ def test_the_worktree_gets_submodules_and_the_projects_step_but_nothing_compiled
 
     there, notes = Path(answer["worktree"]), "\n".join(answer["notes"])
     assert (there / "library/src/a.py").exists() and (there / "built.out").read_text() == "1\n"
-    assert not (there / "long.out").exists() and "long.out did not come along" in notes and "exit status 3" in notes
+    assert not (there / "long.out").exists() and "long.out was not copied" in notes and "exit status 3" in notes
     assert box.done("git", "status", "--short", cwd=there) == " M long.txt\n"
 
 
@@ -142,7 +142,7 @@ def test_a_branch_from_the_remotes_main_has_no_other_commit_and_no_upstream(ahea
     there = ahead.root.with_name("repo-cart")
     assert ahead.git("rev-parse", "cart") == ahead.git("rev-parse", "origin/main")
     assert box.done("git", "status", "--short", "--branch", cwd=there) == "## cart\n M src/shop.py\n"
-    assert "exists already" in box.synapse("split", "cart", "--of", "ana", "--from", "main").err
+    assert "already exists" in box.synapse("split", "cart", "--of", "ana", "--from", "main").err
 
 
 def test_the_commits_that_come_along_are_named_with_a_way_to_drop_them(ahead, box):

@@ -27,7 +27,7 @@ def test_an_environment_that_leads_to_the_main_checkout_is_named(project):
     assert "imports the project from" in project.outcome("green", "--remove")["notes"][0]
 
     (project.branch("red") / "node_modules").symlink_to(project.root / "node_modules")
-    assert "@shop/app leads to the sources in" in project.land("--json", "red").json()["notes"][0]
+    assert "@shop/app points to the sources in" in project.land("--json", "red").json()["notes"][0]
 
     project.branch("plain")
     assert project.outcome("plain")["notes"] == []

@@ -112,6 +112,6 @@ class FirstVisits:
             _, error = process.communicate(timeout=git.time_left() * 0.75)
         except subprocess.TimeoutExpired:
             threading.Thread(target=process.communicate, daemon=True).start()
-            return "" if layout.guarded_root(root) else "installing the guard takes too long, and goes on"
+            return "" if layout.guarded_root(root) else "the guard is still being installed"
         reason = error.decode(errors="replace").strip().removeprefix("synapse-git: ").rstrip(".")
         return (reason or "the installation failed") if process.returncode else ""

@@ -24,7 +24,7 @@ from synapse_hub.guard.shell.effects import Cleans, Discards, GivesUp, Removes, 
 WORKTREE = "Work in a worktree of your own:  git worktree add ../NAME -b BRANCH"
 COMMIT_LINES = "synapse-git commit -m MESSAGE"
 COMMIT_OWN_LINES = f"Commit only your own lines:  {COMMIT_LINES}"
-OTHER_DIRECTORY = "If this was to run in another directory, which the guard is not told, name it:  git -C DIR …"
+OTHER_DIRECTORY = "If this should run in another directory, name that in the command:  git -C DIR …"
 
 _MAX_PATHS = 100
 _WILDCARDS = frozenset("*?[\\")
@@ -142,7 +142,7 @@ def keep_commits(dropped: DroppedCommits) -> str:
         return f"Keep them on a branch first:  git branch kept-{dropped.tip[:8]} {dropped.tip[:12]}"
     branch = texts.shell(dropped.branch)
     if dropped.remote:
-        return f"Take them in, then push without force:  git pull --rebase {texts.shell(dropped.remote)} {branch}"
+        return f"Pull them, then push without force:  git pull --rebase {texts.shell(dropped.remote)} {branch}"
     return f"Keep them under another name first:  git branch {texts.shell(dropped.branch + '-kept')} {branch}"
 
 
@@ -155,7 +155,7 @@ def fast_forward(moved: CheckedOutBranch) -> str:
 
 def past_the_guard(command: str, left: str) -> str:
     return (
-        f"{command} would lead Git past the guard, which protects everybody's work. Leave {left}.\n"
+        f"{command} would bypass the guard, which protects everybody's work. Leave {left}.\n"
         "If the guard seems broken:  synapse-git doctor"
     )
 
@@ -166,7 +166,7 @@ def instead_of_damage(command: str, damage: Damage) -> str:
         case "git hooks":
             return past_the_guard(command, "its hooks as they are")
         case "agent hooks":
-            why = f"{command} would take away {path}, by which agents ask before they edit."
+            why = f"{command} would remove {path}, which holds the guard's agent hooks."
             folder = texts.shell(os.path.basename(os.path.dirname(damage.path)))
             way = f"Leave it out:  -e {folder}" if command == "git clean" else "To check them:  synapse-git doctor"
         case "live lock":
@@ -176,7 +176,7 @@ def instead_of_damage(command: str, damage: Damage) -> str:
             why = f"{command} would damage {path}, which ties a worktree to its repository."
             way = "To remove a worktree with its record:  git worktree remove PATH"
         case "config":
-            why = f"{command} would change {path} past the checks of the guard."
+            why = f"{command} would change {path} without the guard's checks."
             way = "Change one setting at a time:  git config KEY VALUE"
         case "git dir":
             why = f"{command} would damage {path}, which holds everybody's commits, branches and staged work."

@@ -169,7 +169,7 @@ def _judge(command: str, fact: Fact) -> Verdict:  # noqa: C901 - one case for ea
         case ForeignWorktree(path, root, home, same):
             return Deny(
                 f"{path} is in another worktree. You work in {home}: edit {same} instead. "
-                f"If you were asked to work there, go there first, by this command alone:  cd {texts.shell(root)}"
+                f"If you were asked to work there, run this first, in a call of its own:  cd {texts.shell(root)}"
             )
         case CheckedOutBranch(branch, _, root):
             why = f"{branch} is checked out in {root}. {command} would leave its files and index behind, "
@@ -264,6 +264,15 @@ def _stash(command: str, stash: Stash) -> Verdict:
 
 # ---- HEAD and branches ----
 
+_HEAD_MOVES = {
+    "switch": "switch the branch",
+    "new branch": "switch the branch",
+    "rename": "rename the branch",
+    "pull": "update the branch",
+    "rebase": "rewrite the branch",
+    "bisect": "check out other commits",
+}
+
 
 def _head_move(command: str, move: HeadMove) -> Verdict:
     edited = move.at_work.edited
@@ -272,7 +281,7 @@ def _head_move(command: str, move: HeadMove) -> Verdict:
     elif move.in_place or move.effect.how == "rename":
         edited = ()
     at_work = move.at_work._replace(edited=edited)
-    why = f"{_at_work(at_work)} in {move.place.root}, which {command} would change for all."
+    why = f"{_at_work(at_work)} in {move.place.root}. {command} would {_HEAD_MOVES[move.effect.how]} under them."
     if move.effect.how == "new branch":
         split = advice.split(move.place, move.effect.name)
         return _under_others(at_work, why, split, *([] if move.in_place else [advice.WORKTREE]))
@@ -344,7 +353,7 @@ def _setting(command: str, setting: Setting) -> Verdict:
         why = f"{command} would change {key} for all worktrees, and Git would stop working in them."
         return Deny(_lines(why, "For a bare copy:  git clone --bare . ../NAME.git"))
     if section in _IDENTITY and scope == "shared" and setting.linked:
-        why = f"{command} would change {texts.said(key)} for all worktrees, and so for the commits of everybody."
+        why = f"{command} would change {texts.said(key)} for all worktrees, and so for everybody's commits."
         assignment = texts.shell(f"{key}={value or 'VALUE'}")
         return Deny(_lines(why, f"For one command:  git -c {assignment} commit"))
     return Allow()
@@ -410,7 +419,7 @@ def _by_owners(owners: Collection[Owner], why: str, *ways: str) -> Ask | Deny:
     if agent := _first(owners, "agent"):
         return Deny(_lines(why, *ways, advice.message(agent.name)))
     if _first(owners, "sibling"):
-        return Deny(_lines(why, *ways, "If those files are to go, name each of them."))
+        return Deny(_lines(why, *ways, "If you mean to discard those files, name each of them."))
     return _ask(why, *ways)
 
 

@@ -66,7 +66,7 @@ def read(line: str, directory: str, *, asks_git: bool = False) -> list[Command]:
     try:
         _Shell(found, Scope(directory, {"HOME": (os.path.expanduser("~"),)}), 0).run_to_exit(line)
     except RecursionError:
-        raise TooComplex("the command is nested too deeply. Write it flatter") from None
+        raise TooComplex("the command is nested too deeply. Simplify it") from None
     return found.commands
 
 
@@ -163,9 +163,7 @@ class _Shell:
             self._add([None], self._scope.directory, {})
             return _Outcome()
         if self._depth > MAX_SHELL_DEPTH:
-            raise TooComplex(
-                f"the command starts more than {MAX_SHELL_DEPTH} shells inside each other. Write it flatter"
-            )
+            raise TooComplex(f"the command starts more than {MAX_SHELL_DEPTH} shells inside each other. Simplify it")
         self._depth += 1
         tree = syntax.parse(text)
         outcome = self._sequence(tree.children)

@@ -49,8 +49,8 @@ class Checkouts:
         if bound and bound.hub_id != self._hub.hub_id:
             raise AnotherHub(
                 f"claims in this repository are granted by the hub of {bound.state or bound.socket}, and this is not "
-                "it: that state directory was lost, moved or replaced. Put it back, or if it is gone for good, begin "
-                "anew: synapse-git install"
+                "it: that state directory was lost, moved or replaced. Put it back, or if it is gone for good, start "
+                "over: synapse-git install"
             )
         return here
 

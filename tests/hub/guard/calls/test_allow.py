@@ -58,7 +58,7 @@ def test_allow_lets_that_command_of_that_session_through_once(box, repo):
     codex = partial(SimulatedAgent, box, repo, program="codex", route=InstalledHooks)
     first, second = codex("one"), codex("two")
     box.write("src/a.py", "by hand\n")
-    assert "no call waits" in box.synapse("allow").err
+    assert "no call is waiting" in box.synapse("allow").err
     assert "synapse-git allow" in first.begin_command(RESET).text
     shown = box.done("synapse-git", "allow")
     assert f"$ {RESET}" in shown
@@ -205,7 +205,7 @@ def test_a_yes_counts_only_for_the_question_that_was_shown(box):
     more_at_stake = partial(pending_calls.put, box.env, call._replace(reason="a and b are yours"))
     status, shown = typed_at_a_terminal(box, answer=b"y\n", meanwhile=more_at_stake)
     assert (status, pending_calls.find(box.env, call).allowed) == (1, False)
-    assert "changed meanwhile" in shown
+    assert "expired or changed" in shown
 
 
 def test_a_question_of_the_previous_release_still_waits(box):

@@ -50,7 +50,7 @@ def test_what_another_claimed_is_refused_before_it_is_edited(box: Box, project: 
     for kind in ("edit", "write", "notebook"):
         reason = before(session, project / "src/a.py", kind)
         assert "SCOPE_CONFLICT" in reason
-        assert "src/a.py is held by ana (task login) until" in reason
+        assert "src/a.py is held by ana (task login) for another" in reason
         assert "synapse-git check --wait" in reason
     assert before(session, project / "src/b.py", "edit") == FREE
     assert held(box) == {named(box, "claude", "s1"): ["src/b.py"]}

@@ -127,7 +127,7 @@ def test_every_refusal_is_in_the_log(box: Box, repo: Path) -> None:
     assert box.run("bash", "-c", "git add -A && git commit -m all", cwd=repo, env=agent.shell_env).code == 1
     refusals = [line for line in box.synapse("log", cwd=repo).out.splitlines() if " was refused: " in line][-3:]
     assert "git stash would take away unfinished work: CHANGELOG.md" in refusals[0]
-    assert "git switch would change for all" in refusals[1]
+    assert "git switch would switch the branch under them" in refusals[1]
     assert "of others: CHANGELOG.md" in refusals[2]
     news = hub_client.query(box.env, "/v2/overview").document["news"]
     assert "of others: CHANGELOG.md" in news[-1]["text"]
@@ -481,7 +481,7 @@ def test_what_has_agents_ask_is_not_cleaned_away(box: Box, repo: Path) -> None:
     agent = SimulatedAgent(box, repo)
     box.done("synapse-git", "agents", "install", "claude", cwd=repo)
     claim(box, "ana", "src/a.py", cwd=repo)
-    assert ".claude/settings.local.json, by which agents ask" in agent.dry_run("git clean -fdx").reason
+    assert ".claude/settings.local.json, which holds the guard's agent hooks" in agent.dry_run("git clean -fdx").reason
     assert agent.dry_run("git clean -fdx -e .claude").reason == FREE
 
 

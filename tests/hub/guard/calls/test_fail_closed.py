@@ -95,7 +95,7 @@ def test_large_and_deep_commands_are_checked_or_denied(agent):
     for command in ("( " * 2000 + RESET + " )" * 2000, "eval " * (constants.MAX_SHELL_DEPTH + 1) + RESET):
         verdict, reason = decision(agent, command)
         assert verdict == "deny"
-        assert "Write it flatter" in reason
+        assert "Simplify it" in reason
 
 
 def test_what_may_discard_is_told_from_the_words_alone(box, repo, tmp_path):

@@ -42,7 +42,7 @@ def test_two_agents_in_a_checkout(box: Box, harness: str, project: Path) -> None
     for kind in EDIT_TOOLS[harness]:
         reason = one.begin_edit(project / "docs/guide.md", kind).text
         assert "SCOPE_CONFLICT" in reason
-        assert "docs/guide.md is held by ana (task guide) until" in reason
+        assert "docs/guide.md is held by ana (task guide) for another" in reason
     assert held(box) == {}
     assert one.begin_edit(project / "src/a.py").text == FREE
     me = named(box, harness, "s1")

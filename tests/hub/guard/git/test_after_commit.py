@@ -228,7 +228,7 @@ def test_what_was_committed_past_the_guard_is_told(box: Box, moved: Path) -> Non
     box.done("git", *PAST, "commit", "-qam", "x", agent="ana")
     (event,) = _denials(box, 1)
     assert (event["action"], event["paths"], event["moved"]) == ("commit", ["src/b.py"], True)
-    assert f"in {moved}, past the guard" in box.done("synapse-git", "inbox", "--agent", "bob")
+    assert f"in {moved}, bypassing the guard" in box.done("synapse-git", "inbox", "--agent", "bob")
 
 
 def test_hooks_of_others_run_after_ours_with_their_lines(box: Box, moved: Path) -> None:

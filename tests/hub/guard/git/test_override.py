@@ -67,7 +67,7 @@ def test_each_operation_is_on_record_and_none_twice(box: Box, held: Path) -> Non
 
 def _told_bob(box: Box) -> int:
     """How often he was told that somebody went over his claim."""
-    return box.done("synapse-git", "inbox", "--agent", "bob", "--json").count("went over your claim")
+    return box.done("synapse-git", "inbox", "--agent", "bob", "--json").count("overrode your claim")
 
 
 def test_an_endless_reason_is_cut(box: Box, held: Path) -> None:

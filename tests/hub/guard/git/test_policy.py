@@ -164,4 +164,4 @@ def test_doctor_shows_what_does_not_count(box: Box, repo: Path) -> None:
     assert "guard.pre_push in .synapse.toml would weaken" in told
     box.write(".synapse.toml", "[guard]\nnonsense = 1\n")
     broken = box.synapse("doctor")
-    assert broken.code == 1 and "guard.nonsense is no policy" in broken.out, broken.text
+    assert broken.code == 1 and "guard.nonsense is not a known policy" in broken.out, broken.text

@@ -48,7 +48,7 @@ class Briefing:
 
     def problems(self, agent: str, here: Checkout) -> None:
         """Say once what makes the guard protect less than it should."""
-        problems = [f"a setting is wrong, so its default holds. {one}" for one in guard_settings.read(here).problems]
+        problems = [f"a setting is wrong, so its default applies. {one}" for one in guard_settings.read(here).problems]
         if problem := self._work.checkout(here).recorder.problem:
             problems.append(f"work that is lost now cannot be recovered: {problem}")
         for problem in problems:
@@ -93,7 +93,7 @@ class Briefing:
         for path in self._work.files(here, paths):
             state = recorder.store.file(recorder.id, path)
             if state and upkeep.is_too_large(path, state) and self._notices.first(agent, f"large {path}"):
-                text = f"{repo_paths.show(path)} has {texts.size(state.copy.size)}, so no copy of it is kept."
+                text = f"{repo_paths.show(path)} is {texts.size(state.copy.size)}, so no copy of it is kept."
                 self._notices.add(agent, f"synapse-git: {text} If it is lost, it cannot be recovered.")
 
 

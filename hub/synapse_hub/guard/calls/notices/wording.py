@@ -109,7 +109,7 @@ def _split_off(there: Checkout, notice: kinds.SplitOff) -> str:
     where = f"a new worktree, on the branch {texts.said(branch)}" if branch else "a new worktree"
     return (
         f"synapse-git: {notice.actor or 'The user'} has moved your uncommitted changes to {where}. "
-        f"Do not redo them here. Go on there:  cd {texts.shell(there.root)}"
+        f"Do not redo them here. Continue there:  cd {texts.shell(there.root)}"
     )
 
 
