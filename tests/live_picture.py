@@ -19,7 +19,7 @@ def main() -> None:
         coupons.event("Stop", last_assistant_message="Coupons now lower the total, and a test covers it.")
         with live_view(box, COLUMNS="110", LINES="34", TERM="xterm-256color", NO_COLOR="") as type_until:
             type_until("", "3 things need you")
-            type_until("j", "Turn 3")
+            type_until("kk", "Turn 3")
             type_until("\tjjjj", "the total, 1–")
             type_until("\t\t" + "j" * 15 + "m", "Comment for")
             shown = type_until("Round once, when the invoice is printed\n", "send 1 comment")

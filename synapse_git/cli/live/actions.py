@@ -220,12 +220,16 @@ class Actions:
     # ---- comments, messages and claims ----
 
     def _send_comments(self) -> str:
-        said = self._drafts.send()
+        deliveries = self._drafts.send()
+        said = "\n".join(delivery.in_words() for delivery in deliveries).splitlines()
         if not said:
             return "No comments to send. To write one, press m on a line of the diff"
         if len(said) == 1 and len(said[0]) <= self._terminal.size[0]:
             return said[0]
-        self._dialogs.report_commands("Comments", said)
+        if any(delivery.resume for delivery in deliveries):
+            self._dialogs.report_commands("Comments", said)
+        else:
+            self._dialogs.report(Panel("Comments", [*map(Text, said)]))
         return ""
 
     def _send(self, agent: Agent) -> str:

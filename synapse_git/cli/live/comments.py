@@ -8,7 +8,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from synapse_git.agents import comment_delivery, comments
-from synapse_git.agents.comment_delivery import Recipient
+from synapse_git.agents.comment_delivery import Delivery, Recipient
 from synapse_git.agents.comments import Comment
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import UsageError
@@ -82,20 +82,20 @@ class Drafts:
             self._drafts[key] = draft._replace(recipient=recipient, text=comments.checked(text))
         return ""
 
-    def send(self) -> list[str]:
-        """One line or more for each agent. Raises: SynapseError; what was not sent then stays."""
+    def send(self) -> list[Delivery]:
+        """Send each agent its comments. Raises: SynapseError; what was not sent then stays."""
         by_agent = defaultdict[Recipient, list[_Key]](list)
         for key, draft in self._drafts.items():
             by_agent[draft.recipient].append(key)
-        said = []
+        deliveries = []
         for recipient, keys in by_agent.items():
             drafts = [self._drafts[key] for key in keys]
             hub = context_at(self._context, drafts[0].root).hub
             delivery = comment_delivery.send(hub, recipient, [draft.comment() for draft in drafts])
-            said += delivery.in_words().split("\n")
+            deliveries.append(delivery)
             for key in keys:
                 del self._drafts[key]
-        return said
+        return deliveries
 
     def _recipient(self, row: Row, selected: Selected, draft: _Draft) -> Recipient | None:
         """Whoever wrote the line, else the agent under review, else the one that the person names."""

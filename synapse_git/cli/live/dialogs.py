@@ -16,6 +16,8 @@ from synapse_git.cli.live.terminal import Terminal
 
 _CURSOR = "█"
 _MIN_ROOM_FOR_ANSWER = 20
+# Two of the view, the heading, the count of hidden lines, and the foot.
+_ROWS_AROUND_PANEL = 5
 _LAST_WORD = re.compile(r"\S+\s*$")
 
 
@@ -93,7 +95,7 @@ class Dialogs:
         lower = [foot]
         if panel:
             rows = widgets.wrapped(panel.lines, width)
-            room = max(height - 6, 1)
+            room = max(height - _ROWS_AROUND_PANEL, 1)
             scroll = max(0, min(scroll, len(rows) - room))
             hidden = len(rows) - scroll - room
             more = Text(f"↓ {texts.count(hidden, 'more line')}", "bold yellow") if hidden > 0 else Text()

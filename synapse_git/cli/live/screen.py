@@ -106,14 +106,14 @@ class Screen:
         else:
             top = _overview(view, selected.row, focus, width, height)
         has_lists = page is Page.REVIEW and bool(selected.parts)
-        left = min(width * 3 // 10, 48) if has_lists and width >= _SIDE_BY_SIDE else 0
+        left = min(width // 3, 48) if has_lists and width >= _SIDE_BY_SIDE else 0
         if has_lists and not left and focus in (Pane.CHANGES, Pane.FILES):
             top += _lists_across(selected, focus, width, min(height // 3, _MAX_STACKED_ROWS))
         room = max(height - len(top) - 1, 1)
         right = width - left - len(_DIVIDER) if left else width
         heading, text = self._text(view, selected, page, right)
         if has_lists and not left:
-            heading = f"{_whose(selected, width // 3)}: {heading}"
+            heading = _narrow_heading(selected, width)
         has_cursor = focus is Pane.DIFF and page is Page.REVIEW and bool(selected.files)
         scroll, cursor = position = _within(position, text, room, has_cursor=has_cursor)
         if len(text) > room:
@@ -192,6 +192,16 @@ def _whose(selected: Selected, width: int) -> str:
     name = texts.said(selected.row.name) if selected.row else ""
     heading = f"Changes by {name}" if name else "Changes"
     return heading if columns.width_of(heading) + 3 <= width else name
+
+
+def _narrow_heading(selected: Selected, width: int) -> str:
+    """The heading of a diff without the lists beside it. It has the task, for which a narrow table has no room."""
+    agent, part = selected.row.agent if selected.row else None, selected.part
+    if part is None:
+        return ""
+    if agent and agent.task and not part.is_turn:
+        return f"{texts.said(agent.name)}: {part.label}  “{texts.said(agent.task)}”"
+    return f"{_whose(selected, width // 3)}: {part.label}"
 
 
 def _within(position: Position, rows: Sequence[Drawn], room: int, *, has_cursor: bool) -> Position:

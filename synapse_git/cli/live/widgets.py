@@ -50,5 +50,5 @@ def wrapped(lines: Sequence[Text], width: int) -> list[Text]:
     """Break lines between their words."""
     console, rows = Console(), list[Text]()
     for line in lines:
-        rows += line.wrap(console, width) if line.cell_len > width else [line]
+        rows += line.wrap(console, width, overflow="fold", no_wrap=False) if line.cell_len > width else [line]
     return rows

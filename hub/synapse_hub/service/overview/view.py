@@ -55,7 +55,7 @@ class Overview:
         checkouts: CheckoutMemory,
         changes: Changes,
         journal_path: str,
-        outlines: OutlineBoard | None = None,
+        outlines: OutlineBoard,
     ) -> None:
         self._outlines = outlines
         self._hub = hub
@@ -113,7 +113,7 @@ class Overview:
     def _machines(self) -> list[RemoteMachine]:
         machines: list[Machine] = []
         for namespace in {entry.namespace for entry in self._hub.state.worktrees.values()}:
-            machines += self._outlines.machines(namespace) if self._outlines else ()
+            machines += self._outlines.machines(namespace)
         return team_work.summarise(machines, self._checkouts.predicted, SHOWN_PATHS)
 
     def _spans(self, since: float, ahead: int) -> list[Span]:
