@@ -14,6 +14,7 @@ from synapse_git.changes.work import line_writers
 from synapse_git.changes.work.line_writers import LineWriter
 from synapse_git.cli.common import work_access
 from synapse_git.cli.common.context import Context
+from synapse_git.history.storage import location
 from synapse_git.landing.model import branches
 from synapse_git.repo import git
 from synapse_git.views import patch_paths, unseen_turns
@@ -52,7 +53,7 @@ def find(context: Context, typed: str, to: str | None) -> Place:
         here = os.path.realpath(context.checkout.root)
         literal = next((place for place in others if _root(context, place) == here), literal)
         others = [place for place in others if place != literal]
-    if not others:
+    if not others or not location.exists(location.folder(context.hub, context.checkout.outer.common_dir)):
         return literal
 
     written = _with_new_work(context, literal, others, to)
@@ -89,9 +90,10 @@ def _in_worktrees(context: Context, shown: str) -> list[str]:
     for spelling in spellings:
         found = []
         for root in map(os.path.realpath, branches.git_dirs(context.checkout.common_dir)):
-            full = os.path.join(root, spelling)
-            if os.path.isfile(full) and repo_paths.covers(root, os.path.realpath(full)):
-                found.append(os.path.realpath(full))
+            full = os.path.realpath(os.path.join(root, spelling))
+            # Git also lists worktrees that it cannot open, such as one with a broken link to the repository.
+            if os.path.isfile(full) and repo_paths.covers(root, full) and context_at(context, root).checkout_if_any:
+                found.append(full)
         if found:
             return found
     return []

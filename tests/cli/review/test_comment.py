@@ -239,6 +239,7 @@ def test_a_path_is_taken_as_the_diff_of_another_worktree_showed_it(box, claude):
 def test_a_path_that_fits_two_worktrees_is_not_guessed(box, claude):
     one = after_a_turn(in_worktree(box, claude, "one"), "line 5\n", "five\n")
     two = after_a_turn(in_worktree(box, claude, "two"), "line 5\n", "cinq\n")
+    box.done("sh", "-ec", "git worktree add -q ../broken; echo gitdir: missing >../broken/.git")
     refusal, *choices = comment(box, "long.txt:5", "why?").splitlines()
     assert "Nothing was sent" in refusal
     assert one.name in as_person(box, f"synapse-git comment {min(choices)} why")

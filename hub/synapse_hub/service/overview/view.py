@@ -13,7 +13,7 @@ import msgspec
 from synapse_git.agents import agent_names
 from synapse_git.base.repo_paths import from_wire
 from synapse_git.merging.outlines.outline import Machine
-from synapse_git.views import team_work
+from synapse_git.views import conflict_items, team_work
 from synapse_git.views.items import Item, ListedItem
 from synapse_git.views.reader import Reader
 from synapse_git.views.replies.machines import RemoteMachine
@@ -189,7 +189,8 @@ class Overview:
             self._details, cost = reading.result()
             self._read_after = time.monotonic() + cost * _PAUSE_TIMES_FOR_DETAILS
             for worktree, details in self._details.checkouts.items():
-                if details.matters:
+                root, repository = self._details.locations[worktree]
+                if details.matters or conflict_items.of_worktree(self._checkouts.predicted.get(repository, ()), root):
                     self._checkouts.view(worktree, time.time())
 
     def _timed_read(self, entries: list[WorktreeRegistered], at_once: bool) -> tuple[Details, float]:
