@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from msgspec import structs
 
@@ -26,9 +26,19 @@ def root_of(party: Party) -> str:
     return repo_paths.from_wire(party.worktree)
 
 
-def of_worktree(conflicts: Iterable[Conflict], root: str) -> list[Conflict]:
-    """Those to show in the row of the worktree at ``root``."""
-    return [conflict for conflict in conflicts if root_of(conflict.ours) == root and _is_shown(conflict)]
+def by_worktree(predicted: Predicted) -> dict[str, list[Conflict]]:
+    """Those to show in each worktree's row, by its root."""
+    found: dict[str, list[Conflict]] = {}
+    for conflicts in predicted.values():
+        for conflict in _shown(conflicts):
+            if root := root_of(conflict.ours):
+                found.setdefault(root, []).append(conflict)
+    return found
+
+
+def rival(conflict: Conflict) -> str:
+    """What a row calls the other side."""
+    return "main" if conflict.theirs.kind == "main" else wording.name(conflict.theirs)
 
 
 def added_to(backlog: Iterable[Item], predicted: Predicted) -> list[Item]:
@@ -44,7 +54,7 @@ def added_to(backlog: Iterable[Item], predicted: Predicted) -> list[Item]:
             stopped[item.root] = at
     for repository, conflicts in predicted.items():
         by_pair = defaultdict[str, list[Conflict]](list)
-        for conflict in filter(_is_shown, conflicts):
+        for conflict in _shown(conflicts):
             root = root_of(conflict.ours)
             if conflict.theirs.kind == "main" and root in stopped:
                 items[stopped[root]] = items[stopped[root]]._replace(advice=_SEE_DETAILS)
@@ -55,11 +65,22 @@ def added_to(backlog: Iterable[Item], predicted: Predicted) -> list[Item]:
     return items
 
 
-def _is_shown(conflict: Conflict) -> bool:
-    """A local branch without a worktree is often a backup, so it counts only against other people's work."""
-    if not conflict.certain:
-        return False
-    return conflict.theirs.is_remote or "branch" not in (conflict.ours.kind, conflict.theirs.kind)
+def _shown(conflicts: Sequence[Conflict]) -> Iterator[Conflict]:
+    """One repository's conflicts, without those that are uncertain or would only be noise."""
+    with_main = defaultdict[str, set[str]](set)
+    for conflict in conflicts:
+        if conflict.theirs.kind == "main":
+            with_main[conflict.ours.id].update(map(wording.path_of, conflict.certain))
+    for conflict in conflicts:
+        ours, theirs, files = conflict.ours, conflict.theirs, conflict.certain
+        if "branch" in (ours.kind, theirs.kind) and not theirs.is_remote:
+            continue  # a local branch without a worktree is often a backup
+        if theirs.kind == "worktree":
+            # As in `conflicts`: a file that conflicts with main is listed once, and has to be resolved there first.
+            listed = with_main[ours.id] | with_main[theirs.id]
+            files = [clash for clash in files if wording.path_of(clash) not in listed]
+        if files:
+            yield structs.replace(conflict, files=tuple(files))
 
 
 def _label(party: Party) -> str:

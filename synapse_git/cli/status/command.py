@@ -34,7 +34,7 @@ from synapse_git.cli.status.worktrees import Worktree
 from synapse_git.cli.worktrees import table as worktree_table
 from synapse_git.cli.worktrees import team_listing
 from synapse_git.client import hub_client
-from synapse_git.merging.outlines import from_hub, wording
+from synapse_git.merging.outlines import from_hub
 from synapse_git.repo import checkout, checkout_ids
 from synapse_git.repo.checkout import Checkout
 from synapse_git.views import conflict_items, needs_you, team_work, worktree_rows
@@ -193,12 +193,13 @@ def _rows(
         worktree for worktree in worktrees if worktree.root in writers or worktree.is_gone or worktree.branch.ahead
     ]
     names = worktree_rows.short_names({worktree.root for worktree in worktrees})
+    by_root = conflict_items.by_worktree(found)
     rows = []
     for worktree in worktrees:
         is_gone = worktree.is_gone or worktree.root not in writers
         agents, is_slow = Writers([]) if is_gone else writers[worktree.root]
         agents = [needs_you.with_needs(agent, items, worktree.root) for agent in agents]
-        conflicts = conflict_items.of_worktree(found.get(worktree.repository, ()), worktree.root)
+        conflicts = by_root.get(worktree.root, [])
         row = StatusRow(
             worktree=worktree.listed.worktree if worktree.listed else "",
             root=repo_paths.to_wire(repo_paths.from_bytes(os.fsencode(worktree.root))),
@@ -208,7 +209,7 @@ def _rows(
             agents=worktree_rows.agents_by_urgency(agents),
             conflicts=status_conflicts.local(conflicts, worktrees),
         )
-        rivals = [wording.name(conflict.theirs) for conflict in conflicts]
+        rivals = [conflict_items.rival(conflict) for conflict in conflicts]
         has_losses = any(item.kind is Kind.LOSS and item.root == worktree.root for item in items)
         rows.append(worktree_rows.with_branch(row, worktree.branch, conflicts=rivals, losses=has_losses))
     return rows

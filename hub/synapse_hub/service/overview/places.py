@@ -50,6 +50,7 @@ class Places:
         self._ahead = clock_ahead(hub)
         self._leases = leases
         self._checkouts = checkouts
+        self._conflicts = conflict_items.by_worktree(checkouts.predicted)
         self._day = day
         self._details = details
         self._seen = dict(checkouts.present(time.time()))
@@ -81,10 +82,9 @@ class Places:
     def _with_siblings(self, in_use: Collection[str]) -> list[str]:
         """All worktrees of each repository in which there is something to see."""
         locations, of = self._details.locations, self._details.of
-        conflicting = {item.root for item in self._items if item.kind is Kind.CONFLICT}
         shown = []
         for worktree, location in locations.items():
-            if worktree in in_use or of(worktree).matters or location.root in conflicting:
+            if worktree in in_use or of(worktree).matters or location.root in self._conflicts:
                 shown.append(worktree)
         repositories = {locations[worktree].repository for worktree in shown} - {""}
         siblings = (worktree for worktree, location in locations.items() if location.repository in repositories)
@@ -118,7 +118,7 @@ class Places:
         known_branch = self._checkouts.branches.get(worktree, entry.branch) if entry else ""
         branch = details.branch or BranchState(known_branch)
         repository = location.repository if location else entry.repository if entry else ""
-        conflicts = conflict_items.of_worktree(self._checkouts.predicted.get(repository, ()), root)
+        conflicts = self._conflicts.get(root, [])
         agents = []
         for name, claims in held.items():
             agents.append(self._with_claims(self._agent(name, tree, details), claims, edits.get(name, ())))
@@ -136,7 +136,7 @@ class Places:
             conflicts=[_conflict(conflict, names) for conflict in conflicts if not conflict.theirs.is_remote],
             agents=worktree_rows.agents_by_urgency(agents),
         )
-        rivals = [wording.name(conflict.theirs) for conflict in conflicts]
+        rivals = [conflict_items.rival(conflict) for conflict in conflicts]
         has_losses = any(item.kind is Kind.LOSS and item.root == root for item in self._items)
         return worktree_rows.with_branch(place, branch, conflicts=rivals, losses=has_losses)
 

@@ -188,9 +188,9 @@ class Overview:
             reading, self._reading = self._reading, None
             self._details, cost = reading.result()
             self._read_after = time.monotonic() + cost * _PAUSE_TIMES_FOR_DETAILS
+            conflicting = conflict_items.by_worktree(self._checkouts.predicted)
             for worktree, details in self._details.checkouts.items():
-                root, repository = self._details.locations[worktree]
-                if details.matters or conflict_items.of_worktree(self._checkouts.predicted.get(repository, ()), root):
+                if details.matters or self._details.locations[worktree].root in conflicting:
                     self._checkouts.view(worktree, time.time())
 
     def _timed_read(self, entries: list[WorktreeRegistered], at_once: bool) -> tuple[Details, float]:
