@@ -2,7 +2,6 @@
 
 import os
 import signal
-import time
 
 import pytest
 
@@ -10,7 +9,7 @@ from synapse_git.client import hub_client
 from tests.hooking import claim
 from tests.hub.watch.watching import foreign_edits, is_live, recorded, settled, worktree
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.waiting import until
+from tests.waiting import until, until_housekeeping_has_run
 
 
 @pytest.fixture
@@ -75,7 +74,7 @@ def test_a_holder_alone_in_the_worktree_is_the_one_who_edits(box, repo):
     until(lambda: is_live(box))
     box.write("src/a.py", "by ana\n")
     recorded(box)
-    time.sleep(1)  # there is nothing to be seen of a change that is in order
+    until_housekeeping_has_run(box)  # nothing else shows of a change that is in order
     claim(box, "bo", "docs", task="t2")
     box.write("src/b.py")
     assert settled(box) == {"src/b.py": ""}

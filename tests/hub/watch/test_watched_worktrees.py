@@ -1,13 +1,11 @@
 """The hub watches where somebody is at work, and only there."""
 
-import time
-
 from synapse_git.history.storage import location
 from tests.history.in_process import copies
 from tests.hooking import claim
 from tests.hub.watch.watching import foreign_edits, is_live, worktree
 from tests.stopwatch import Stopwatch
-from tests.waiting import until
+from tests.waiting import until, until_housekeeping_has_run
 
 
 def test_the_hub_watches_where_somebody_is_and_stops_when_nobody_is(box, repo):
@@ -52,7 +50,7 @@ def test_a_worktree_without_the_guard_is_not_watched(box):
     """Nobody asked for it there."""
     box.cwd = box.init()
     claim(box, "ana", "src", task="t1")
-    time.sleep(1)  # nothing shows that the hub has decided against it
+    until_housekeeping_has_run(box)
     assert worktree(box)["watch"]["state"] == "off"
     assert location.every(box.env) == []
 

@@ -66,12 +66,14 @@ def test_a_background_job_writes_only_in_its_own_worktree(box, repo, inner):
     agent = SimulatedAgent.started(box, inner)
     box.write(
         "Makefile",
-        "all:\n\tsleep 0.3; seq 3 >made.txt; while [ -e ../Makefile ]; do sleep 0.1; done\n",
+        "all:\n\tuntil [ -e ~/go ] || [ ! -e ../Makefile ]; do sleep 0.05; done; "
+        "seq 3 >made.txt; while [ -e ../Makefile ]; do sleep 0.1; done\n",
         cwd=inner.parent,
     )
     try:
         agent.run("make -s -f ../Makefile >/dev/null 2>&1 &")
         box.done("sh", "-c", "echo note >>src/a.py")
+        box.write("go", cwd=box.home)
         until((inner / "made.txt").exists)
         assert (writers(box, repo), writers(box, inner)) == (["you"], [agent.name])
     finally:
