@@ -137,8 +137,8 @@ def _hub_of(state: State, name: str) -> str:
 
 
 def _conflict(state: State, event: ClaimDenied | GuardDenied) -> Iterator[Word]:
-    where = _where(state, event)
     for owner, held in _others(event.holders, event.agent):
+        where = _where(state, event, owner)
         first, agent = held[0], _called(state, event.agent, owner, held[0].namespace)
         about = _CONFLICT + event.agent + _about(first.key)
         if isinstance(event, GuardDenied) and event.moved:
@@ -176,25 +176,26 @@ def _override(state: State, event: GuardOverridden) -> Iterator[Word]:
         agent = _called(state, event.agent, owner, held[0].namespace)
         text = (
             f"{agent} overrode your claim{'s' * (len(held) > 1)}: the guard let through {_CHANGES[event.action]} "
-            f'{_which(state, event, held)}{_where(state, event)}, because "{said(event.reason_text)}". '
+            f'{_which(state, event, held)}{_where(state, event, owner)}, because "{said(event.reason_text)}". '
             f"To see if it happened: git log. To ask: synapse-git send --to {shell(agent)} TEXT"
         )
         yield owner, "", text
 
 
 def _foreign(state: State, event: ForeignEditSeen) -> Iterator[Word]:
-    where = _where(state, event)
     # A holder without a task has lines that were rewritten. The guard tells both sides of that itself.
     for owner, held in _others([holder for holder in event.holders if holder.task_id], event.agent):
         namespace = held[0].namespace
         about = _EDIT + event.agent + _about(held[0].key)
         # Whoever granted the claim tells holders elsewhere.
         if any(one.key in state.claims for one in held):
-            which = _which(state, event, held)
+            which, where = _which(state, event, held), _where(state, event, owner)
             look = "Review it: git diff. Get your own work back: synapse-git recover"
             if all(one.task_id.startswith(AUTOMATIC) for one in held):
                 # Its agent has hooks, so a loss gets a report of its own. This may be the person's touch-up.
                 look = "Read it again before you continue"
+            if _is_elsewhere(state, event, owner):
+                look = "Your copy is unchanged"
             if event.agent:
                 yield owner, about, f"{_called(state, event.agent, owner, namespace)} changed {which}{where}. {look}"
             else:
@@ -202,6 +203,7 @@ def _foreign(state: State, event: ForeignEditSeen) -> Iterator[Word]:
         if event.agent:
             owner = _called(state, owner, event.agent, namespace)
             which = _which(state, event, held, holds=f"{owner} holds")
+            where = _where(state, event, event.agent)
             yield (
                 event.agent,
                 about,
@@ -308,11 +310,18 @@ def _for(held: Sequence[Holder]) -> str:
 
 def _held(state: State, claim: Claim) -> str:
     """What a claim covers, and where."""
-    return (_listed(claim.paths) or "the whole tree") + _where(state, claim)
+    return (_listed(claim.paths) or "the whole tree") + _where(state, claim, claim.owner)
 
 
-def _where(state: State, what: Claim | ClaimDenied | Seen) -> str:
-    """Of which checkout it is: an agent may be at work in several."""
+def _is_elsewhere(state: State, what: Claim | ClaimDenied | Seen, reader: str) -> bool:
+    """Is it about a checkout of this machine, while ``reader`` works on another?"""
+    return what.worktree in state.worktrees and bool(peer_of(state.principal_of(reader)))
+
+
+def _where(state: State, what: Claim | ClaimDenied | Seen, reader: str) -> str:
+    """Of which checkout it is: an agent may be at work in several. Its path does not leave the machine."""
+    if _is_elsewhere(state, what, reader):
+        return " on another machine"
     place = state.worktrees.get(what.worktree)
     return f" in {show(from_wire(place.root))}" if place else ""
 

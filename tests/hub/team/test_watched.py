@@ -51,3 +51,19 @@ def test_other_clones_are_listed_anew_by_the_next_that_looks(box: Box, tmp_path:
             SimulatedAgent(host, edited, "s1", route=InstalledHooks).begin_edit(edited / "src/b.py", "write").text == ""
         )
         assert [listed(host, root)["namespace"] for root in clones] == [NAMESPACE] * 4
+
+
+def test_a_holder_on_another_machine_gets_no_path_of_this_one(team):
+    owner, member = team
+    member.done("synapse-git", "claim", "src/a.py", "-t", "far", agent="cleo")
+    until(lambda: listed(owner, owner.repo)["watch"]["state"] == "live")
+    assert owner.commit("src/a.py", "bob").code == 1
+    heard = []
+
+    def has_heard_both():
+        heard.append(member.synapse("inbox", agent="cleo").text)
+        return "Your copy is unchanged" in str(heard) and "was refused" in str(heard)
+
+    until(has_heard_both)
+    assert "on another machine" in str(heard)
+    assert str(owner.repo) not in str(heard) and "recover" not in str(heard)
