@@ -8,19 +8,20 @@ from tests.box import Box
 
 T = TypeVar("T")
 _FIRST_PAUSE_S = 0.001
-_LONGEST_PAUSE_S = 0.05
+_USUAL_PAUSE_S = 0.05
 
 
 def until(condition: Callable[[], T], timeout_s: float = 30.0) -> T:
     """The first true value of ``condition``. Fails only if an attempt that began after the timeout is false too."""
-    deadline, pause_s = time.monotonic() + timeout_s, _FIRST_PAUSE_S
+    began, pause_s = time.monotonic(), _FIRST_PAUSE_S
     while True:
-        is_last = time.monotonic() >= deadline
+        waited_s = time.monotonic() - began
         if value := condition():
             return value
-        assert not is_last, f"still {value!r} after {timeout_s:g} s"
+        assert waited_s < timeout_s, f"still {value!r} after {timeout_s:g} s"
         time.sleep(pause_s)
-        pause_s = min(2 * pause_s, _LONGEST_PAUSE_S)
+        # A condition may run a whole command, so a long wait polls less often.
+        pause_s = max(min(2 * pause_s, _USUAL_PAUSE_S), waited_s / 50)
 
 
 def until_housekeeping_has_run(box: Box) -> None:
