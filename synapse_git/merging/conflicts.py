@@ -124,7 +124,6 @@ def find(
     concerns: Callable[[Side], bool] = lambda _: True,
     *,
     by_forge: bool | None = None,
-    timeout_s: float = _DEADLINE_S,
 ) -> Found:
     """Conflicts of ``sides`` with ``main`` and with each other, of those that one side ``concerns``.
 
@@ -135,7 +134,7 @@ def find(
     unknown = [side for side in sides if side.problem]
     if by_forge is None:
         by_forge = remotes.uses_pull_requests(here.settings)
-    with git.deadline(timeout_s), trial_merge.opened(here.root, here.common_dir, here.settings) as merger:
+    with git.deadline(_DEADLINE_S), trial_merge.opened(here.root, here.common_dir, here.settings) as merger:
         merge = partial(_merge, merger, keeps_entries=not by_forge)
         committed = [side for side in sides if not side.problem]
         known = _with_changes_committed(merger, committed)
