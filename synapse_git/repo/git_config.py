@@ -69,7 +69,9 @@ def read_file(path: str, env: Mapping[str, str]) -> Config:
 
 def of_git_dir(git_dir: str, env: Mapping[str, str], *, keeps_config: bool = False) -> Config:
     """The configuration of a git dir. ``keeps_config``: as for `git.Question`. Raises: CheckoutError."""
-    return parse(git.Question(["--git-dir", git_dir, *_LIST], git.scrubbed(env), keeps_config=keeps_config).result())
+    # Git fails in a deleted working directory, which is where `recover` may be run.
+    arguments = ["--git-dir", os.path.abspath(git_dir), "-C", "/", *_LIST]
+    return parse(git.Question(arguments, git.scrubbed(env), keeps_config=keeps_config).result())
 
 
 def of_hook(env: Mapping[str, str]) -> Config:
