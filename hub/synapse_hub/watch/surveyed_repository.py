@@ -121,18 +121,18 @@ class SurveyedRepository:
             self._busy_since = time.monotonic()
             try:
                 self._survey = self._survey or Survey(here, self._hub.recorded)
-                self._survey.refresh(here, self._hub.machines(namespace), thorough=thorough)
+                self._survey.refresh(here, self._hub.machines(namespace) if namespace else None, thorough=thorough)
                 yield self._survey
             finally:
                 self._busy_since = None
 
     def _conflicts_of(self, here: Checkout) -> Sequence[Conflict] | None:
         with self._refreshed(here, self._hub.team_of(here)) as survey:
-            self.wake()
             for source in survey.own():
                 if source.root == here.root:
+                    self.wake()
                     return survey.conflicts(source)
-        return None
+        return ()
 
     def _run(self) -> None:
         while self._news.wait() and not self._closed.wait(_DELAY_S):

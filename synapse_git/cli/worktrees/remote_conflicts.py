@@ -39,13 +39,11 @@ def find(context: Context, worktrees: Sequence[Side]) -> Remote:
 
 
 def paragraph(conflict: Conflict, machines: Sequence[Machine]) -> str:
-    ours, theirs = wording.name(conflict.ours), wording.name(conflict.theirs)
-    if conflict.theirs.agents:
-        theirs += f" (with {texts.few([*map(texts.said, conflict.theirs.agents)])})"
     if conflict.certain:
-        lines = [f"{ours} and {theirs} conflict in {texts.count(len(conflict.certain), 'file')}"]
+        lines = [f"{wording.both(conflict)} conflict in {texts.count(len(conflict.certain), 'file')}"]
     else:
-        lines = [f"{theirs} also changes {texts.count(len(conflict.files), 'file')} of {ours}"]
+        ours, theirs = wording.name(conflict.ours), wording.name(conflict.theirs)
+        lines = [f"{theirs} also changes {texts.count(len(conflict.files), 'file')} of your {ours}"]
     lines += [f"  {wording.place(clash)}: {wording.what(clash)}" for clash in conflict.files[:_SHOWN_FILES]]
     if len(conflict.files) > _SHOWN_FILES:
         lines.append(f"  and {len(conflict.files) - _SHOWN_FILES} more: synapse-git conflicts --json")
@@ -53,7 +51,8 @@ def paragraph(conflict: Conflict, machines: Sequence[Machine]) -> str:
         age_s = time.time() - machine.heard_at
         if machine.name == conflict.theirs.machine and age_s > _STALE_S:
             lines.append(f"  {texts.said(machine.name)} last reported {texts.span(age_s)} ago.")
-    return "\n".join([*lines, f"  {wording.advice(conflict)}"])
+    lines.append(f"  {wording.advice(conflict)}")
+    return "\n".join(lines)
 
 
 def _uncommitted(side: Side) -> list[str]:

@@ -92,6 +92,12 @@ class Sources:
         self._readings = readings
         return [reading.source for reading in readings.values() if reading.source]
 
+    def is_only_main(self, branches: Branches) -> bool:
+        """Is there nothing but one worktree at the tip of main?"""
+        if branches.local or branches.fetched or len(checkout.every(self._common_dir)) > 1:
+            return False
+        return refs.head(self._common_dir) == branches.main.tip
+
     def _refs_stamp(self, here: Checkout) -> object:
         return [*map(files.stamp, self._ref_files)], here.settings, time.monotonic() // _BRANCHES_KEPT_S
 

@@ -42,7 +42,7 @@ class Survey:
         self._sources = Sources(here.common_dir, records)
         self._branches: Branches | None = None
         self._worktrees: list[Source] = []
-        self._machines: Sequence[Machine] = ()
+        self._machines: Sequence[Machine] | None = None
         self._sides: dict[tuple[str, str], LocalSide] = {}
         self._fetched: list[LocalSide] | None = None
         self._conflicts: dict[str, list[Conflict]] = {}
@@ -52,13 +52,15 @@ class Survey:
         """End the Git process that reads objects. The next question starts another."""
         self._objects.close()
 
-    def refresh(self, here: Checkout, machines: Sequence[Machine] = (), *, thorough: bool = False) -> None:
+    def refresh(self, here: Checkout, machines: Sequence[Machine] | None, *, thorough: bool = False) -> None:
         """Take up all changes. ``here``: any checkout of the repository, with its present settings.
 
-        ``thorough``: see `Sources.worktrees`.
+        ``machines``: the others in its team, None without one. ``thorough``: see `Sources.worktrees`.
         """
         self._here = here
-        branches, worktrees = self._sources.branches(here), self._sources.worktrees(thorough=thorough)
+        branches = self._sources.branches(here)
+        has_no_rival = branches is None or (machines is None and self._sources.is_only_main(branches))
+        worktrees = [] if has_no_rival else self._sources.worktrees(thorough=thorough)
         if branches is self._branches and worktrees == self._worktrees and machines is self._machines:
             return
         if branches is not self._branches:
@@ -67,7 +69,7 @@ class Survey:
             self._fetched = None
             self._drop_old_sides(branches)
         if machines is not self._machines:
-            self.peers = [*self._peer_sides(machines)]
+            self.peers = [*self._peer_sides(machines or ())]
         self._branches, self._worktrees, self._machines = branches, worktrees, machines
         self._conflicts.clear()
         self.version += 1

@@ -56,12 +56,16 @@ def what(clash: Clash) -> str:
     return _WHAT[clash.kind]
 
 
+def both(conflict: Conflict) -> str:
+    """The two sides as a sentence's subject. With the machine last, it would seem to be that of both."""
+    if conflict.theirs.machine:
+        return f"{name(conflict.theirs)} and your {name(conflict.ours)}"
+    return f"{name(conflict.ours)} and {name(conflict.theirs)}"
+
+
 def headline(conflict: Conflict) -> str:
-    """One sentence without a full stop."""
-    ours, theirs = name(conflict.ours), name(conflict.theirs)
-    if conflict.certain:
-        return f"{ours} and {theirs} conflict in {texts.few([*map(path_of, conflict.certain)])}"
-    return f"{theirs} also changes {texts.few([*map(path_of, conflict.files)])}, as {ours} does"
+    """One sentence without a full stop, for a conflict that is certain."""
+    return f"{both(conflict)} conflict in {texts.few([*map(path_of, conflict.certain)])}"
 
 
 def advice(conflict: Conflict) -> str:
