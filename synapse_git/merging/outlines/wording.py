@@ -74,6 +74,8 @@ def advice(conflict: Conflict) -> str:
     if not kinds:
         return "The lines may be comparable after: git fetch"
     if kinds == {"inserted"}:
+        if conflict.theirs.machine and all(clash.ours_first for clash in conflict.certain):
+            return "Your lines came first. The other side is advised to move its own."
         return MOVE_LINES
     if kinds == {"numbered"}:
         return RENUMBER

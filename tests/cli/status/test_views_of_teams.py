@@ -16,7 +16,7 @@ from tests.simulated_agent.agent import SimulatedAgent
 from tests.waiting import until
 
 ODD = "<img src=x>\x1b[2J"
-CONFLICT = "main and cart on b conflict in src/a.py"
+CONFLICT = "cart on b and your main conflict in src/a.py"
 
 
 @pytest.fixture(scope="module")

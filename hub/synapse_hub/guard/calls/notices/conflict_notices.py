@@ -15,7 +15,7 @@ from synapse_git.base import texts
 from synapse_git.base.bounded import trim
 from synapse_git.base.repo_paths import from_wire, show
 from synapse_git.merging.outlines import wording
-from synapse_git.merging.outlines.conflict import Clash, Conflict
+from synapse_git.merging.outlines.conflict import Clash, Conflict, Party
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.dialects.agent_event import Moment
@@ -102,15 +102,24 @@ class ConflictNotices:
             lines.append(f"For {len(conflicts) - _MAX_SIDES} more:  synapse-git conflicts")
         return "\n".join([*lines, *_advice(conflicts[:_MAX_SIDES])])
 
-    def _describe(self, agent: str, subject: str, found: Conflict) -> list[str]:
-        theirs = found.theirs
-        other = f"branch {wording.name(theirs)}" if theirs.branch else wording.name(theirs)
-        there = theirs.agents
-        if theirs.worktree:
+    def _other_side(self, agent: str, theirs: Party) -> str:
+        """With its agents, by the names under which `send` reaches them."""
+        other = wording.name(msgspec.structs.replace(theirs, machine=""))
+        if theirs.branch:
+            other = f"branch {other}"
+        there = []
+        if theirs.machine:
+            other += " on another machine"
+            there = [f"{theirs.machine}/{name}" for name in theirs.agents] or [theirs.machine]
+        elif theirs.worktree:
             present = self._guard.sessions.present_in(from_wire(theirs.worktree))
-            there = tuple(name for name in present if not agent_names.related(name, agent))
+            there = [name for name in present if not agent_names.related(name, agent)]
         if there:
-            other += f" ({texts.few([texts.said(name, most=40) for name in there], 2)})"
+            other += f" ({texts.few([texts.said(name, most=80) for name in there], 2)})"
+        return other
+
+    def _describe(self, agent: str, subject: str, found: Conflict) -> list[str]:
+        other = self._other_side(agent, found.theirs)
         if not found.certain:
             paths = texts.few([*map(wording.path_of, found.files)])
             return [f"synapse-git: The work of {other} also changes {paths}. The lines cannot be compared yet."]
