@@ -27,7 +27,7 @@ def told(host: Host) -> dict[str, tuple[str, str, list[str]]]:
 
 def peers(host: Host) -> dict[str, Any]:
     document = host.synapse("status", "--all-hosts", "--json").json()
-    assert set(document) == {"agents", "branches", "claims", "worktrees", "hosts", "warnings", "needs_you"}
+    assert set(document) == {"agents", "branches", "claims", "worktrees", "hosts", "machines", "warnings", "needs_you"}
     return {peer["host"]: peer for peer in document["hosts"]}
 
 
