@@ -122,7 +122,7 @@ def read(directory: str) -> HubFile | None:
     except UnicodeDecodeError as error:
         raise HubFileBroken(f"{path} is not UTF-8 text. Save it as UTF-8") from error
     except ValueError as error:
-        raise HubFileBroken(f"{path}: {error}. Mend it") from error
+        raise HubFileBroken(f"{path}: {error}. Fix the file") from error
 
 
 def _text(path: str) -> str:
@@ -173,7 +173,7 @@ def place(given: object) -> Place:
     host, _, port = given.rpartition(":") if isinstance(given, str) else ("", "", "")
     host = host.removeprefix("[").removesuffix("]")
     if not host or not host.isprintable() or not port.isascii() or not port.isdigit() or int(port) > 65535:
-        raise ValueError(f"{given!r} is no place to listen at, which is HOST:PORT, port 0 for a free one")
+        raise ValueError(f"{given!r} is not a valid listen address. Use HOST:PORT, with port 0 for any free port")
     return Place(host, int(port))
 
 
@@ -192,7 +192,7 @@ def _check(file: HubFile) -> None:
         if not names_a_hub(name):
             raise ValueError(f"{name!r} cannot be the name of a hub, which is {ID_FORM}")
     if file.id in file.peers:
-        raise ValueError(f"{file.id} is this hub itself, so it is none of its peers")
+        raise ValueError(f"{file.id} is this hub itself, so it cannot be a peer")
     for name, peer in file.peers.items():
         if peer.url and not (all(url.startswith("https://") for url in peer.urls) and peer.certificate):
             raise ValueError(f"[peers.{name}]: url is https://HOST:PORT, and needs the peer's certificate")
@@ -204,7 +204,7 @@ def _check_namespace(name: str, namespace: Namespace, file: HubFile) -> None:
     if name.startswith("local:") or not name.strip() or not name.isprintable():
         raise ValueError(f"{name!r} cannot be the name of a namespace that hubs share")
     if len(name.encode()) > MAX_NAME_BYTES:
-        raise ValueError(f"{name[:40]}… is no name of a namespace: {MAX_NAME_BYTES} bytes are the limit")
+        raise ValueError(f"{name[:40]}… is too long for a namespace (limit: {MAX_NAME_BYTES} bytes)")
     if not all(remote.strip() and remote.isprintable() for remote in namespace.remotes):
         raise ValueError(f'[namespaces."{name}"]: a remote is a URL')
     for hub in (namespace.owner, *namespace.members):

@@ -69,7 +69,9 @@ def _read_token(body: TeamJoinBody, own_certificate: bytes) -> tuple[bytes, byte
     try:
         fingerprint, secret = invitations.read_token(body.token.strip())
     except ValueError as error:
-        raise Rejected("INVALID_REQUEST", f"that is no token: {error}", "Paste it as the owner printed it") from None
+        raise Rejected(
+            "INVALID_REQUEST", f"that is not a valid token: {error}", "Paste it as the owner printed it"
+        ) from None
     if invitations.is_of(fingerprint, own_certificate):
         raise Rejected(
             "INVALID_REQUEST",

@@ -141,7 +141,7 @@ async def leave(services: Services, namespace: str) -> Left:
     me, state = services.team.id, services.hub.state
     entry, known = services.team.settings.namespaces.get(namespace), state.team.governed.get(namespace)
     if entry is None and known is None:
-        raise Rejected("INVALID_REQUEST", f"this hub has no part in {namespace}", "See: synapse-git team status")
+        raise Rejected("INVALID_REQUEST", f"this hub is not a member of {namespace}", "See: synapse-git team status")
     owners = [entry.owner] if entry and entry.owner != me else known.contested_by if known else ()
     # Notify the owners first: their addresses and keys are about to be deleted.
     farewell = msgspec.json.encode(TeamRemoveBody(namespace=namespace, hub=me))

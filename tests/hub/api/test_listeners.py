@@ -292,4 +292,4 @@ def test_what_is_wrong_in_the_file_is_named(tmp_path: Path, text: str, said: str
     (tmp_path / "hub.toml").write_text(text)
     with pytest.raises(hub_config.HubFileBroken) as wrong:
         hub_config.read(str(tmp_path))
-    assert said in str(wrong.value) and "Mend it" in str(wrong.value)
+    assert said in str(wrong.value) and "Fix the file" in str(wrong.value)

@@ -178,7 +178,7 @@ def test_a_token_counts_once_and_only_for_the_hub_it_is_of(box: Box, tmp_path: P
         url, token = found(a)
         assert join(b, url, token).code == 0
         assert "used up" in join(c, url, token).text
-        assert "no token" in join(c, url, "nonsense").text
+        assert "not a valid token" in join(c, url, "nonsense").text
         _, fresh = found(a, "--remote", "git@example.org:acme/api.git")
         assert join(c, "https://127.0.0.1:1", fresh).code == 3
         assert "no address of a hub" in join(c, "nonsense", fresh).text
