@@ -190,15 +190,15 @@ def _without_hub(hook: str, pid: str, why: str, here: Checkout, env: Mapping[str
     here.outer.settings = git_config.of_hook(env).settings
     reason, wanted = env.get("SYNAPSE_OVERRIDE", "").strip(), guard_settings.of(here.outer)
     if hook == "pre-push" and wanted.pre_push != "refuse":
-        return f"ok\nsynapse-git: {why}\nNobody can tell whether this pushes what others are working on"
+        return f"ok\nsynapse-git: {why}\nThis push was not checked against others' claims"
     if reason or wanted.hub_down == "warn":
         try:
             path = _write_down(hook, pid, reason or f"synapse.guard.hubDown = warn, and {why}", here, env)
         except OSError as error:
-            return f"no\nsynapse-git: {why}\nThat this goes in all the same cannot be recorded: {error}"
-        return f"ok\nsynapse-git: {why}\nNobody judged this change. It goes in, and is recorded in {path}"
+            return f"no\nsynapse-git: {why}\nThe unchecked change cannot be recorded: {error}"
+        return f"ok\nsynapse-git: {why}\nThis change is allowed unchecked, and is recorded in {path}"
     meeting_place = hub_process.pipes_dir(hub_process.state_dir(env))
-    help_ = "If the hub hangs: synapse-git hub stop    What is wrong: synapse-git doctor"
+    help_ = "If the hub hangs: synapse-git hub stop    To diagnose: synapse-git doctor"
     if os.path.isdir(meeting_place) and not os.access(meeting_place, os.W_OK):
         help_ = (
             f"This shell may not write to {meeting_place}, so it cannot start a hub either. If it runs in a sandbox, "
@@ -206,8 +206,8 @@ def _without_hub(hook: str, pid: str, why: str, here: Checkout, env: Mapping[str
         )
     return (
         f"no\nsynapse-git: {why} (HUB_UNREACHABLE)\n"
-        f"Nobody can tell whether others work on what this changes, so it is refused.\n{help_}\n"
-        "To have such changes go in with a note: git config synapse.guard.hubDown warn"
+        f"This change cannot be checked against others' claims, so it is refused.\n{help_}\n"
+        "To allow such changes with a warning: git config synapse.guard.hubDown warn"
     )
 
 

@@ -170,7 +170,7 @@ def check_socket(path: str) -> None:
     found = os.lstat(path)
     if not stat.S_ISSOCK(found.st_mode):
         raise HubUnreachable(
-            f"{path}, where the hub should be, is no socket. Have it looked for anew: synapse-git doctor --fix    "
+            f"the hub's address, {path}, is not a socket. To repair it: synapse-git doctor --fix    "
             "If SYNAPSE_HUB names it, unset that"
         )
     if found.st_uid != os.geteuid():
@@ -208,7 +208,7 @@ def log_bug(bug: Exception, name: str, env: Mapping[str, str]) -> str:
         with open(f"{state}/{name}", "a", errors="backslashreplace", opener=files.private) as file:
             file.write(f"{time.strftime('%F %T')} {sys.argv[1:]!r}\n{''.join(traceback.format_exception(bug))}\n")
     except (OSError, KeyError) as error:
-        return f"could not be written down ({error})"
+        return f"could not be logged ({error})"
     return f"{state}/{name}"
 
 
@@ -245,7 +245,7 @@ def last_words(state: str) -> str:
     """Why a hub gave up, by the last line of its log."""
     with open(log_file(state), encoding="utf-8", errors="replace") as log:
         last = (log.read().strip().splitlines() or ["no reason given"])[-1]
-    return f"the hub ended at once: {last.rpartition(' ERROR ')[2]} (whole log: {log_file(state)})"
+    return f"the hub exited at startup: {last.rpartition(' ERROR ')[2]} (full log: {log_file(state)})"
 
 
 def is_older(version: str, *, than: str = __version__) -> bool:

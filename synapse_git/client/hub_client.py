@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from synapse_git.client.sandbox_relay import Exchange
 
 _SANDBOXED = (
-    "a sandbox keeps this command from the hub. For Codex, add the repository's .git to writable_roots under "
+    "a sandbox blocks the connection to the hub. For Codex, add the repository's .git to writable_roots under "
     "[sandbox_workspace_write] in its config.toml; commands outside of a repository need network_access = true there. "
     "For Claude Code, set sandbox.network.allowAllUnixSockets = true"
 )
@@ -85,7 +85,7 @@ class Line:
             else:
                 self._socket = hub_process.connected(place, left)
         except TimeoutError:
-            raise HubUnreachable("the hub does not accept connections in time") from None
+            raise HubUnreachable("the connection to the hub timed out") from None
         self._reader = self._socket.makefile("rb")
 
     def __enter__(self) -> Line:
@@ -254,7 +254,7 @@ def connect(env: Mapping[str, str], *, deadline: float, start_deadline: float, l
     if env.get("SYNAPSE_HUB_ID") and not any(os.path.lexists(f"{state}/journal.{kind}") for kind in ("db", "mark")):
         raise AnotherHub(
             f"the journal of the hub that grants in this repository, with all that is held, is gone from {state}. "
-            "Put the directory back as it was. If it is gone for good, begin anew: synapse-git install"
+            "Put the directory back as it was. If it is gone for good, start over: synapse-git install"
         )
     return _start(state, env, start_deadline, min(limit, start_deadline + _SLOW_START_S))
 
@@ -461,7 +461,7 @@ def _ask(
             if not sent:
                 raise
             if patience_s or not left or _hangs(error, deadline):
-                after = " It may have been done all the same: synapse-git status tells." if acts else ""
+                after = " It may have been done anyway. Check: synapse-git status." if acts else ""
                 raise HubUnreachable(f"{error}.{after} If the hub hangs: synapse-git hub stop") from error
             deadline = time.monotonic() + wait_s  # the next hub gets the full time
     Asker.pending = int(answer.headers.get("synapse-pending", "0"))
@@ -482,7 +482,7 @@ def _retired(env: Mapping[str, str], line: Line, answer: Answer) -> bool:
     if running == __version__ or not hub_process.retire(env, running, line.server_pid()):
         return False
     if sys.stderr is not None:
-        sys.stderr.write(f"synapse-git: the hub ran version {running} and makes way for {__version__}\n")
+        sys.stderr.write(f"synapse-git: restarting the hub to upgrade it from {running} to {__version__}\n")
     return True
 
 

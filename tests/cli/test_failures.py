@@ -202,7 +202,7 @@ def test_a_bug_whose_log_cannot_be_written_is_still_one_line(alone: Box) -> None
     alone.state.write_text("in the way")
     ended = _broken(alone, ["claim", "src"])
     assert ended.returncode == 70
-    assert "could not be written down" in ended.stderr
+    assert "could not be logged" in ended.stderr
     assert "Traceback" not in ended.stderr
 
 

@@ -26,9 +26,9 @@ def test_a_displaced_guard_is_said_plainly(repo: Path, box: Box) -> None:
     box.done("git", "config", "core.hooksPath", "/nonexistent")
     out = box.synapse("status").out
     assert "nothing: displaced" in out
-    assert f"the hooks in {repo} do not run: core.hooksPath leads past it, to /nonexistent" in out
+    assert f"the hooks in {repo} do not run: core.hooksPath points to /nonexistent" in out
     still = GIT >= (2, 54)
-    assert ("has commits judged all the same" if still else "; nothing is judged") in out
+    assert ("still check commits" if still else "; nothing is checked") in out
     assert f"synapse-git -C {repo} install" in out
     (worktree,) = box.synapse("status", "--json").json()["worktrees"]
     assert "/nonexistent" in worktree["displaced"]

@@ -125,7 +125,7 @@ def test_each_command_has_a_key_of_its_own(start: Start) -> None:
 def test_an_answer_that_stays_lost_is_unknown_and_says_so(start: Start) -> None:
     """After the last broken connection the caller learns that it may have been done."""
     env, _ = start(None, None, None, None)
-    with pytest.raises(HubUnreachable, match="may have been done all the same"):
+    with pytest.raises(HubUnreachable, match="may have been done anyway"):
         hub_client.command(env, "/v2/claim", {})
 
 

@@ -215,7 +215,7 @@ def test_a_broken_journal_gives_a_clear_error_and_no_grant(box: Box) -> None:
     claim(box, "t1")
     box.stop_hub()
     os.unlink(box.state / "journal.db")
-    with pytest.raises(HubUnreachable, match=r"the hub ended at once: [^:]*journal\.db is gone"):
+    with pytest.raises(HubUnreachable, match=r"the hub exited at startup: [^:]*journal\.db is gone"):
         claim(box, "t1", agent="ben")
 
 

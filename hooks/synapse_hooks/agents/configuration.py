@@ -146,7 +146,7 @@ class Configuration:
         try:
             return read(*arguments)
         except CheckoutError as error:
-            raise CheckoutError(f"{self.path}: {error}. Mend it; nothing was changed") from None
+            raise CheckoutError(f"{self.path}: {error}. Fix it; nothing was changed") from None
 
     def _read(self) -> str | None:
         try:

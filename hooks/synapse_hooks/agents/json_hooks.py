@@ -107,10 +107,10 @@ class JsonHooks:
             raise CheckoutError(f"not JSON, line {error.lineno}: {error.msg}") from None
         listed = found.get(HOOKS, {}) if isinstance(found, dict) else None
         if not isinstance(listed, dict):
-            raise CheckoutError(f"{HOOKS if isinstance(found, dict) else 'what it holds'} is no object")
+            raise CheckoutError(f"{HOOKS if isinstance(found, dict) else 'what it holds'} is not an object")
         for event in self._wanted.keys() & listed.keys():
             if not isinstance(listed[event], list):
-                raise CheckoutError(f"{HOOKS}.{event} is no list")
+                raise CheckoutError(f"{HOOKS}.{event} is not a list")
         return {event: entries if isinstance(entries, list) else [] for event, entries in listed.items()}
 
 

@@ -156,7 +156,7 @@ def install(cwd: str, env: Mapping[str, str], *, strict: bool = False) -> dict[s
     mode = repository.mode()
     if not mode:
         raise CheckoutError(
-            f"core.hooksPath still leads to {repository.displaced()}. "
+            f"core.hooksPath still points to {repository.displaced()}. "
             "See where it is set: git config --show-origin --get-all core.hooksPath"
         )
     return {**_report(repository, mode, written), "strict": strict, "stranded": stranded}
@@ -291,10 +291,10 @@ def _complaint(
     repository: Repository, mode: str, states: Mapping[str, str], also: str, hook: hook_files.HookFile | None
 ) -> str:
     if not mode:
-        judged = "nothing is judged"
+        judged = "nothing is checked"
         if also in ("current", "outdated"):
-            judged = "Git's configuration has commits judged all the same"
-        return f"core.hooksPath leads past it, to {repository.displaced()}; {judged}"
+            judged = "hooks in Git's configuration still check commits"
+        return f"core.hooksPath points to {repository.displaced()}; {judged}"
     if all(state == "missing" for state in states.values()):
         return "not installed"
     if hook and not hook.works:
@@ -302,7 +302,7 @@ def _complaint(
     if hook and hook.python != hook_files.interpreter():
         return f"its hooks are those of another installation, {hook.python}"
     if mode == "hooks" and repository.awaits_husky and "missing" not in states.values():
-        return "husky is in this project, and would lead Git past it"
+        return "husky is in this project, and would bypass the guard"
     if mode == "include" and repository.stand_ins.belongs_to_another(repository.common_dir):
         return "it shares its hooks with another repository"
     if mode == "include" and not repository.displaced() and not repository.needs_stand_ins():

@@ -29,12 +29,12 @@ _OF_REFERENCES = ("update", "reference-transaction")
 
 
 @command(context_settings={"allow_extra_args": True})
-@click.option("--strict", is_flag=True, help="Also refuse plumbing such as git update-ref. Fetches get slower by it.")
+@click.option("--strict", is_flag=True, help="Also refuse plumbing such as git update-ref. This slows down fetches.")
 def install(context: Context, strict: bool) -> None:
     """Set up the Git hooks of this repository.
 
     From then on, an agent cannot commit the unfinished work of others. Hooks that are there already keep running.
-    Doing it again changes nothing, and repairs what is broken. After `setup` it is seldom needed.
+    It is safe to run again, and repairs broken hooks. After `setup` it is seldom needed.
 
     \b
       synapse-git install              # for this repository, all its worktrees and its submodules
@@ -53,7 +53,7 @@ def install(context: Context, strict: bool) -> None:
         lines.append(f"hooks that were here keep running: {', '.join(map(os.path.basename, chained))}")
     lines += stranded_hooks(report)
     if name:
-        lines.append(f"whoever works here is called {name}, unless they say otherwise")
+        lines.append(f"the default agent name in this worktree is {name}")
     lines.append(agent_setup.next_step(here.root, context.env))
     made = {"worktree": here.tree(), "namespace": here.namespace(), "root": here.root, "agent": name}
     context.answer(report | made, "\n".join(lines))
@@ -78,7 +78,7 @@ def check_it_stays(env: Mapping[str, str]) -> None:
     typed = way_to_keep()
     if typed and not hub_process.home(env).startswith(tempfile.gettempdir()):  # the demo's is gone before
         raise UsageError(
-            "this copy of synapse-git lies in a cache that is emptied now and then, and hooks would stop with it. "
+            "this copy of synapse-git is in a temporary cache, and the hooks would break when that is cleared. "
             f"Install it first: {typed}"
         )
 
@@ -101,7 +101,7 @@ def in_submodules_too(context: Context, here: Checkout, act: Callable[..., dict[
             act(root, context.env)
             report["submodules"].append(repo_paths.show(os.path.relpath(root, here.root)))
         except SynapseError as error:
-            output.message(f"note: not in the submodule {repo_paths.show(root)}: {error}")
+            output.message(f"note: not installed in the submodule {repo_paths.show(root)}: {error}")
     return report
 
 
@@ -174,4 +174,4 @@ def _record_overrides(context: Context, here: Checkout) -> None:
             hub_client.command(context.hub, "/v2/overrides", body)
         kept = f"{path}.{time.time_ns()}"
         os.rename(path, kept)
-        output.message(f"overrides that no hub knew of are recorded now: see synapse-git log. Kept: {kept}")
+        output.message(f"overrides made without a hub are now recorded: see synapse-git log. Kept: {kept}")

@@ -37,10 +37,10 @@ _SCRATCH_FILES = ("watching", "index-behind", prepared_state.NAME, merged_cache.
 @command()
 @click.option("--all", "everywhere", is_flag=True, help="From all repositories, and from your agents' settings.")
 def uninstall(context: Context, everywhere: bool) -> int:
-    """Remove the guard from this repository, or from everything.
+    """Remove the guard from this repository, or from all of them.
 
-    What was there before is put back, byte for byte. Claims stay until they are released or expire. `setup` leaves this
-    repository alone from then on, until you run `install` here.
+    Earlier hooks and settings are restored, byte for byte. Claims stay until they are released or expire. `setup`
+    leaves this repository alone from then on, until you run `install` here.
     """
     if everywhere:
         return _uninstall_everywhere(context)
@@ -97,7 +97,7 @@ def _uninstall_here(context: Context) -> tuple[dict[str, Any], str]:
         try:
             worktree_setup.tell_hub_of_all(context, here)
         except (HubUnreachable, Refused) as error:
-            output.message(f"note: the hub could not be told: {error}")
+            output.message(f"note: could not notify the hub: {error}")
     # What is claimed in a submodule goes by the ids of its superproject.
     kept, why = _forget_ids(context, here) if here.outer is here else ([], "")
     told = f"there were no hooks of ours in {here.root}: nothing to do"

@@ -202,7 +202,7 @@ def test_the_demo_says_why_the_guard_does_not_run(box: Box) -> None:
         "sys.exit(app.main(['synapse-git', 'demo', '--json'], os.environ))\n"
     )
     ended = box.run(PROGRAMS / "python", "-c", program, programs / "python")
-    assert ended.code == 4 and "core.hooksPath still leads to /dev/null" in ended.json()["detail"]
+    assert ended.code == 4 and "core.hooksPath still points to /dev/null" in ended.json()["detail"]
     assert list(Path(box.env["TMPDIR"]).iterdir()) == []
 
 

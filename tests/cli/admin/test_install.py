@@ -61,7 +61,7 @@ def test_install_registers_the_worktree_as_covered(repo: Path, box: Box) -> None
 def test_the_default_agent_of_a_worktree(box: Box) -> None:
     """install --agent names who works here unless somebody says otherwise; uninstall forgets it."""
     box.cwd = box.init()
-    assert "whoever works here is called ana" in box.synapse("install", "--agent", "ana").out
+    assert "the default agent name in this worktree is ana" in box.synapse("install", "--agent", "ana").out
     assert box.synapse("claim", "--json", "-t", "t", "src").json()["owner"] == "ana"
     assert box.synapse("claim", "--json", "-t", "u", "docs", agent="ben").json()["owner"] == "ben"
     box.done("synapse-git", "install", "--agent", "eve")

@@ -117,7 +117,7 @@ def test_a_hub_of_an_older_version_makes_way(alone: Box) -> None:
     old = until(alone.hub_pid)
     ended = alone.synapse("doctor", "--fix", cwd=alone.home)
     assert ended.code == 0, ended.text
-    assert "the hub ran version 0.0.1 and makes way" in ended.err
+    assert "restarting the hub to upgrade it from 0.0.1" in ended.err
     assert alone.hub_pid() not in (0, old)
 
 

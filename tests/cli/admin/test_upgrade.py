@@ -40,10 +40,10 @@ def test_an_older_hub_makes_way_and_its_claims_stay(box: Box) -> None:
     box.cwd = box.init()
     old = start(box, "0.0.9")
     done = box.synapse("claim", "src", "-t", "login", agent="ana")
-    assert done.code == 0 and "makes way" in done.err
+    assert done.code == 0 and "restarting the hub" in done.err
     assert box.hub_pid() != old
     listed = box.synapse("status", "--json")
-    assert listed.json()["claims"][0]["task_id"] == "login" and "makes way" not in listed.err
+    assert listed.json()["claims"][0]["task_id"] == "login" and "restarting the hub" not in listed.err
     assert box.hub_pid() not in (0, old)
 
 
@@ -51,7 +51,7 @@ def test_a_look_at_an_older_hub_is_answered_by_the_new_one(box: Box) -> None:
     """What was asked is asked again: it may be more than the older one knows."""
     old = start(box, "0.0.9")
     started = box.synapse("hub", "start", "--json")
-    assert started.code == 0 and "makes way" in started.err
+    assert started.code == 0 and "restarting the hub" in started.err
     assert (started.json()["version"], started.json()["pid"]) == (__version__, box.hub_pid())
     assert box.hub_pid() not in (0, old)
 
@@ -68,7 +68,7 @@ def test_a_newer_hub_is_left_alone(box: Box, version: str) -> None:
     """As is one that this program cannot place."""
     box.cwd = box.init()
     pid = start(box, version)
-    assert "makes way" not in box.synapse("claim", "src", agent="ana").err
+    assert "restarting the hub" not in box.synapse("claim", "src", agent="ana").err
     assert box.hub_pid() == pid
 
 

@@ -179,8 +179,8 @@ def test_what_another_version_put_in_is_brought_up_to_date(harness: str, tmp_pat
     [
         ('{\n  "a": 1\n  "b": 2\n}', "line 3"),
         ('{"a": tru}', "line 1"),
-        ('{"hooks": []}', "hooks is no object"),
-        ("[]", "no object"),
+        ('{"hooks": []}', "hooks is not an object"),
+        ("[]", "not an object"),
         ('{\n"a": "x\n}', "line 2"),
         ("{} {}", "line 1"),
         ("{ /* no end", "line 1"),

@@ -59,7 +59,7 @@ def test_a_tool_that_takes_the_hooks_over_does_not_take_these(box: Box, held: Pa
     assert log(box) == ["own"]
     report = act(box, "status")
     assert (report["mode"], report["guarded"], report["configured"]) == ("", False, "current")
-    assert "has commits judged all the same" in report["detail"]
+    assert "still check commits" in report["detail"]
     act(box, "install")
     refused(box.git("commit", "-qam", "x", agent="ana"), "src/b.py")
     assert act(box, "status")["guarded"]

@@ -101,7 +101,7 @@ def test_a_hub_that_hangs_is_waited_for_once(held: Box) -> None:
         editor = str(script(held.home / "editor", "echo x >$1"))
         ended = allowed(held.git("commit", "src/a.py", agent="ana", env={"GIT_EDITOR": editor}))
         assert len(_questions(held)) == 1  # three hooks or more ask
-        assert "Nobody judged this change" in ended.err
+        assert "This change is allowed unchecked" in ended.err
     refused(_commit(held, "src/b.py"), "src/b.py")
 
 

@@ -121,7 +121,7 @@ def test_without_a_working_hub_only_harmless_calls_pass(own_hub):
     (own_hub.state / "journal.db").write_bytes(b"broken")
     for file in own_hub.state.glob("journal.db-*"):
         file.unlink()
-    _fails_closed(own_hub, "the hub ended at once")
+    _fails_closed(own_hub, "the hub exited at startup")
     for file in own_hub.state.glob("journal.*"):
         file.unlink()
     own_hub.done("synapse-git", "hub", "start", cwd=own_hub.home)

@@ -301,7 +301,7 @@ def test_with_the_hub_away_a_push_goes_by_its_policy(box: Box, remote: Path) -> 
     box.done("git", "config", "synapse.guard.prePush", "refuse")
     assert "HUB_UNREACHABLE" in box.git("push", "-q", "origin", "main", agent="ana", env=away).err
     box.done("git", "config", "synapse.guard.prePush", "warn")
-    assert "Nobody can tell" in allowed(box.git("push", "-q", "origin", "main", agent="ana", env=away)).err
+    assert "This push was not checked" in allowed(box.git("push", "-q", "origin", "main", agent="ana", env=away)).err
 
 
 def test_a_chained_push_hook_reads_the_same_lines(box: Box, remote: Path) -> None:

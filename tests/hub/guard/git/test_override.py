@@ -117,7 +117,7 @@ def test_with_the_hub_away_it_waits_in_a_file(own_hub: Box) -> None:
     editor = {"GIT_EDITOR": str(script(box.home / "editor", "echo x >$1"))}
     ended = allowed(box.git("commit", "-qa", agent="ana", env=WHY | AWAY | editor))
     (file,) = _spooled(box)
-    assert f"Nobody judged this change. It goes in, and is recorded in {file}" in ended.err
+    assert f"This change is allowed unchecked, and is recorded in {file}" in ended.err
     assert (file.parent.stat().st_mode & 0o777, file.stat().st_mode & 0o777) == (0o700, 0o600)
     document = json.loads(file.read_text())
     assert set(document) == {"agent", "namespace", "worktree", "paths", "action", "reason_text", "spooled_at"}

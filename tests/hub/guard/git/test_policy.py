@@ -89,7 +89,7 @@ def test_with_the_hub_away_a_warning_can_be_enough(own_hub: Box) -> None:
     refused(box.git("commit", "-qam", "x", agent="ana"), "src/b.py")
     box.stop_hub()
     ended = allowed(box.git("commit", "-qam", "x", agent="ana", env=AWAY))
-    assert "Nobody judged this change" in ended.err
+    assert "This change is allowed unchecked" in ended.err
     document = json.loads(sorted((box.state / "overrides").iterdir())[0].read_text())
     assert (document["agent"], document["paths"]) == ("ana", ["src/b.py"])
     assert "synapse.guard.hubDown = warn" in document["reason_text"]
