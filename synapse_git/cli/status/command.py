@@ -54,7 +54,7 @@ from synapse_git.views.replies.worktrees import Worktrees
 @click.option("--watch", is_flag=True, help="Keep updating. On a terminal, this opens the live view.")
 @click.option("-v", "--verbose", is_flag=True, help="Also the files that agents hold by editing, and what checks them.")
 def status(context: Context, task: str | None, everywhere: bool, all_hosts: bool, watch: bool, verbose: bool) -> None:
-    """Show what needs you, and each worktree with its agents and their work.
+    """Show what needs you, and the agents' work in each worktree.
 
     It also lists the claims made with `claim`. Outside a repository it covers the whole machine. With TASK, it shows
     that claim: its holder, paths and notes.
@@ -374,7 +374,7 @@ _SCREENS = ("DISPLAY", "WAYLAND_DISPLAY", "BROWSER")
 @command()
 @click.option("--no-browser", is_flag=True, help="Only print the link.")
 def web(context: Context, no_browser: bool) -> None:
-    """Show in your browser who works on what, with their turns and diffs.
+    """Show the agents' turns and diffs in your browser.
 
     The link works once, within ten minutes, and only for you. The server stops when you close the page.
 
