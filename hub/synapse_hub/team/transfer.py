@@ -191,7 +191,8 @@ class Transfers:
         except Rejected as error:
             raise Rejected(
                 "OWNER_UNREACHABLE",
-                f"{namespace} is on its way to {heir}, and nobody grants in it until then: {error.refusal.detail}",
+                f"{namespace} is being transferred to {heir}, and no claims are granted meanwhile: "
+                f"{error.refusal.detail}",
                 f"It continues when {heir} answers. To retry now: synapse-git team transfer "
                 f"{texts.shell_operand(namespace)} {heir}",
             ) from None

@@ -188,7 +188,7 @@ def test_an_interrupted_transfer_continues_when_the_next_owner_is_heard(tmp_path
         there, _ = connect(a, b)
         await a.claim("ta", "src", agent="ana")
         break_after_offer(there)
-        assert "on its way to b" in (await transfer(a, "b"))["detail"]
+        assert "being transferred to b" in (await transfer(a, "b"))["detail"]
         connect(a, b)
         await a.hears(b)
         assert (await a.claim("other", "src", agent="al"))["reason"] == "SCOPE_CONFLICT"
