@@ -304,5 +304,6 @@ def _next_step(record: ClaimRecord) -> tuple[str, TaskCommand]:
     if left is None:
         return "release", ReleaseClaim(**task)
     if record.finished:
-        return "claim", TakeClaim(**task | {"paths": left.paths})
+        task["paths"] = left.paths
+        return "claim", TakeClaim(**task)
     return "handoff", HandOff(**task, to=record.heir)
