@@ -7,7 +7,6 @@ import os
 import signal
 import subprocess
 import threading
-import time
 from pathlib import Path
 from typing import Any
 
@@ -17,6 +16,7 @@ from synapse_git.base import hub_process
 from synapse_git.client import hub_client
 from tests.box import PROGRAMS, Box
 from tests.cli.waiting_claims import until_queued
+from tests.stopwatch import Stopwatch
 from tests.waiting import until
 
 
@@ -177,9 +177,9 @@ def test_two_who_wait_for_each_other_are_told(held: Box) -> None:
     """The second is refused with WAIT_CYCLE, at once."""
     assert held.synapse("claim", "docs", agent="ben").code == 0
     process = waiting(held, "--wait", "10m", "src")
-    start = time.monotonic()
+    stopwatch = Stopwatch(held.hub_pid())
     refused = held.synapse("claim", "--wait", "10m", "docs", agent="ana")
-    assert refused.code == 1 and "WAIT_CYCLE" in refused.err and time.monotonic() - start < 10
+    assert refused.code == 1 and "WAIT_CYCLE" in refused.err and stopwatch.elapsed_s() < 10
     process.kill()
     process.communicate()
 

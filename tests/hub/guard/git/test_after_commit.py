@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from pathlib import Path
 from typing import Any
 
@@ -13,7 +12,7 @@ from synapse_git.client import hub_client
 from synapse_git.repo import checkout_ids
 from tests.box import Box
 from tests.hooking import PAST, allowed, claim, log, script
-from tests.waiting import until
+from tests.waiting import until, until_housekeeping_has_run
 
 SETTLED_S = 15.0
 
@@ -139,7 +138,7 @@ def test_what_is_merged_goes_back_in_the_checkout_it_came_from(box: Box, repo: P
     claim(box, "ana", "src/a.py", "src/b.py", cwd=linked)
     box.write("src/a.py", cwd=linked)
     allowed(box.git("commit", "-qam", "x", agent="ana", cwd=linked))
-    time.sleep(0.5)  # nothing shows that the hub has decided to keep it
+    until_housekeeping_has_run(box)
     assert _held(box) == {"t1": ["src/a.py", "src/b.py"]}
     allowed(box.git("merge", "-q", "--no-ff", "--no-edit", "side", agent="ana"))
     _await(box, {"t1": ["src/b.py"]})
