@@ -161,10 +161,6 @@ class Hub:
         """The lease clock, never behind the last decision."""
         return max(self._clock.now(), self._last_now)
 
-    def claims_in(self, worktree: str) -> list[Claim]:
-        """What is claimed in a checkout now."""
-        return self._state.live_in(("", worktree), self.now())
-
     def known_until(self) -> float:
         """The instant up to which `state` tells all that was decided. Ask before you read `state`."""
         now, deciding_since = self.now(), self._deciding_since
