@@ -43,7 +43,7 @@ _People = Mapping[str, list[str]]
 @click.option("--only", metavar="REF", type=text, help="Only what concerns this branch, reference or worktree.")
 @click.option("--all-hosts", is_flag=True, help="Also count fetched branches and other machines for the exit status.")
 def conflicts(context: Context, refs: str | None, only: str | None, all_hosts: bool) -> int:
-    """Show which worktrees and branches would conflict if they were merged now.
+    """Show which worktrees and branches would conflict in a merge.
 
     It compares all worktrees of this repository with their uncommitted changes, the local branches of the last two
     weeks, and the main branch. It changes nothing. The exit status is 1 if they conflict, and 4 if some could not be
