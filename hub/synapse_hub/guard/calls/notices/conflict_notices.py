@@ -26,7 +26,7 @@ _KEY = "conflict "
 _MAX_SIDES = 3
 _MAX_FILES = 3
 # Fewer than the keys that are remembered for an agent, or the forgotten ones would be told again at every call.
-_MAX_KEYS = 300
+_MAX_KEYS = 2000
 _MAX_AGENTS = 1000
 _MAX_PLACES = 3
 
@@ -50,8 +50,7 @@ class ConflictNotices:
 
     def tell_again(self, agent: str) -> None:
         """The agent commits or pushes."""
-        for key in self._notices.told_keys(agent, _KEY):
-            self._notices.forget_key(agent, key)
+        self._notices.forget_key(agent, *self._notices.told_keys(agent, _KEY))
 
     def tell(self, run: HookRun) -> None:
         """Put what is new into the answer to this hook."""
@@ -73,8 +72,7 @@ class ConflictNotices:
         prefix = f"{_KEY}{here.tree()} "
         told = set(self._notices.told_keys(agent, prefix))
         lasting = {prefix + _key(found, clash) for found in conflicts for clash in found.files}
-        for key in told - lasting:
-            self._notices.forget_key(agent, key)
+        self._notices.forget_key(agent, *(told - lasting))
         if len(told & lasting) >= _MAX_KEYS:
             return
         news, keys = [], list[str]()
