@@ -77,7 +77,7 @@ def _ask(caller: Caller, route: str, body: dict[str, object], wait: float, say: 
         ahead = refused.problem.get("waiting", 0)
     limit = f"up to {texts.span(wait)} " if wait < float("inf") else ""
     place = f", as number {ahead + 1} in the queue" if ahead else ""
-    say(f"waiting {limit}for {', '.join(holders)}{place} … (Ctrl-C ends it)")
+    say(f"waiting {limit}for {', '.join(holders)}{place} … (Ctrl-C to cancel)")
     until, failures = time.monotonic() + wait, 0
     while True:
         began = time.monotonic()

@@ -143,7 +143,7 @@ class Lander:
             failure.fix = f"This may be because {advice}"
         elif self._tester.is_red_alone(branch, main, outcome.notes):
             outcome.notes.append(f"{main.shown} itself is red: the tests fail without this branch too")
-            failure.fix = f"Mend {main.shown} or {settings.LAND_TEST.key} first, then land again"
+            failure.fix = f"Fix {main.shown} or {settings.LAND_TEST.key} first, then land again"
             return
         outcome.notes += remarks.new_commits(self._here, branch, main)
 

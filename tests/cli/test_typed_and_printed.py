@@ -45,7 +45,7 @@ def test_the_suggested_claim_can_be_pasted(guarded: Box, name: str) -> None:
 
 def test_tasks_and_agents_that_look_like_options(guarded: Box) -> None:
     guarded.done("synapse-git", "claim", "-t", "-x $y", "--", "src/a.py", agent="-ana's")
-    assert "-x $y" in paste(guarded, guarded.synapse("check", "src/a.py").out, "What it is for: ")
+    assert "-x $y" in paste(guarded, guarded.synapse("check", "src/a.py").out, "For details: ")
     refused = guarded.synapse("claim", "a.py", cwd=guarded.cwd / "src", agent="-ben").err
     paste(guarded, guarded.synapse("inbox", agent="-ana's").out, "hand it over: ", agent="-ana's")
     guarded.done("synapse-git", "release", "--all", agent="-ben")

@@ -28,7 +28,7 @@ def test_a_failure_names_the_files_that_the_tests_changed_and_a_red_main(project
     project.tests("echo formatted >src/a.py; false")
     found = project.outcome("one")
     assert "changed during the tests, and not landed: src/a.py" in found["notes"]
-    assert found["fix"].startswith("Mend main") and project.status(one) == "## one\n M src/a.py"
+    assert found["fix"].startswith("Fix main") and project.status(one) == "## one\n M src/a.py"
 
 
 def test_submodules_follow_in_the_tests_on_main_and_back(project):

@@ -224,7 +224,7 @@ def taken_away(held: Claim) -> Refusal:
     return Refusal(
         "NOT_HELD",
         f"task {held.task_id} was taken away from its holder",
-        "Ask why, then claim it anew: synapse-git log",
+        "Ask why, then claim it again: synapse-git log",
     )
 
 

@@ -64,7 +64,7 @@ def in_transit(namespace: str, known: Governed) -> Refusal:
     """The answer while a transfer is under way."""
     return Refusal(
         "OWNER_UNREACHABLE",
-        f"{namespace} is on its way to {known.owner}, and nobody grants in it until then",
+        f"{namespace} is being transferred to {known.owner}, and no claims are granted meanwhile",
         f"Try again. The transfer continues as soon as {known.owner} answers",
     )
 
@@ -73,8 +73,8 @@ def contested(namespace: str, known: Governed) -> Refusal:
     """Spec: INV-CR-4."""
     return Refusal(
         "CONTESTED",
-        f"{known.owner} owns {namespace}, and {', '.join(known.contested_by)} says the same of itself",
-        "Nobody grants in it until one of them gives it up: the hub that should not own it leaves "
+        f"{known.owner} owns {namespace}, and {', '.join(known.contested_by)} also claims to own it",
+        "No claims are granted until one of them gives it up: the hub that should not own it leaves "
         f"(synapse-git team leave {texts.shell_operand(namespace)}) and joins the other's team",
     )
 

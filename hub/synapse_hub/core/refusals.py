@@ -72,7 +72,7 @@ def scope_conflict(agent: str, owner: str, path: str) -> Text:
     """``path``: the first that was asked for in vain."""
     if acts_for(owner, agent):
         return (
-            f"{show(path)} overlaps what {owner} holds, for whom {agent} works",
+            f"{show(path)} overlaps what {owner} holds, and {agent} works for {owner}",
             f"Nothing was claimed, and nothing needs to be: {agent} may edit and commit what {owner} holds",
         )
     return (
@@ -92,8 +92,8 @@ def not_owner(agent: str, task_id: str, owner: str) -> Text:
 
 def wait_cycle(agent: str, owner: str) -> Text:
     return (
-        f"{owner} waits for {agent} already, so neither would ever get anything",
-        "Release what the other waits for, or take the work in another order",
+        f"{owner} is already waiting for {agent}, so waiting would deadlock",
+        "Release what the other waits for, or claim in a different order",
     )
 
 
@@ -112,7 +112,7 @@ def _is_remote_session(name: str) -> bool:
 
 def unclaimed(agent: str, path: str) -> Text:
     return (
-        f"{show(path)} is covered by no claim of {agent}",
+        f"{show(path)} is not claimed by {agent}",
         f"Claim it first: synapse-git claim {texts.shell_path(path)}",
     )
 

@@ -29,9 +29,9 @@ from synapse_git.client.hub_client import Answer
 @click.argument("names", nargs=-1, metavar="[PATH or TASK…]", type=path, shell_complete=complete_files)
 @task_option
 @epoch_option
-@click.option("--all", "everything", is_flag=True, help="All you claimed in this worktree.")
+@click.option("--all", "everything", is_flag=True, help="Release all your claims in this worktree.")
 @click.option("--force", is_flag=True, help="Take somebody else's claim away. They are told, and it is recorded.")
-@click.option("--reason", metavar="TEXT", type=text, help="Why you take it away.")
+@click.option("--reason", metavar="TEXT", type=text, help="The reason for --force.")
 def release(
     context: Context,
     names: tuple[str, ...],
@@ -41,9 +41,9 @@ def release(
     force: bool,
     reason: str | None,
 ) -> int:
-    """Release what you claimed, so that others can have it.
+    """Release your claims.
 
-    Name paths or tasks. Tasks can be released from anywhere, also when their worktree is gone.
+    Name paths or tasks. Tasks can be released from anywhere, even if their worktree is gone.
 
     \b
       synapse-git release                 # your only claim in this worktree
@@ -54,7 +54,7 @@ def release(
     if force != bool(reason):
         raise UsageError("--force and --reason TEXT go together: whoever loses the claim is told why")
     if sum(map(bool, (names, task, everything))) > 1 or (everything and (force or epoch is not None)):
-        raise UsageError("name paths and tasks, or one task with -t, or --all: one of the three")
+        raise UsageError("give only one of: paths and tasks, -t TASK, --all")
     if everything:
         return _release_each(context, [(one, []) for one in claims_here(context)])
     if names and not force:
@@ -65,7 +65,7 @@ def release(
     else:
         task = task or " ".join(names)
         if force and not task:
-            raise UsageError("name the path or task that you take away")
+            raise UsageError("--force needs a path or a task")
         claim, kept = _to_release(context, task, force), []
     reply = _release(context, claim, kept, epoch, reason)
     context.answer(reply.body, _released(claim, kept))
@@ -82,7 +82,7 @@ def _to_release(context: Context, task: str, force: bool) -> Claim:
             return own_claim(context, task or "")
         if found := claim_on(context, task) or other_hosts.claim_elsewhere(context, task) or _claim_at(context, task):
             return found
-        raise refused("NOT_HELD", f"nobody works on task {task}", "See: synapse-git status")
+        raise refused("NOT_HELD", f"nobody holds task {task}", "See: synapse-git status")
     except Refused as refusal:
         here = context.checkout_if_any
         if refusal.reason != "NOT_HELD" or not task or here is None or not here.owned_elsewhere():
@@ -154,7 +154,7 @@ def _not_releasable(context: Context, name: str, located: str | None, mine: Sequ
             if others := verdict["conflicts"]:
                 fix = f"Ask for it: synapse-git send --to {texts.shell(others[0]['owner'])} TEXT"
                 return refused("NOT_OWNER", f"{name} is claimed by {others[0]['owner']}, not by you", fix, others)
-            return refused("NOT_HELD", f"{name} is not claimed", "See what is: synapse-git status")
+            return refused("NOT_HELD", f"{name} is not claimed", "To list the claims: synapse-git status")
     if claim_on(context, name):
         return not_yours(context, name)
     return UsageError(f"`release` takes a path or a task; {name!r} is neither. See: synapse-git status")
@@ -223,11 +223,12 @@ def _tell(context: Context, reply: Answer, sentence: str) -> None:
 @command()
 @task_option
 @epoch_option
-@click.option("--ttl", metavar="TIME", type=duration, help="From now on: seconds, or 90m, 2h, 1d. [as long as before]")
+@click.option("--ttl", metavar="TIME", type=duration, help="From now: seconds, or 90m, 2h, 1d. [default: as before]")
 def renew(context: Context, task: str | None, epoch: int | None, ttl: float | None) -> None:
-    """Let a claim last longer.
+    """Extend a claim.
 
-    Edits and commits do that by themselves, so this is for long work that leaves no trace. The paths stay the same.
+    Edits and commits extend it automatically, so you need this only for long work without either. The paths stay
+    the same.
     """
     reply = _change(context, task, epoch, "/v2/claim", {"ttl_s": ttl} if ttl else {})
     _tell(context, reply, "renewed task {task_id} ({paths}) until {until}")
@@ -240,7 +241,7 @@ def renew(context: Context, task: str | None, epoch: int | None, ttl: float | No
 def handoff(context: Context, to: str, task: str | None, epoch: int | None) -> None:
     """Give a claim to another agent.
 
-    Paths, status and checkpoint go along, and nobody can claim them in between.
+    Its paths, status and checkpoint move with it, and nobody can claim them in between.
     """
     reply = _change(context, task, epoch, "/v2/handoff", {"to": agent_names.checked(to, "AGENT", context.env)})
     _tell(context, reply, "task {task_id} ({paths}) is {owner}'s now, until {until}")
@@ -251,14 +252,14 @@ def handoff(context: Context, to: str, task: str | None, epoch: int | None) -> N
 @command()
 @task_option
 @epoch_option
-@click.option("--status", metavar="TEXT", type=text, help="How it stands, in a word or two.")
+@click.option("--status", metavar="TEXT", type=text, help="The task's status, in a word or two.")
 @click.option("--note", metavar="TEXT", type=text, help="What it is for.")
 @click.option("--expected-version", metavar="N", type=click.IntRange(0), help="Only if the version is still N.")
 def update(context: Context, task: str | None, epoch: int | None, **given: Any) -> None:
-    """Tell others how a task stands.
+    """Set a task's status or note.
 
-    They see it in `status` and when they are refused. Every change raises the version by one, so that two who
-    write at the same time notice.
+    Others see it in `status` and in refusals. Each change increments the task's version, so --expected-version can
+    detect concurrent updates.
 
     \b
       synapse-git update --status review                              # your only claim in this worktree
@@ -283,7 +284,7 @@ def checkpoint(
 ) -> None:
     """Save a note for whoever takes this over.
 
-    It is any JSON value. Whoever claims the task next gets it, also after the claim expired. Releasing the task
+    It is any JSON value. Whoever claims the task next gets it, even after the claim expired. Releasing the task
     deletes it.
 
     \b
@@ -307,7 +308,7 @@ def checkpoint(
 
 @command()
 def heartbeat(context: Context) -> None:
-    """Let all your claims last longer.
+    """Extend all your claims.
 
     Unlike renew it changes no epoch, so it never gets in the way of another process of yours.
     """

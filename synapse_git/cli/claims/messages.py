@@ -29,7 +29,7 @@ resource = Group("resource", "What agents offer each other. `send --offer` and `
 
 _words = click.argument("words", nargs=-1, required=True, metavar="TEXT…", type=text)
 _about = click.option("-t", "--task", metavar="TASK", type=text, help="The task that it is about.")
-_ttl = click.option("--ttl", metavar="TIME", type=duration, help="How long an offer is listed. [five minutes]")
+_ttl = click.option("--ttl", metavar="TIME", type=duration, help="How long an offer is listed. [default: 5m]")
 
 
 @command()
@@ -43,8 +43,8 @@ def send(
 ) -> None:
     """Send a message to another agent, or to everyone.
 
-    A message to one agent is kept until it was read, whether or not the agent is there now; one to everyone is shown
-    for a day.
+    A message to one agent is kept until it is read, even if the agent is not running; one to everyone is shown for
+    a day.
 
     \b
       synapse-git send --to ben 'src/api is yours when login is merged'  # to one agent
@@ -53,7 +53,7 @@ def send(
       synapse-git send --offer test-db --ttl 2h 'port 5433'              # something to use, which `status` shows
     """
     if sum(map(bool, (to, task, offer))) > 1 or (ttl and not offer):
-        raise UsageError("--to AGENT, --task TASK or --offer NAME: one of them; --ttl goes with --offer")
+        raise UsageError("give only one of --to, --task and --offer; --ttl needs --offer")
     if task or offer:
         ctx = click.get_current_context()
         if task:
@@ -63,7 +63,7 @@ def send(
         return
     if not to and words[1:] and words[0] in _at_work(context):
         typed = f"synapse-git send --to {texts.shell(words[0])} {texts.shell(' '.join(words[1:]))}"
-        raise UsageError(f"everybody would get this. For {words[0]} alone: {typed}    Else put the text in quotes")
+        raise UsageError(f"everybody would get this. For {words[0]} alone: {typed}    Otherwise, quote the text")
     body: dict[str, object] = {
         "agent": context.agent,
         "body": " ".join(words),
@@ -87,13 +87,13 @@ def _at_work(context: Context) -> set[str]:
 
 
 @command()
-@click.option("-f", "--follow", is_flag=True, help="Go on as messages come, until interrupted.")
+@click.option("-f", "--follow", is_flag=True, help="Keep printing new messages until interrupted.")
 @legacy.sent_option
 @legacy.all_option
 def inbox(context: Context, follow: bool, sent: bool, everybody: bool) -> None:
     """Show the messages that you have not read.
 
-    Shown on a terminal, they count as read. Programs say so themselves: synapse-git ack.
+    On a terminal this marks them as read. In a script, run `synapse-git ack` afterwards.
 
     \b
       synapse-git inbox                  # what you have not read
@@ -190,7 +190,7 @@ def _shown_file(context: Context) -> str:
 @command(hidden=True)
 @click.argument("seq", metavar="[SEQ]", type=click.IntRange(0), required=False)
 def ack(context: Context, seq: int | None) -> None:
-    """Say that you have read your messages: those up to number SEQ, or those that `inbox` has shown.
+    """Mark messages as read: those up to number SEQ, or those that `inbox` has shown.
 
     On a terminal `inbox` does it by itself.
     """

@@ -27,8 +27,8 @@ from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
 from synapse_git.client.hub_client import Line
 
-session = Group("session", "Keep an agent's name to one process.")
-names = Group("names", "Whose name is whose.")
+session = Group("session", "Reserve an agent name for one process.")
+names = Group("names", "List and reclaim agent names.")
 
 _RETRY_S = 0.5
 # The hub is the one that asks for signs of life.
@@ -102,7 +102,7 @@ class _Session:
                 pass  # one that is on its way, or about to be replaced
 
     def _tell_loss(self, why: str) -> None:
-        output.message(f"note: the name {self._agent} is not this session's any more ({why}). What runs here goes on")
+        output.message(f"note: this session has lost the name {self._agent} ({why}). The command keeps running")
 
     def close(self, *, release: bool) -> None:
         """Disconnect. With ``release`` the name is free at once, else it waits for this session to come back."""
@@ -117,10 +117,11 @@ class _Session:
 @session.command(context_settings={"ignore_unknown_options": True, "allow_interspersed_args": False})
 @click.argument("words", nargs=-1, required=True, metavar="CMD…", type=click.UNPROCESSED)
 def run(context: Context, words: tuple[str, ...]) -> int:
-    """Run a command that has its name to itself.
+    """Run a command with exclusive use of an agent name.
 
     Nobody else can claim, release or commit under that name meanwhile. The command finds the name in SYNAPSE_AGENT
-    and what proves it in SYNAPSE_SESSION. Its claims do not expire while it runs. The exit status is the command's.
+    and its session token in SYNAPSE_SESSION. Its claims do not expire while it runs. The exit status is the
+    command's.
 
     \b
       synapse-git session run --agent ana -- my-agent --task 7  # only my-agent is ana

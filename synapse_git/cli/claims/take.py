@@ -29,13 +29,15 @@ _CHECK_AGAIN_S = 1.0
 @command()
 @click.argument("paths", nargs=-1, metavar="[PATH…]", type=path, shell_complete=complete_files)
 @task_option
-@click.option("--ttl", metavar="TIME", type=duration, help="When the claim expires: seconds, or 90m, 2h, 1d. [an hour]")
-@click.option("--wait", metavar="TIME", type=duration, help="If others have it, wait for so long until they are done.")
+@click.option(
+    "--ttl", metavar="TIME", type=duration, help="When the claim expires: seconds, or 90m, 2h, 1d. [default: 1h]"
+)
+@click.option("--wait", metavar="TIME", type=duration, help="Wait up to this long if the paths are held.")
 @click.option("--add", is_flag=True, help="Add the paths to what the task has, instead of replacing them.")
-@click.option("--for-edit", is_flag=True, help="End it like an edit's claim: with the commit, or the session.")
+@click.option("--for-edit", is_flag=True, help="Release it at the commit, or when the session ends.")
 @click.option("--shared", is_flag=True, help="Claim them in all worktrees of the project at once.")
 @click.option("--whole-worktree", is_flag=True, help="Claim everything; needs no PATH.")
-@click.option("--name", metavar="NAME", type=text, help="Claim what is no file: an issue, a port, a release.")
+@click.option("--name", metavar="NAME", type=text, help="Claim a name instead of a file: an issue, a port, a release.")
 @click.option("--note", metavar="TEXT", type=text, help="What it is for. Others read it when they are refused.")
 def claim(
     context: Context,
@@ -52,17 +54,17 @@ def claim(
 ) -> None:
     """Claim files or directories before you edit them.
 
-    Until you release them or the claim expires, commits that change them are refused to everybody else. Several
-    paths are claimed together or not at all. The task is a name for what you do, and made up if not given. Claiming
-    what you have claimed already renews it.
+    Nobody else can commit changes to them until you release them or the claim expires. Several paths are claimed
+    together or not at all. The task is a name for your work; one is generated if you give none. Claiming the same
+    paths again renews the claim.
 
     \b
       synapse-git claim src/api                                  # a directory, and all that is in it
-      synapse-git claim src/api docs/login.md -t login --ttl 2h  # for a task that has a name, for two hours
+      synapse-git claim src/api docs/login.md -t login --ttl 2h  # for a named task, for two hours
       synapse-git claim --add src/db -t login                    # more paths for the same task
       synapse-git claim --wait 10m src/api                       # wait until whoever has it is done
       synapse-git claim --whole-worktree --note 'big rename'     # everything, and say why
-      synapse-git claim --name issue-214                         # work that only one is to take
+      synapse-git claim --name issue-214                         # something other than a file
     """
     if sum(map(bool, (paths, whole_worktree, name))) != 1:
         raise UsageError("name the paths to claim, or claim everything: synapse-git claim --whole-worktree")
@@ -142,7 +144,7 @@ def _consequences(context: Context, granted: Claim) -> list[str]:
         remarks.append(
             f"{texts.conflict(other, time.time() - granted['now'])}, in {place}. Neither of you can commit it "
             f"{'there' if other['worktree'] else 'here'} before the other has released it. "
-            f"Settle it: synapse-git send --to {texts.shell(other['owner'])} TEXT"
+            f"To agree who goes first: synapse-git send --to {texts.shell(other['owner'])} TEXT"
         )
     return remarks
 
@@ -159,16 +161,16 @@ def _doubts(context: Context, here: Checkout, wanted: Sequence[str]) -> list[str
 
 @command()
 @click.argument("paths", nargs=-1, required=True, metavar="PATH…", type=path, shell_complete=complete_files)
-@click.option("--wait", metavar="TIME", type=duration, help="Wait for so long until they are free.")
+@click.option("--wait", metavar="TIME", type=duration, help="Wait up to this long for the paths to be free.")
 def check(context: Context, paths: tuple[str, ...], wait: float | None) -> int:
-    """Would an edit of these paths be refused?
+    """Check whether you may edit these paths.
 
     The exit status is 1 if somebody else claimed any of them, or if you have to claim them first because
-    synapse.guard.unclaimed says so. Nothing changes by asking.
+    synapse.guard.unclaimed says so. This changes nothing.
 
     \b
       synapse-git check src/api/app.py           # one file
-      synapse-git check src docs && make format  # go on only if all of it is free
+      synapse-git check src docs && make format  # run only if both are free
       synapse-git check --wait 100s src/a.py     # wait until you can edit it
     """
     here = context.checkout
@@ -197,7 +199,7 @@ def check(context: Context, paths: tuple[str, ...], wait: float | None) -> int:
     if verdict["conflicts"]:
         first = verdict["conflicts"][0]
         shown = f"synapse-git status {texts.shell_operand(first['task_id'])}"
-        verdict.setdefault("fix", f"Ask {texts.said(first['owner'])} for it. What it is for: {shown}")
+        verdict.setdefault("fix", f"Ask {texts.said(first['owner'])} for it. For details: {shown}")
     if verdict["verdict"] == "allow":
         context.answer(verdict, f"free: {output.listed(path_display.spelling().all(located))}")
     else:
@@ -214,14 +216,20 @@ _NOT_STARTED = 127
 @command("with")
 @click.argument("name", metavar="NAME", type=text)
 @click.argument("words", nargs=-1, required=True, metavar="-- COMMAND…", type=path)
-@click.option("--slots", metavar="N", type=click.IntRange(1, MAX_SLOTS), default=1, help="So many may have it. [1]")
-@click.option("--wait", metavar="TIME", type=duration, help="Wait no longer than this. [as long as it takes]")
+@click.option(
+    "--slots",
+    metavar="N",
+    type=click.IntRange(1, MAX_SLOTS),
+    default=1,
+    help="How many may hold it at once. [default: 1]",
+)
+@click.option("--wait", metavar="TIME", type=duration, help="Wait no longer than this. [default: no limit]")
 def with_(context: Context, name: str, words: tuple[str, ...], slots: int, wait: float | None) -> int:
-    """Run a command while nobody else has NAME.
+    """Run a command while holding the lock NAME.
 
-    For what does not go well twice at a time: tests that share a database, a server on a fixed port, a deployment.
-    If somebody has the name, it waits for its turn. The name is free when the command has ended, however it ended.
-    The exit status is the command's.
+    Use it for jobs that must not overlap: tests that share a database, a server on a fixed port, a deployment. It
+    waits until the lock is free, and releases it when the command exits or is killed. The exit status is the
+    command's.
 
     \b
       synapse-git with tests -- npm test              # one at a time

@@ -35,7 +35,7 @@ def push(invocation: Invocation, candidate: Candidate, target: Target) -> list[s
     if any("(stale info)" in line for line in done.errors):
         raise NotLanded(Reason.REMOTE, f"somebody has pushed to {shown} meanwhile", "Land again")
     detail = f"Git could not push it to {shown}"
-    raise network.failure(done._replace(errors=output), detail, "Mend that, then land again")
+    raise network.failure(done._replace(errors=output), detail, "Fix that, then land again")
 
 
 def _directory(here: Checkout, branch: Branch) -> str:

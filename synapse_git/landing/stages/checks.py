@@ -30,7 +30,7 @@ def check_approved(invocation: Invocation, request: permission.Request, chosen: 
         return
     how = pending_calls.refuse_running(caller.hub, caller.agent, permission.question("synapse-git land", reason))
     detail = f"this landing needs the user's yes: {reason}"
-    fix = f"{how} They can also allow it for good: git config synapse.land.agents allow"
+    fix = f"{how} They can also allow it permanently: git config synapse.land.agents allow"
     raise Refused({"reason": "NOT_AUTHORISED", "detail": detail, "fix": fix})
 
 
@@ -84,5 +84,5 @@ def check_main(invocation: Invocation, main: Branch, paths: Sequence[str], peopl
 def _check_idle(branch: Branch, place: str) -> None:
     if operation := uncommitted_files.operation(branch.root):
         abort = "reset" if operation == "bisect" else "--abort"
-        fix = f"Finish it, or give it up: git -C {texts.shell(branch.root)} {operation} {abort}"
+        fix = f"Finish it, or abort it: git -C {texts.shell(branch.root)} {operation} {abort}"
         raise NotLanded(Reason.BUSY, f"a {operation} is unfinished in {place}", fix)

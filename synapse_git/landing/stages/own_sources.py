@@ -24,7 +24,7 @@ def check(invocation: Invocation, root: str) -> None:
     main_root, root = _main_root(invocation), os.path.realpath(root)
     if root == main_root or not repo_paths.covers(main_root, root):
         return
-    fix = f"Give it its own, then land again: synapse-git prepare {texts.shell(root)}"
+    fix = f"Copy the dependencies, then land again: synapse-git prepare {texts.shell(root)}"
     borrowed = leads_back.borrowed_packages(main_root, root)
     if borrowed and os.path.lexists(f"{root}/node_modules"):  # `prepare` overwrites nothing
         fix = f"Remove its incomplete node_modules, and run: synapse-git prepare {texts.shell(root)}"

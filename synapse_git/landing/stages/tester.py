@@ -103,7 +103,7 @@ class Tester:
                 outcome.notes.append("it has no worktree, so it was tested in a new one, without ignored dependencies")
             detail = f"the tests fail together with {main.shown} (exit status {result.status})"
             command = combine.rebase_command(self._here, branch, main)
-            fix = f"Mend the branch on top of {main.shown}, then land again: {command}"
+            fix = f"Fix the branch on top of {main.shown}, then land again: {command}"
             raise RedTests(Reason.TESTS, detail, fix, output=result.output)
         if outcome.root:
             self._check_uncommitted(branch, combined, earlier)

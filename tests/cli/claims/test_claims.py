@@ -59,7 +59,7 @@ def test_claim_of_what_another_holds_is_refused(place: Box) -> None:
     ended = place.synapse("claim", "-t", "tidy", "src/a.py", agent="ben")
     assert (ended.code, ended.out) == (1, "")
     assert "(SCOPE_CONFLICT)" in ended.err.splitlines()[0]
-    for word in ("ana", "task login", "until", "new flow", "synapse-git"):
+    for word in ("ana", "task login", "for another", "new flow", "synapse-git"):
         assert word in ended.err
 
 

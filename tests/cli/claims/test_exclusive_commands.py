@@ -77,10 +77,13 @@ def test_whoever_waits_sees_for_whom(place: Box, running: Running) -> None:
     with subprocess.Popen(
         line, cwd=place.cwd, env=place.env | {"SYNAPSE_AGENT": "ana"}, stderr=subprocess.PIPE
     ) as first:
-        assert first.stderr and first.stderr.readline() == "waiting for ana … (Ctrl-C ends it)\n".encode()
+        assert first.stderr and first.stderr.readline() == "waiting for ana … (Ctrl-C to cancel)\n".encode()
         until_queued(place)
         second = place.synapse("with", "tests", "--wait", "1s", "--", "true", agent="ben")
-        assert second.code == 1 and "waiting up to 1 s for ana, after 1 more … (Ctrl-C ends it)" in second.err
+        assert (
+            second.code == 1
+            and "waiting up to 1 s for ana, as number 2 in the queue … (Ctrl-C to cancel)" in second.err
+        )
         first.send_signal(signal.SIGINT)
         assert first.wait() == 130
     assert "no messages" in place.synapse("inbox", agent="ana").out

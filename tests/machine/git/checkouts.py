@@ -183,7 +183,7 @@ class Checkouts(RuleBasedStateMachine):
     def give_up(self, place: str, ended: Result, begun: str) -> None:
         """What the refusal offers leads back to where it began."""
         for line in ended.err.splitlines():
-            if line.startswith("Give up the"):
+            if line.startswith("Abort the"):
                 self.box.done("sh", "-c", line.partition(":  ")[2], cwd=self.roots[place])
                 assert self.oracle.ask(place, "status", "--porcelain") == []
         assert self.oracle.head(place) == begun

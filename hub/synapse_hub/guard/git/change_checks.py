@@ -78,7 +78,7 @@ class ChangeChecks:
             commit_lookups.note_rebase_step(scene, here, changed.paths)
         named = [file.path for file in work.files if file.named and PERSON in file.owners and not file.shared]
         for path in named[:_MAX_NAMED_FILES]:
-            remarks.append(f"{repo_paths.show(path)} was not yours; it goes in since you named it")
+            remarks.append(f"{repo_paths.show(path)} was not yours; it is included because you named it")
         remarks += _on_left_overs(work)
         return remarks, changed
 
@@ -98,10 +98,10 @@ class ChangeChecks:
             self._overridden.setdefault(process, set()).update(paths)
             trim(self._overridden, _MAX_OVERRIDDEN)
             why = refusal_text.brief(problem, change.here) if problem else f"{repo_paths.show(others[0])} is not yours"
-            return [f"{why}. It goes in all the same, and your reason is recorded ({refusal_text.OVERRIDE})"]
+            return [f"{why}. The change is allowed, and your reason is recorded ({refusal_text.OVERRIDE})"]
         if not others and problem["reason"] == "OWNER_UNREACHABLE" and change.policy.owner_down == "warn":
             self._log.override(change, f"synapse.guard.ownerDown = warn, and {problem['reason']}")
-            return [f"{problem['detail']}. Nobody judged this change. It goes in, and that is recorded"]
+            return [f"{problem['detail']}. This change is allowed unchecked, and that is recorded"]
         if changed_paths.overtaken(hook.git_env(), change.here.root, paths):
             moved = "somebody else committed at the same moment, so HEAD has moved. Run the same command again"
             raise Objection(moved, is_logged=bool(problem))

@@ -120,7 +120,7 @@ class GitHooks:
         ):
             fact = StaleIndex(Place(here.root, is_current=not root), tuple(stale.behind), tuple(stale.staged))
             if isinstance(verdict := decide([Finding("this commit", fact)]), Deny):
-                raise Objection(f'{verdict.text}\nIf that is meant:  {refusal_text.OVERRIDE}="why" git commit …')
+                raise Objection(f'{verdict.text}\nIf that is intended:  {refusal_text.OVERRIDE}="why" git commit …')
 
     def _references(self, call: HookCall) -> list[str]:
         """Check a ref update. Plumbing commands reach no other hook."""

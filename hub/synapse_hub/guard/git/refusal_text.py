@@ -65,7 +65,7 @@ def text(problem: Mapping[str, Any], change: Refused) -> str:
         unstage = f"{_git(change, swept)} reset --quiet -- {typed(swept, _MOST_FOR_AGENTS)}"
         lines.append(f"Their lines are staged too, and would stop later commits. Unstage them:  {unstage}")
     if change.operation.way_out and not others:
-        lines.append(f"Give up the {change.operation.name}:  {change.operation.way_out}")
+        lines.append(f"Abort the {change.operation.name}:  {change.operation.way_out}")
     elif others and not change.operation.way_out:
         lines += _only_own([*held, *others], change)
     elif conflicts and change.index_file:
@@ -81,7 +81,7 @@ def text(problem: Mapping[str, Any], change: Refused) -> str:
     if problem and change.by_agent:
         lines.append("The user can let it through.")
     elif problem:
-        lines.append(f'Go ahead anyway, on record:  {OVERRIDE}="why" {change.operation.again}')
+        lines.append(f'To override (this is logged):  {OVERRIDE}="why" {change.operation.again}')
     return "\n".join(lines)
 
 
@@ -99,14 +99,14 @@ def _way_on(others: Sequence[str], held: Collection[str], change: Refused) -> li
     operation = change.operation.name
     if change.operation.way_out and any(path in change.conflicted for path in others):
         begun = f"A {operation} is under way: leave it to whoever began it."
-        finish = f"If you were asked to finish it, resolve its conflicts, and name what is to go in:  {named}"
+        finish = f"If you were asked to finish it, resolve its conflicts, and name the files to include:  {named}"
         return [begun, finish] if change.nameable else [begun]
     if change.operation.way_out and (apart := [path for path in others if path not in change.brought]):
         unstage = f"{_git(change, apart)} reset --quiet -- {typed(apart, _MOST_FOR_AGENTS)}"
         return [f"Unstage it, and go on without adding it again:  {unstage}"]
     if change.operation.way_out:
         mixed = f"The {operation} has changed it too, and unstaging it would take that out."
-        return [mixed, f"If their edit is to go in, name it:  {named}"] if change.nameable else [mixed]
+        return [mixed, f"To include their edit, name it:  {named}"] if change.nameable else [mixed]
     free = [path for path in change.listed if path not in held]
     every = _commit(free, change) if len(free) <= _MOST_FOR_AGENTS else named
     if change.index_file.endswith("/index") and not held and any(path in change.unstaged for path in others):

@@ -25,7 +25,7 @@ def forked(box: Box, repo: Path) -> Path:
 
 def _way_out(ended: Result) -> str:
     """The command that a refusal offers to give up."""
-    return next(line.partition(":  ")[2] for line in ended.err.splitlines() if "Give up the" in line)
+    return next(line.partition(":  ")[2] for line in ended.err.splitlines() if "Abort the" in line)
 
 
 @pytest.mark.parametrize(
@@ -119,7 +119,7 @@ def _go_ahead(box: Box, repo: Path, command: str) -> None:
     """``command`` is refused; what is offered instead, typed as it stands, completes it."""
     editor = {"GIT_EDITOR": "true"}
     ended = refused(box.run("sh", "-c", command, agent="ana", env=editor), "src/b.py")
-    offered = next(line.partition(":  ")[2] for line in ended.err.splitlines() if "on record:" in line)
+    offered = next(line.partition(":  ")[2] for line in ended.err.splitlines() if "(this is logged):" in line)
     allowed(box.run("sh", "-c", offered, agent="ana", env=editor))
     assert box.done("git", "status", "--porcelain") == "", command
     left = {path.name for path in (repo / ".git").iterdir()}

@@ -42,7 +42,7 @@ def _waits_for_the_hub(box: Box) -> list[Path]:
 def test_an_override_goes_through_and_is_recorded_once(box: Box, held: Path) -> None:
     """Said on standard error, and found in the audit trail with its reason and whom it went against."""
     ended = allowed(box.git("commit", "-qam", "x", agent="ana", env=WHY))
-    assert "bob is working on src/b.py. It goes in all the same" in ended.err
+    assert "bob is working on src/b.py. The change is allowed" in ended.err
     (event,) = _overrides(box)
     text = json.dumps(event)
     for part in ("the build is red", "src/b.py", "ana", "bob", "commit"):

@@ -27,7 +27,7 @@ def test_unclaimed_changes_are_refused_where_that_is_wanted(box: Box, repo: Path
     for form in (["-qam", "x"], ["-nqam", "x"]):
         ended = box.git("commit", *form, agent="ana")
         assert ended.code == 1
-        assert "src/a.py is covered by no claim of ana (UNCLAIMED)" in ended.err
+        assert "src/a.py is not claimed by ana (UNCLAIMED)" in ended.err
         assert "synapse-git claim src/a.py" in ended.err
     claim(box, "ana", "src", task="t2")
     allowed(box.git("commit", "-qam", "x", agent="ana"))
@@ -48,7 +48,7 @@ def test_unclaimed_changes_are_mentioned_where_that_is_wanted(box: Box, repo: Pa
     _set(box, "unclaimed", "warn")
     box.write("src/a.py")
     ended = allowed(box.git("commit", "-qam", "x", agent="ana"))
-    assert ended.err.count("src/a.py is covered by no claim of ana") == 1
+    assert ended.err.count("src/a.py is not claimed by ana") == 1
 
 
 def test_an_override_lifts_unclaimed(box: Box, repo: Path) -> None:
@@ -75,7 +75,7 @@ def test_a_merge_needs_claims_for_what_it_adds_only(box: Box, repo: Path) -> Non
     box.write("src/a.py", "neither\n")
     box.done("git", "add", ".")
     ended = box.git("commit", "-qm", "merged", agent="ana")
-    assert "src/a.py is covered by no claim of ana (UNCLAIMED)" in ended.err
+    assert "src/a.py is not claimed by ana (UNCLAIMED)" in ended.err
     allowed(box.synapse("claim", "--shared", "-t", "t2", "--", "src/a.py", agent="ana"))
     allowed(box.git("commit", "-qm", "merged", agent="ana"))
 

@@ -38,7 +38,7 @@ def advised(box: Box, *conflicts: dict[str, Any], index: str = "index", total: i
     refused = Refused(COMMIT, listed, listed, f"{box.cwd}/.git/{index}")
     problem = {"reason": "SCOPE_CONFLICT", "detail": "x", "conflicts": conflicts, "changed_total": total}
     lines = refusal_text.text(problem, refused).splitlines()
-    return "\n".join(line for line in lines if not line.startswith((" ", "Ask ", "Go ahead", "commit ")))
+    return "\n".join(line for line in lines if not line.startswith((" ", "Ask ", "To override", "commit ")))
 
 
 @pytest.mark.parametrize("worktree", ["wt:1", ""])
@@ -78,7 +78,7 @@ def test_where_all_is_held_nothing_is_said_to_be_left(box: Box, staged: Path) ->
 
 def test_an_agent_is_not_told_how_to_override() -> None:
     """That is for people: an agent hears whom to ask, a person what to type."""
-    problem = {"reason": "UNCLAIMED", "detail": "a is covered by no claim of ana"}
+    problem = {"reason": "UNCLAIMED", "detail": "a is not claimed by ana"}
     person, agent = (
         refusal_text.text(problem, Refused(COMMIT, ["a"], ["a"], by_agent=by_agent)) for by_agent in (False, True)
     )
