@@ -60,13 +60,19 @@ class LineClaims:
             claims += services.leases.of(granting.owner).of_others(namespace, tree, spelled, now)
         return claims
 
-    def giving_way(self, agent: str, here: Checkout, recorder: Recorder, paths: Sequence[str]) -> set[str]:
+    def giving_way(
+        self, agent: str, here: Checkout, recorder: Recorder, paths: Sequence[str], *, is_commit: bool = False
+    ) -> set[str]:
         """Those of ``paths`` that others hold, but whose other lines ``agent`` may change. Spelled as in claims."""
         if not self.sessions.has_hooks(agent):
             return set()
         held = {path: claims for path in paths if (claims := self._of_others(agent, here, path))}
         if not held:
             return set()
+        if is_commit and self._services.claims.warns(here.namespace()):
+            # A commit checks the team's claims separately, so that a refusal names the colleague and not the hold.
+            for path, claims in held.items():
+                held[path] = [claim for claim in claims if claim.worktree] or claims
         rules = sharing.read(here)
         return {
             here.spell(path)

@@ -125,7 +125,7 @@ class ChangeChecks:
         recorder = self._guard.work.checkout(here).recorder
         states = ((path, recorder.store.file(recorder.id, path)) for path in paths)
         own = [path for path, state in states if state and any(owner.may_be(agent) for owner in state.ownership.owners)]
-        return self._guard.claims.lines.giving_way(agent, here, recorder, own)
+        return self._guard.claims.lines.giving_way(agent, here, recorder, own, is_commit=True)
 
 
 def _on_left_overs(work: Commit) -> list[str]:
