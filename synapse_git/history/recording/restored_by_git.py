@@ -33,6 +33,8 @@ from synapse_git.history.storage.store import Store
 from synapse_git.repo import refs
 
 _MAX_HEAD_MOVES = 200
+# How the reflog names the moves that add commits and leave the files up to date. An amend may drop changes.
+_ADVANCES = ("commit:", "commit (merge):", "merge ", "pull", "cherry-pick:", "revert:")
 _PERSONS: Writers = frozenset({PERSON})
 
 
@@ -78,7 +80,8 @@ class GitReturns:
         added, removed = _fresh(draft)
         if not is_untouched:
             change = self._change(reading.base, previous)
-            if not change.is_in(added, removed):
+            # An edit of lines that were just committed removes them too, but no reset has taken place.
+            if not change.is_in(added, removed) or self._has_only_advanced:
                 return False
             added, removed = added & Counter(change.added), removed & Counter(change.removed)
         draft.returned += self._with_earlier_writers(draft, added, removed, is_whole=is_untouched)
@@ -125,12 +128,25 @@ class GitReturns:
         if is_carried and not self._has_committed:
             _credit_git(draft)
 
-    @cached_property
+    @property
     def _has_committed(self) -> bool:
         """Was a commit made here since the old HEAD? It may have changes that were never seen uncommitted."""
+        return self._moves is None or any(message.startswith("commit") for message in self._moves)
+
+    @property
+    def _has_only_advanced(self) -> bool:
+        if not self._moves:
+            return False
+        return all(message.startswith(_ADVANCES) for message in self._moves)
+
+    @cached_property
+    def _moves(self) -> list[str] | None:
+        """The reflog's messages since the old HEAD; None if it does not go back that far."""
         log = refs.head_log(self._tree.git_dir, _MAX_HEAD_MOVES)
         moves = [*takewhile(lambda move: move.commit != self._old_head, log)]
-        return len(moves) == len(log) or any(move.message.startswith("commit") for move in moves)
+        if len(moves) == len(log):
+            return None
+        return [move.message for move in moves]
 
     # ---- the stash ----
 
