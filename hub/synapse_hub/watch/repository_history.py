@@ -162,7 +162,7 @@ class RepositoryHistory:
         self.calls.poll_jobs()
 
     def after_recording(self, began: float) -> None:
-        self.calls.settle_closed_since(began)
+        self.calls.settle_decided_since(began)
 
     def publish(self, checkout: WatchedCheckout) -> bool:
         return self._publish(self, checkout)

@@ -184,17 +184,25 @@ class Inquiry:
         return Cause(writer, last.id, last.reason, exact, generates, quoted=quoted)
 
 
-def settled(writer: Writer, call: Call, still_open: Collection[Call]) -> Writer:
-    """``writer`` once it is known since when ``call`` ran. If it never did, ``running_since`` is None."""
+def confirms(call: Call, writer: Writer) -> bool:
+    """Is ``call`` known to have run when the provisional ``writer`` was seen, and its agent one of the candidates?"""
+    if call.agent not in writer.agents or call.running_since is None:
+        return False
+    return writer.seen >= call.running_since - CLOCK_STEP_S
+
+
+def settled(writer: Writer, call: Call, still_open: Collection[Call], confirmed: Collection[str]) -> Writer:
+    """``writer`` once it is known since when ``call`` ran. If it never did, ``running_since`` is None.
+
+    ``confirmed``: the candidates that this call or an earlier one `confirms`.
+    """
     if call.agent not in writer.agents or writer.seen < call.began - CLOCK_STEP_S:
         return writer
-    ran = call.running_since is not None and writer.seen >= call.running_since - CLOCK_STEP_S
     undecided = {
         one.agent for one in still_open if one.running_since is None and one.began - CLOCK_STEP_S <= writer.seen
     }
-    if ran:
-        undecided.discard(call.agent)
-    agents = tuple(agent for agent in writer.agents if ran or agent != call.agent or agent in undecided)
+    undecided.difference_update(confirmed)
+    agents = tuple(agent for agent in writer.agents if agent != call.agent or agent in confirmed or agent in undecided)
     if not agents:
         return Writer(how="git") if writer.how == "git" else PERSON
     return replace(writer, agents=agents, seen=writer.seen if undecided.intersection(agents) else 0.0)

@@ -14,11 +14,12 @@ import msgspec
 from msgspec.structs import replace
 
 from synapse_git.base import files, processes
+from synapse_git.base.bounded import trim
 from synapse_git.history.attribution import file_writers
 from synapse_git.history.attribution.evidence import Finding
 from synapse_git.history.attribution.file_writers import Call, Changed, Inquiry, Job, Worktree
 from synapse_git.history.attribution.step_writes import StepWrites
-from synapse_git.history.lines.writers import Cause, Share
+from synapse_git.history.lines.writers import Cause, Share, Writer
 from synapse_git.history.recording import pending_recoveries, relabel
 from synapse_git.history.recording.destruction import is_destructive
 from synapse_git.history.recording.reading import Reading
@@ -31,7 +32,8 @@ _LONGEST_CALL_S = 3600.0
 _LONGEST_FOLLOW_UP_S = 120.0
 _ENDED_JOB_KEPT_S = 30.0
 _MAX_WINDOWS = 8
-_MAX_CLOSED = 200
+_MAX_DECIDED = 400
+_MAX_CONFIRMED = 10_000
 
 
 class _Running(NamedTuple):
@@ -54,8 +56,10 @@ class Calls:
         self._open = {key: store.decode(decoder.decode, raw) for key, raw in store.facts(_KIND).items()}
         self._jobs = _stored_jobs(store)
         self._writes = StepWrites()
-        # With the monotonic time at which each was closed.
-        self._closed: deque[tuple[float, Call]] = deque(maxlen=_MAX_CLOSED)
+        # The calls that were closed or found to run, in that order, each with the monotonic time.
+        self._decided: deque[tuple[float, Call]] = deque(maxlen=_MAX_DECIDED)
+        # By `Writer.seen`, the candidates whose calls ran. The change stays provisional while those of others wait.
+        self._confirmed: dict[float, set[str]] = {}
 
     def open(self, which: Callable[[Call], bool] = lambda _: True) -> list[Call]:
         with self._lock:
@@ -107,6 +111,7 @@ class Calls:
             self._open[_key(call)] = call
             self._store.put_fact(_KIND, _key(call), msgspec.msgpack.encode(call))
             if call.running_since is not None:
+                self._decided.append((time.monotonic(), replace(call, steps=None)))
                 self._settle(call)
 
     def close(self, call: Call, successor: Call | None = None) -> None:
@@ -114,17 +119,17 @@ class Calls:
         with self._lock, self._store.transaction():
             self._open.pop(_key(call), None)
             self._store.put_fact(_KIND, _key(call), None)
-            self._closed.append((time.monotonic(), replace(call, steps=None)))
+            self._decided.append((time.monotonic(), replace(call, steps=None)))
             # A call may be opened again, when only a part of it has ended.
-            self._writes.keep_only([*self._open.values(), *(closed for _, closed in self._closed)])
+            self._writes.keep_only([*self._open.values(), *(decided for _, decided in self._decided)])
             self._settle(call)
             if successor:
                 self.put(successor)
 
-    def settle_closed_since(self, began: float) -> None:
-        """A pass that began at this monotonic time may have attributed changes to calls that were closed meanwhile."""
+    def settle_decided_since(self, began: float) -> None:
+        """Settle the changes of a pass that began at this monotonic time, for calls confirmed or closed meanwhile."""
         with self._lock:
-            for at, call in self._closed:
+            for at, call in self._decided:
                 if at >= began:
                     self._settle(call)
 
@@ -136,7 +141,18 @@ class Calls:
 
     def _settle(self, call: Call) -> None:
         others = [one for one in self._open.values() if _key(one) != _key(call)]
-        relabel.provisional(self._store, lambda writer: file_writers.settled(writer, call, others))
+
+        def settled(writer: Writer) -> Writer:
+            confirmed = self._confirmed.get(writer.seen, set())
+            if file_writers.confirms(call, writer):
+                confirmed = confirmed | {call.agent}
+            result = file_writers.settled(writer, call, others, confirmed)
+            if result.seen and confirmed:
+                self._confirmed[result.seen] = confirmed
+            return result
+
+        relabel.provisional(self._store, settled)
+        trim(self._confirmed, _MAX_CONFIRMED)
 
     # ---- background jobs ----
 

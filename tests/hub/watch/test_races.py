@@ -40,11 +40,11 @@ class Hubless:
     def sync(self):
         self.history.sync({self.checkout.root: ()}, thorough=True)
 
-    def begin(self, agent, edits=""):
+    def begin(self, agent, edits="", call_id="1"):
         """Open an exact edit of the file ``edits``, or else a command."""
-        call = Call("1", agent, time.time(), "./script", writes="anything")
+        call = Call(call_id, agent, time.time(), "./script", writes="anything")
         if edits:
-            call = Call("1", agent, time.time(), EDIT, (bytes(self.box.cwd / edits),), exact=True)
+            call = Call(call_id, agent, time.time(), EDIT, (bytes(self.box.cwd / edits),), exact=True)
         self.history.calls.put(call)
         return call
 
@@ -68,6 +68,9 @@ class Hubless:
         lines = recorder.owned(self.store.file(recorder.id, path)).lines
         owned = (line for line in lines if line.added_by and line.text in line_owners.current(lines))
         return {line.text.decode().strip(): names(line.added_by) for line in owned}
+
+    def owners(self, path):
+        return names(self.store.file(self.checkout.recorder.id, path).ownership.owners)
 
     def losses(self):
         entries = (one.entry for one in self.store.removals())
@@ -181,3 +184,79 @@ def test_a_checkout_there_and_back_that_a_pass_saw_half_done_is_no_edit(here):
     here.sh("git symbolic-ref HEAD refs/heads/other; git checkout -q main")
     here.sync()
     assert here.checkout.edits == {}
+
+
+@pytest.mark.parametrize("advance", ["merge other", "pull . other", "cherry-pick other"])
+def test_an_edit_of_a_line_that_the_same_call_has_merged_is_its_writers(here, advance):
+    here.sh("git checkout -qb other; echo merged >>src/a.py; git commit -qam other; git checkout -q main")
+    here.sync()
+    call = here.begin("ben")
+    here.sh(f"git {advance}; echo from_ben >src/a.py")
+    here.end(call)
+    assert here.owners("src/a.py") == ["ben"]
+
+
+@pytest.mark.parametrize("during_a_pass", [False, True])
+def test_an_edit_right_after_anothers_commit_of_the_file_is_its_writers(here, monkeypatch, during_a_pass):
+    here.sh("echo first >src/a.py; git commit -qam first")
+    here.sync()
+    call = here.begin("ana", "src/a.py")
+    here.sh("echo from_ana >src/a.py")
+    here.end(call)
+    call = here.begin("ben", "src/a.py")
+    scripts = ["git commit -qam ana; echo other >src/a.py"]
+    read = reading.Reader.read
+
+    def overtaken(*arguments):
+        if scripts:
+            here.sh(scripts.pop())
+        return read(*arguments)
+
+    if during_a_pass:
+        monkeypatch.setattr(reading.Reader, "read", overtaken)
+        here.checkout.sync(["src/a.py"])
+    else:
+        here.sh(scripts.pop())
+    here.end(call)
+    assert (here.owners("src/a.py"), here.losses()) == (["ben"], [])
+
+
+def test_an_edit_that_ends_during_a_pass_keeps_its_lines_if_another_is_declined(here, monkeypatch):
+    declined = here.begin("ana", "src/b.py", call_id="2")
+    call = here.begin("ana", "src/a.py")
+    here.sh("echo from_ana >>src/a.py")
+    save = here.checkout.recorder._save
+
+    def overtaken(*arguments):
+        here.history.calls.put(replace(call, running_since=call.began))
+        here.history.calls.close(declined)
+        return save(*arguments)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(here.checkout.recorder, "_save", overtaken)
+        here.sync()
+    here.end(call)
+    assert here.added("src/a.py") == {"from_ana": ["ana"]}
+
+
+@pytest.mark.parametrize("order", [("ana", "ben"), ("ben", "ana")])
+def test_a_line_stays_with_the_only_command_that_ran(here, order):
+    declined = [here.begin(agent, call_id="2") for agent in order]
+    call = here.begin("ana")
+    here.sh("echo from_ana >>src/a.py")
+    here.end(call)
+    for other in declined:
+        here.history.calls.close(other)
+    assert here.added("src/a.py") == {"from_ana": ["ana"]}
+    assert not here.store.provisional_files()
+
+
+def test_a_save_during_a_declined_edit_is_the_users_while_another_call_runs(here):
+    running = here.begin("ana", "src/b.py", call_id="2")
+    here.history.calls.put(replace(running, running_since=running.began))
+    declined = here.begin("ana", "src/a.py")
+    here.sh("echo by_hand >>src/a.py")
+    here.sync()
+    here.history.calls.close(declined)
+    here.end(running)
+    assert here.added("src/a.py") == {"by_hand": [""]}
