@@ -44,8 +44,7 @@ def rival(conflict: Conflict) -> str:
 def added_to(backlog: Iterable[Item], predicted: Predicted) -> list[Item]:
     """The backlog, and an item for each pair of sides that conflict.
 
-    A landing that failed at a conflict with main already is that item. It gets the conflict's advice, since trying
-    again would not help.
+    A landing that failed at a conflict with main already is that item.
     """
     items = list(backlog)
     stopped = {}
@@ -57,7 +56,8 @@ def added_to(backlog: Iterable[Item], predicted: Predicted) -> list[Item]:
         for conflict in _shown(conflicts):
             root = root_of(conflict.ours)
             if conflict.theirs.kind == "main" and root in stopped:
-                items[stopped[root]] = items[stopped[root]]._replace(advice=_SEE_DETAILS)
+                failed = items[stopped[root]]
+                items[stopped[root]] = failed._replace(advice=f"Resolve the conflict. {failed.advice}")
             else:
                 sides = sorted([_label(conflict.ours), _label(conflict.theirs)])
                 by_pair[marks.key("conflict", repository, sides)].append(conflict)

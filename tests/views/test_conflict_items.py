@@ -27,7 +27,8 @@ def test_a_conflict_is_listed_once_and_is_gone_at_the_next_look(box):
 
 def test_a_landing_that_failed_at_a_conflict_is_no_second_item(box):
     as_person(box, "synapse-git land one; synapse-git land two")
-    assert items(box) == [("two did not land", "See: synapse-git conflicts")]
+    ((text, advice),) = items(box)
+    assert text == "two did not land" and advice.startswith("Resolve the conflict. Try again: ")
     as_person(box, "synapse-git seen")
     assert items(box) == [("two and main conflict in src/a.py", "See: synapse-git conflicts")]
 

@@ -79,6 +79,8 @@ class CheckoutMemory:
         self._watched.pop(worktree, None)
         if state.state != "off" or state.reason:
             self._watched[worktree] = state
+        if state.state == "off":
+            self.compare([worktree], {}, state.at)
         trim(self._watched, _MAX_CHECKOUTS)
 
     def watched(self, worktree: str) -> WatchState:

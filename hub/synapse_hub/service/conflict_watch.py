@@ -64,6 +64,8 @@ class ConflictWatch:
         """Have these repositories polled once more, and stop the surveys that nobody needs."""
         for common_dir in wanted:
             self.of(common_dir)
+            if self._services.checkouts.predicted.get(common_dir):  # a worktree may be new to the register
+                self._list_by_worktree(common_dir)
         with self._lock:
             for common_dir, repository in list(self._running.items()):
                 if repository.findings.namespace or repository.used_at > time.monotonic() - _LINGER_S:
@@ -87,10 +89,15 @@ class ConflictWatch:
         if services.checkouts.predicted.get(common_dir, ()) == findings.conflicts:
             return
         services.checkouts.predicted[common_dir] = findings.conflicts
+        self._list_by_worktree(common_dir)
+        services.changes.announce()
+
+    def _list_by_worktree(self, common_dir: str) -> None:
+        services = self._services
+        conflicts = services.checkouts.predicted[common_dir]
         entries = [entry for entry in services.hub.state.worktrees.values() if entry.repository == common_dir]
         ids = {from_wire(entry.root): entry.worktree for entry in entries}
-        services.checkouts.compare(ids.values(), _by_pair(findings.conflicts, ids), services.hub.now())
-        services.changes.announce()
+        services.checkouts.compare(ids.values(), _by_pair(conflicts, ids), services.hub.now())
 
     # ---- for the surveys ----
 

@@ -96,7 +96,7 @@ def test_an_address_that_leads_nowhere_is_forgotten(alone: Box, where: str) -> N
     (alone.state / "address").chmod(0o600)
     ended = alone.synapse("doctor", "--fix", cwd=alone.home)
     assert ended.code == 0, ended.text
-    assert where != "/dev/null" or f"fixed: {where}" in ended.out
+    assert where != "/dev/null" or f"fixed: the hub's address, {where}," in ended.out
     assert alone.hub_pid()
 
 

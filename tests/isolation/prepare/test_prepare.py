@@ -101,7 +101,7 @@ def test_notes_name_the_lock_file_the_build_output_and_the_variables(project, bo
     assert lock.startswith("package-lock.json differs") and lock.endswith("npm ci")
     assert answer["left_out"] == ["src/build"] and "src/build" in left_out and ".worktreeinclude" in left_out
     assert cargo.endswith(f"export CARGO_TARGET_DIR={there}/target")
-    assert variables.startswith("in this shell, DATABASE leads")
+    assert variables.startswith("in this shell, DATABASE points into")
 
 
 def test_submodules_are_filled_without_their_remotes_at_the_commits_of_the_branch(project, box):

@@ -125,7 +125,7 @@ def test_an_invalid_policy_refuses_and_says_where_it_is(box: Box, repo: Path, co
     ended = box.git(*command, agent="ana")
     assert ended.code == 1
     assert "synapse.guard.hubDown = maybe" in ended.err
-    assert "git config synapse.guard.hubDown refuse" in ended.err
+    assert "git config --replace-all synapse.guard.hubDown refuse" in ended.err
     assert "hooks.log" not in ended.err
     _set(box, "hubDown", "refuse")
     box.write(".synapse.toml", '[guard]\nunclaimed = "no"\n')
