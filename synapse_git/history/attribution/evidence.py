@@ -214,7 +214,7 @@ class _Change:
 
         def judged(suspect: Suspect) -> tuple[Suspect, Evidence, int]:
             text, is_at_work = suspect.step.text, suspect in at_work
-            if suspect.has_text and (gained or gone) and all(word in text for word in gained or gone):
+            if suspect.has_text and _explains_words(suspect.step, hunk, gained, gone):
                 is_spent = suspect.earlier is Earlier.WROTE_TEXT and not is_at_work
                 return suspect, Evidence.LEFTOVER if is_spent else Evidence.WORDS, sum(word in text for word in gone)
             if self._is_foreign(hunk, suspect):
@@ -256,6 +256,14 @@ class _Change:
         # A replacement can end inside a word, and so make a new one.
         is_edit = any(line_matching.similar_pairs(old, hunk.new))
         return not is_edit and any(words.hashed([word]) not in suspect.step.text for word in unknown)
+
+
+def _explains_words(step: WritingStep, hunk: Hunk, gained: set[bytes], gone: set[bytes]) -> bool:
+    """Does the step's text account for the words that ``hunk`` changes? A literal text must have the whole lines."""
+    if step.is_literal:
+        return bool(gained) and all(_hashed(line) in step.text for line in hunk.new)
+    changed = gained or gone
+    return bool(changed) and all(word in step.text for word in changed)
 
 
 def _hashed(line: bytes) -> bytes:

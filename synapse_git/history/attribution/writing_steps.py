@@ -53,6 +53,7 @@ class WritingStep(msgspec.Struct, frozen=True, omit_defaults=True):
     ``mentions``: the hashes of the paths in its text, both as they are spelled and made absolute.
     ``self_contained``: it writes no words but those of its text and of the file itself.
     ``is_patch``: it applies a patch, which somebody else may have written.
+    ``is_literal``: it writes its text as it is, like ``echo``, and does not replace words within a line.
     """
 
     kind: Kind
@@ -62,6 +63,7 @@ class WritingStep(msgspec.Struct, frozen=True, omit_defaults=True):
     mentions: bytes = b""
     self_contained: bool = False
     is_patch: bool = False
+    is_literal: bool = False
     scope: Scope | None = None
 
     def has_target(self, path: str, within: str = "") -> bool:

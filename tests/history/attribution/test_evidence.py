@@ -308,3 +308,18 @@ def test_random_insertions_of_three_scripts_in_one_save(scene, seed):
         expected[agent] = sorted(line.strip() for block in blocks for line in block)
     added = scene(*commands).save("".join(lines))
     assert {agent: sorted(new) for agent, new in added.items()} == expected
+
+
+@pytest.mark.parametrize(
+    "command",
+    ["echo 'retries = 18' >app.py", "echo 18 limit var read | tee -a app.py", "cat >>app.py <<'E'\nretries = 18\nE"],
+)
+def test_a_word_in_a_literal_text_is_no_evidence_for_another_line(scene, command):
+    changed = BEFORE.replace("3", "18")
+    assert scene(command, "sed -i 's/[0-9]/18/' app.py").save(changed) == {"b": ["var limit = readLimit(18)"]}
+    assert scene(command, "cp other.py app.py").save(changed) == {"ab": ["var limit = readLimit(18)"]}
+
+
+@pytest.mark.parametrize("command", ["sed s/3/18/ other.py >app.py", "cat other.py | sed s/3/18/ | tee app.py"])
+def test_the_words_of_a_filter_are_evidence_for_its_redirected_output(scene, command):
+    assert scene(command, "cp other.py app.py").save(BEFORE.replace("3", "18")) == {"a": ["var limit = readLimit(18)"]}

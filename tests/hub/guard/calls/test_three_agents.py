@@ -108,3 +108,14 @@ def test_no_edit_of_anybody_is_lost(box: Box, repo: Path, seed: int) -> None:
     for path in FILES:
         text = (repo / path).read_text()
         assert text == "base\n" or text in committed or any(text in worker._mine.values() for worker in workers)
+
+
+def test_a_waiting_command_does_not_get_an_edit_that_shares_a_word_with_it(box: Box, repo: Path) -> None:
+    box.write("src/a.py", "limit = 12\n", cwd=repo)
+    box.done("git", "commit", "-qam", "limit", cwd=repo)
+    waiting, editing = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
+    assert waiting.begin_command("echo retries = 18 > src/a.py").ok
+    with editing.calling("Write", file_path=str(repo / "src/a.py")):
+        box.write("src/a.py", "limit = 18\n", cwd=repo)
+    waiting.event("PostToolBatch")
+    box.done("git", "commit", "-qam", "mine", cwd=repo, env=editing.shell_env)

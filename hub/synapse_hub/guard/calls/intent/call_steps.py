@@ -30,6 +30,8 @@ _INTERPRETER = re.compile(r"(python|pypy|node|nodejs|bun|deno|tsx|ts-node|ruby|p
 _INLINE_OPTIONS = ("c", "e", "E", "p", "eval", "print")
 _INTERPRETER_VALUED = "c e E p r W X I eval print require import input-type"
 _STREAM_EDITORS = ("sed", "gsed", "perl")
+# These pass their text on unchanged. A redirection is a command without a program.
+_LITERAL_WRITERS = ("", "echo", "cat", "tee")
 _READS_ANOTHER_FILE = re.compile(r"[;{}/\d$\n] ?[rR] ")  # sed's commands
 _PATCHED_FILE = re.compile(r"^(?:---|\+\+\+|(?:rename|copy) (?:from|to)) (?:[ab]/)?([^\t\r\n]+)", re.MULTILINE)
 _PATCH_CHECKS = frozenset({"--check", "--stat", "--numstat", "--dry-run", "--cached"})
@@ -75,9 +77,10 @@ class _StepReader:
         writing = [command for command in commands if not programs.only_reads(command)]
         if len(writing) > _MAX_STEPS:
             raise _TooLong
+        processed = _processed_texts(commands)
         for command in writing:
             if any(change.path for change in command.changes):
-                yield self._placed(self._of_known_targets(command), command)
+                yield self._placed(self._of_known_targets(command, processed), command)
             match programs.writes_besides(command):
                 case "anything":
                     yield from self._of_program(command)
@@ -93,15 +96,17 @@ class _StepReader:
         scope = self._around.scope(command, directories, finds_files=finds_files)
         return replace(step, mentions=_mentions(paths, command.directory), scope=scope)
 
-    def _of_known_targets(self, command: Command) -> WritingStep:
-        """A redirection, or a program such as ``sed -i``, ``tee`` or ``cp``."""
+    def _of_known_targets(self, command: Command, processed: set[str]) -> WritingStep:
+        """A redirection, or a program such as ``sed -i``, ``tee`` or ``cp``. ``processed``: see `_processed_texts`."""
         paths = [change.path for change in command.changes if change.path]
         is_editor = command.program in _STREAM_EDITORS
         text = "\n".join([*(_arguments(command) if is_editor or command.program == "awk" else ()), *command.input])
         self._written.update(dict.fromkeys(paths, text))
         is_known = None not in command.words and programs.writes_besides(command) == "nothing"
         is_whole = is_editor and is_known and not _READS_ANOTHER_FILE.search(text)
-        return WritingStep(Kind.SCRIPT, Reach.NAMED, self._hashed(text), _targets(paths), self_contained=is_whole)
+        is_literal = command.program in _LITERAL_WRITERS and processed.isdisjoint(command.input)
+        hashed, targets = self._hashed(text), _targets(paths)
+        return WritingStep(Kind.SCRIPT, Reach.NAMED, hashed, targets, self_contained=is_whole, is_literal=is_literal)
 
     def _of_program(self, command: Command) -> Iterator[WritingStep]:
         given = _arguments(command)
@@ -185,6 +190,15 @@ class _StepReader:
         if self._characters > _MAX_CHARACTERS:
             raise _TooLong
         return words.hashed(words.split(text.encode(errors="replace")))
+
+
+def _processed_texts(commands: Sequence[Command]) -> set[str]:
+    """The arguments and inputs of the programs that compute their output, such as ``sed`` in ``sed … a >b``."""
+    texts: set[str] = set()
+    for command in commands:
+        if command.program not in _LITERAL_WRITERS:
+            texts.update(_arguments(command), command.input)
+    return texts
 
 
 def _arguments(command: Command) -> list[str]:
