@@ -63,8 +63,8 @@ class OutlineBoard:
 
     def own(self, namespace: str) -> tuple[Outline, ...]:
         """This machine's newest outlines, from all its clones."""
-        every = [item for outlines in self._own.get(namespace, {}).values() for item in outlines]
-        return tuple(sorted(every, key=lambda item: -item.changed_at)[:MAX_PER_MACHINE])
+        by_id = {item.id: item for outlines in self._own.get(namespace, {}).values() for item in outlines}
+        return tuple(sorted(by_id.values(), key=lambda item: -item.changed_at)[:MAX_PER_MACHINE])
 
     def set_own(self, repository: str, namespace: str, outlines: Sequence[Outline]) -> None:
         """Replace the outlines of one of this machine's clones. ``namespace``: '' if it is in no team."""

@@ -30,6 +30,7 @@ _PATIENCE_S = 3.0
 _DELAY_S = 0.2
 _REST_FACTOR = 4
 _MAX_REST_S = 10.0
+_RETRY_S = 5.0
 _IDLE_READER_S = 60.0
 
 log = logging.getLogger("synapse_hub")
@@ -127,6 +128,8 @@ class SurveyedRepository:
                 self._busy_since = None
 
     def _conflicts_of(self, here: Checkout) -> Sequence[Conflict] | None:
+        if here.git_dir == here.common_dir:
+            self._root = here.root
         with self._refreshed(here, self._hub.team_of(here)) as survey:
             for source in survey.own():
                 if source.root == here.root:
@@ -138,8 +141,10 @@ class SurveyedRepository:
         while self._news.wait() and not self._closed.wait(_DELAY_S):
             self._news.clear()
             began = time.monotonic()
-            self._logged(self._survey_all)
-            self._closed.wait(min(_REST_FACTOR * (time.monotonic() - began), _MAX_REST_S))
+            if self._logged(self._survey_all) is None:
+                self._closed.wait(_RETRY_S)
+            else:
+                self._closed.wait(min(_REST_FACTOR * (time.monotonic() - began), _MAX_REST_S))
         with self._lock:
             if self._survey:
                 self._survey.close()
@@ -166,6 +171,8 @@ class SurveyedRepository:
 
     def _any_checkout(self) -> Checkout:
         """Raises: SynapseError, also if the repository is gone or no longer has the guard."""
+        if not os.path.isdir(self._common_dir):
+            raise CheckoutError("it is gone")
         if not self._root or not os.path.lexists(f"{self._root}/.git"):
             self._root = next(iter(checkout.all_of(self._common_dir, os.environ)), "")
         here = self._hub.checkout_at(self._root) if self._root else None

@@ -24,8 +24,9 @@ MAX_UNCOMMITTED = 10_000
 
 # Branches are also read without any sign of a change, since they age.
 _BRANCHES_KEPT_S = 300.0
-# A worktree that nobody records costs a `git status`. That runs seldom, and takes a small share of the time at most.
-_STATUS_KEPT_S = 10.0
+# A worktree that nobody records costs a `git status`. The longer it has been unchanged, the less often that runs.
+_MIN_POLL_S, _MAX_POLL_S = 10.0, 300.0
+_POLLS_PER_QUIET_TIME = 10
 _STATUS_SHARE = 200
 
 
@@ -52,8 +53,11 @@ class Branches(NamedTuple):
 
 
 class _Reading(NamedTuple):
+    """Times are monotonic."""
+
     source: Source | None
     stamp: object
+    changed_at: float
     expires_at: float
 
 
@@ -70,6 +74,8 @@ class Sources:
 
     def branches(self, here: Checkout) -> Branches | None:
         """None if there is no main branch. The result is the same object until a ref changes."""
+        if here.git_dir == here.common_dir != here.root:  # a separate git dir does not know its worktree
+            self._main_root = here.root
         if self._branches[0] != self._refs_stamp(here):
             self._ref_files = [*self._find_ref_files()]
             stamp = self._refs_stamp(here)
@@ -139,7 +145,10 @@ class Sources:
             source = _worktree(root, git_dir, recorded)
         except CheckoutError:  # `status` and `conflicts` name a worktree that Git cannot read
             source = None
-        return _Reading(source, stamp, began + max(_STATUS_KEPT_S, _STATUS_SHARE * (time.monotonic() - began)))
+        changed_at = known.changed_at if known and known.source == source and not recorded else began
+        backoff_s = min((began - changed_at) / _POLLS_PER_QUIET_TIME, _MAX_POLL_S)
+        kept_s = max(_MIN_POLL_S, backoff_s, _STATUS_SHARE * (time.monotonic() - began))
+        return _Reading(source, stamp, changed_at, began + kept_s)
 
 
 def _worktree(root: str, git_dir: str, recorded: Recorded | None) -> Source | None:
