@@ -134,8 +134,9 @@ class ConflictNotices:
 
 
 def _key(found: Conflict, clash: Clash) -> str:
-    """A file that "also changes" is told again once it is known to conflict."""
-    return f"{found.theirs.id} {clash.kind == 'unknown':d} {wording.path_of(clash)}"
+    """A file is news again if its conflict is of another kind: after "also changes", or once it is deleted."""
+    kind = "changed" if clash.kind == "inserted" else clash.kind
+    return f"{found.theirs.id} {kind} {wording.path_of(clash)}"
 
 
 def _to_act_on(found: Conflict) -> list[Clash]:

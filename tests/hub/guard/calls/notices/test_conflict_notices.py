@@ -51,6 +51,7 @@ def test_a_scripts_conflict_is_told_at_once_and_again_at_its_commit_and_push(box
     assert ben.run("git add near").told == ""
     assert "near, line 31" in ben.run("git commit -qm ben").told
     assert "near, line 31" in ben.run("git init -q --bare ../remote; git push -q ../remote HEAD").told
+    assert "near: one deletes it" in ben.run("git rm -q near").told
 
 
 def test_a_conflict_that_has_ended_is_not_told_and_a_new_one_is(agents):
@@ -93,6 +94,14 @@ def test_a_fetch_brings_conflicts(box, repo, agents, branch):
         assert (listed.code, listed.json()["conflicts"]) == (0, [])
         assert [found["theirs"]["branch"] for found in listed.json()["elsewhere"]] == [f"origin/{branch}"]
     assert box.synapse("conflicts", "--all-hosts").code == 1
+
+
+def test_a_checkout_with_a_separate_git_dir_is_compared(box, repo):
+    box.done("git", "clone", "-q", "--separate-git-dir", "../apart.git", ".", "../apart")
+    root = repo.parent / "apart"
+    box.done("sh", "-ec", "git switch -qc other; echo b >src/a.py; git commit -qam b; git switch -q -", cwd=root)
+    box.done("synapse-git", "install", cwd=root)
+    assert "will conflict with branch other" in SimulatedAgent.started(box, root).write("src/a.py").told
 
 
 def test_a_landing_names_the_branches_that_its_push_conflicts_with(box, agents):
