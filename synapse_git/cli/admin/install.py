@@ -106,7 +106,10 @@ def in_submodules_too(context: Context, here: Checkout, act: Callable[..., dict[
 
 
 def _roots(context: Context, here: Checkout) -> dict[str, None]:
-    return dict.fromkeys([here.root, *checkout.all_of(here.root, context.env)])
+    roots = dict.fromkeys([here.root, *checkout.all_of(here.root, context.env)])
+    if here.git_dir != here.root:
+        roots.pop(here.git_dir, None)  # Git lists a separate git dir in the place of its worktree
+    return roots
 
 
 def places(here: Checkout, report: dict[str, Any]) -> str:
