@@ -22,6 +22,8 @@ from synapse_hub.watch.surveyed_repository import Findings, SurveyedRepository
 
 # A repository that nobody needs any more is surveyed for this long, so that a repeated `status` finds it cached.
 _LINGER_S = 60.0
+# While no file changes anywhere, only a fetch can bring news. Hooks and `status` do not wait for this poll.
+_ASLEEP_POLL_S = 30.0
 
 
 class ConflictWatch:
@@ -46,6 +48,7 @@ class ConflictWatch:
         self._present_in = present_in
         self._state_env = state_env
         self._lock = threading.Lock()
+        self._polled_at = 0.0
         self._running: dict[str, SurveyedRepository] = {}
         services.outlines.subscribe(self._wake_teams)
 
@@ -66,13 +69,17 @@ class ConflictWatch:
             self.of(common_dir)
             if self._services.checkouts.predicted.get(common_dir):  # a worktree may be new to the register
                 self._list_by_worktree(common_dir)
+        now = time.monotonic()
+        is_due = now > self._polled_at + _ASLEEP_POLL_S or not self._histories.are_asleep()
+        if is_due:
+            self._polled_at = now
         with self._lock:
             for common_dir, repository in list(self._running.items()):
-                if repository.findings.namespace or repository.used_at > time.monotonic() - _LINGER_S:
-                    repository.wake()
-                else:
+                if not repository.findings.namespace and repository.used_at < now - _LINGER_S:
                     self._running.pop(common_dir).close()
                     self.publish(common_dir, Findings())
+                elif is_due or repository.findings.namespace:
+                    repository.wake()
 
     def close(self) -> None:
         for repository in list(self._running.values()):

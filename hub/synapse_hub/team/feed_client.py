@@ -191,6 +191,7 @@ class Follower:
                     if reply.reason == "NOT_AUTHORISED":
                         # It has removed this hub from the team, and with it all claims of its agents.
                         await self._lost(self._leases.of(self._name).replace(ClaimIndex(self._team.id), 0, ""))
+                        self._outlines.board.drop_relayed_by(self._name)
                     raise Unreachable(f"{reply.reason}: {reply.document.get('detail')}")
                 await self.read(response.aiter_lines(), sent)
         raise Unreachable("it ended the connection")

@@ -101,6 +101,12 @@ class OutlineBoard:
             self._machines[namespace] = kept
             self._announce()
 
+    def drop_relayed_by(self, owner: str) -> None:
+        """That owner has removed this hub, so nobody will tell it when those outlines end."""
+        for namespace, entry in self._team.settings.namespaces.items():
+            if entry.owner == owner:
+                self.keep_only(namespace, ())
+
     def prune(self) -> None:
         """Drop what has expired, and what a change of hub.toml has ended."""
         for namespace, machines in list(self._machines.items()):

@@ -46,6 +46,8 @@ def test_members_hear_of_each_other_through_the_owner_until_one_leaves(box, tmp_
         until(lambda: "zebra1" in json.dumps(hub_client.query(c.env, "/v2/outlines").document))
         b.done("synapse-git", "team", "leave", NAMESPACE)
         until(lambda: not (paths_of(a, "b") or paths_of(c, "b") or from_hub.machines(b.env)))
+        a.done("synapse-git", "team", "remove", NAMESPACE, "c")
+        until(lambda: not (from_hub.machines(a.env) or from_hub.machines(c.env)))
 
 
 def test_outlines_need_a_choice_survive_restarts_and_end_with_the_merge(box, tmp_path):
