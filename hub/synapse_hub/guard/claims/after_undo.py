@@ -19,6 +19,9 @@ from synapse_hub.guard.sessions.notice_kinds import Undone, UndoReversed, undo_k
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.work.work_owners import WorkOwners
 
+# Each costs a query at every hook of the agent.
+_MAX_POLLED_FILES = 10
+
 
 class AfterUndo:
     def __init__(self, sessions: Sessions, work: WorkOwners, claim_ends: ClaimEnds) -> None:
@@ -80,6 +83,20 @@ class AfterUndo:
             entry=self._work.checkout(here).recorder.store.newest_entry_id(),
         )
         self._sessions.notices.post(self._sessions.listener(request.writer), notice)
+
+
+def poll_reversals(sessions: Sessions, work: WorkOwners, agent: str, here: Checkout) -> None:
+    """Find the reversals that `follow_reversals` has missed, because no hub was recording. Raises: CheckoutError."""
+    notices, prefix = sessions.notices, undo_key(here.root, "")
+    paths = []
+    for key in notices.told_keys(agent, prefix)[-_MAX_POLLED_FILES:]:
+        recorder, path = work.checkout(here).recorder, key.removeprefix(prefix)
+        for stored in recorder.store.latest_entries_of(recorder.id, path, 1):
+            if is_recovery(stored.entry) and not stored.entry.writer.may_be(agent):
+                paths.append(path)
+    if paths:
+        notices.post(agent, UndoReversed(here.root, agent, tuple(paths)))
+        notices.forget_key(agent, *(prefix + path for path in paths))
 
 
 def is_recovery(entry: Entry) -> bool:

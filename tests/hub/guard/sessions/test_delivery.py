@@ -66,6 +66,15 @@ def is_waiting(box, kind):
     return any(f'"type": "{kind}"' in file.read_text() for file in Path(box.state).glob("notices/*.json"))
 
 
+def test_an_undo_that_is_reversed_while_no_hub_runs_is_told(box, agent):
+    assert "has undone" in agent.run("true").told
+    box.stop_hub()
+    box.done("synapse-git", "recover", "src/a.py")
+    box.done("synapse-git", "hub", "start")
+    assert "The undo was reversed" in agent.run("true").told
+    assert agent.run("true").told == ""
+
+
 def test_what_waits_and_what_was_heard_survive_a_crash(box, agent):
     crash(box)
     assert has_all_once(agent.run("true").told)

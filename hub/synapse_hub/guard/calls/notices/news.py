@@ -14,6 +14,7 @@ from synapse_hub.guard.calls.notices.claim_notices import ClaimNotices
 from synapse_hub.guard.calls.notices.conflict_notices import ConflictNotices
 from synapse_hub.guard.calls.notices.missed_switches import MissedSwitches
 from synapse_hub.guard.calls.notices.neighbours import Neighbours
+from synapse_hub.guard.claims import after_undo
 from synapse_hub.guard.claims.loss_reports import LossReports
 from synapse_hub.guard.claims.publishing import Publisher
 from synapse_hub.guard.dialects.agent_event import Moment
@@ -94,6 +95,7 @@ class News:
             # If a command has changed a claimed file, say so in its own result and not in that of a later call.
             if event.moment is not Moment.START and not event.edits and (watched := work.checkout(home)).edits:
                 self._publisher.publish(work.histories.of(home), watched)
+            after_undo.poll_reversals(self._guard.sessions, work, run.agent, home)
             self._switches.check(run.agent, home)
             self._briefing.worktrees(run.agent, home)
             self._briefing.problems(run.agent, home)
