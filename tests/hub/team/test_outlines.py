@@ -53,7 +53,7 @@ def test_members_hear_of_each_other_through_the_owner_until_one_leaves(box, tmp_
 def test_outlines_need_a_choice_survive_restarts_and_end_with_the_merge(box, tmp_path):
     with pair(box, tmp_path) as (a, b):
         b.done("sh", "-ec", "git switch -qc cart; echo b >>src/b.py; git commit -qam b; git switch -q main")
-        from_hub.conflicts(b.env, f"{b.repo}/.git")
+        hub_client.query(b.env, "/v2/conflicts", repository=f"{b.repo}/.git")
         assert hub_client.query(b.env, "/v2/outlines").document["own"] == {NAMESPACE: []}
         switch(a, "lock")
         until(lambda: paths_of(a, "b") == ["src/b.py"])
