@@ -39,6 +39,7 @@ RELEASES = (
     "23e5e1a",
     "324ec93",
     "c97f384",
+    "84ed6af",
 )
 """The commit of every release, oldest first. Add one when it is published."""
 
