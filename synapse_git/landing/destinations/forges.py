@@ -47,14 +47,15 @@ class _Forge(ABC):
         self._env = {**env, **_NO_PROMPTS}
         self._repository_option = ["--repo", f"https://{address.repository}"] if address.is_ambiguous else []
 
-    def open_requests(self) -> list[_Open]:
-        """Empty also if the program fails. The forge itself refuses a second pull request."""
+    def open_requests(self) -> list[_Open] | None:
+        """None if the program fails."""
         try:
             return [*self._list()]
         except (ValueError, LookupError, TypeError, AttributeError):
-            return []
+            return None
 
     def propose(self, proposal: Proposal) -> Answer:
+        # If the lookup fails, the forge itself refuses a second pull request.
         if existing := self.open_requests():
             best = max(existing, key=lambda request: request.base == proposal.base)
             return Answer(texts.said(best.url, most=None))
@@ -142,12 +143,14 @@ def is_any_installed(env: Mapping[str, str]) -> bool:
     return any(trusted_programs.find(forge.program, env) for forge in _FORGES)
 
 
-def open_bases(address: Address, directory: str, env: Mapping[str, str]) -> list[str]:
-    """The names of the branches into which pull requests are open. Empty if no program can tell."""
+def open_bases(address: Address, directory: str, env: Mapping[str, str]) -> list[str] | None:
+    """The names of the branches into which pull requests are open. None if programs are installed, but all fail."""
+    failures = []
     for forge in _installed(address, directory, env):
         if requests := forge.open_requests():
             return sorted({request.base for request in requests if request.base})
-    return []
+        failures.append(requests is None)
+    return None if failures and all(failures) else []
 
 
 def propose(address: Address, proposal: Proposal, directory: str, env: Mapping[str, str]) -> Answer:

@@ -41,8 +41,8 @@ class RemoteView:
         is_named = remote in remotes.names(self._common_dir)
         return remotes.default_branch(self._common_dir, remote) if is_named else ""
 
-    def open_bases(self, remote: str, target: Target) -> list[RemoteBranch]:  # noqa: ARG002
-        """The branches of ``remote`` into which ``target`` has an open pull request."""
+    def open_bases(self, remote: str, target: Target) -> list[RemoteBranch] | None:  # noqa: ARG002
+        """The branches of ``remote`` into which ``target`` has an open pull request. None if the lookup fails."""
         return []
 
     def _fetched(self, branch: RemoteBranch) -> str:
@@ -85,9 +85,10 @@ class LiveRemoteView(RemoteView):
     def known_default(self, remote: str) -> str:
         return self._defaults.get(remote) or super().known_default(remote)
 
-    def open_bases(self, remote: str, target: Target) -> list[RemoteBranch]:
+    def open_bases(self, remote: str, target: Target) -> list[RemoteBranch] | None:
         address = forge_address.of(self._common_dir, remote, target, self._env)
-        return [RemoteBranch(remote, name) for name in forges.open_bases(address, self._root, self._env)]
+        names = forges.open_bases(address, self._root, self._env)
+        return None if names is None else [RemoteBranch(remote, name) for name in names]
 
     def _list(self, remote: str, source: str, subject: str, *refs: str) -> dict[str, str]:
         """The commits of ``refs`` at ``source``. The same request tells the default branch of ``remote``."""

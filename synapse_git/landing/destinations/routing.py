@@ -103,14 +103,35 @@ class Router:
             if of_open and self._into not in of_open:
                 self._notes.append(f"its pull request still goes into {_shown(of_open[0])}. Change that on its page")
             return self._into
-        if len(of_open) > 1:
+        if of_open and len(of_open) > 1:
             detail = f"it has open pull requests into {' and '.join(map(_shown, of_open))}"
             raise NotLanded(Reason.REMOTE, detail, f"Name one: {self._command(of_open[0])}")
         if of_open and self._view.fetch(of_open[0]):
             return of_open[0]
         if self._remembered and self._is_usable(self._remembered):
             return self._remembered
-        return self._upstream_as_base(target)
+        base = self._upstream_as_base(target)
+        if base is None and of_open is None and (other := self._other_possible_base(target)):
+            raise self._doubt_about(other, f"the lookup of its pull request failed, and it may go into {_shown(other)}")
+        return base
+
+    def _other_possible_base(self, target: Target) -> RemoteBranch | None:
+        """A long-lived branch from which this one may have started, and which lacks commits of main.
+
+        Bringing main in would add those commits to a pull request into that branch.
+        """
+        main = self._view.fetch(self._main())
+        start = git.output(self._common_dir, "merge-base", main, self._branch.commit, ok=(0, 1))
+        if not start or self._is_main(target.branch):
+            return None
+        filters = [f"--contains={start}", f"--no-contains={main}", f"refs/remotes/{self._base_remote}"]
+        for ref in git.output(self._common_dir, "for-each-ref", "--format=%(refname)", *filters).splitlines():
+            other = remotes.parse(self._common_dir, ref)
+            if other is None or other.name == target.name:
+                continue
+            if (self._is_main(other) or branches.is_release_name(other.name)) and self._view.fetch(other):
+                return other
+        return None
 
     def _upstream_as_base(self, target: Target) -> RemoteBranch | None:
         upstream = self._upstream
@@ -190,7 +211,7 @@ class Router:
         start = own_commits.start_of(self._common_dir, self._branch)
         return bool(start) and self._branch.upstream in (start, f"refs/remotes/{start}", f"refs/heads/{start}")
 
-    def _open_bases(self, target: Target) -> list[RemoteBranch]:
+    def _open_bases(self, target: Target) -> list[RemoteBranch] | None:
         return self._view.open_bases(self._base_remote, target) if target.tip else []
 
     def _doubt_about(self, base: RemoteBranch, detail: str) -> NotLanded:

@@ -182,3 +182,29 @@ def test_a_reverted_branch_keeps_its_feature(project, remote):
     more(project, one)
     assert "reverted" in remote.land("one")["notes"][0]
     assert project.files("origin/one") == {"one.txt", "more.txt"}
+
+
+@pytest.mark.parametrize("other", ["release/2.1", "develop"])
+def test_a_failed_lookup_does_not_bring_main_into_a_branch_that_may_have_another_base(project, remote, other):
+    remote.forge("gh")
+    remote.sh(f"git branch {other} main")
+    project.branch("one")
+    project.sh("git push -qu origin one; git fetch -q")
+    remote.colleague("echo >unreleased.txt")
+    before = remote.branches()
+    refused = remote.land("one", env={"LOGGED_OUT": "1"})
+    assert (refused["reason"], remote.branches()) == ("remote", before)
+    follow(project, remote, refused, other)
+    assert [request["base"] for request in remote.requests()] == [other]
+    assert remote.sh(f"git diff --name-only {other} one") == "one.txt"
+
+
+@pytest.mark.parametrize(("other", "logged_out"), [("release/2.1", ""), ("feature", "1")])
+def test_main_is_the_base_if_the_forge_answers_or_no_other_base_is_likely(project, remote, other, logged_out):
+    remote.forge("gh")
+    remote.sh(f"git branch {other} main")
+    project.branch("one")
+    project.sh("git push -qu origin one; git fetch -q")
+    remote.colleague("echo >unreleased.txt")
+    assert remote.land("one", env={"LOGGED_OUT": logged_out})["status"] == "pushed"
+    assert remote.sh("git rev-parse one~") == remote.branches()["main"]
