@@ -45,7 +45,7 @@ def rows(box):
         delay_s = _delay(agents[member], owner)
         share, megabytes = asyncio.run(_load(owner, member))
         _add_fetched_branches(member)
-        assert sum(len(machine.outlines) for machine in from_hub.machines(member.env)) == MEMBERS * WORKTREES
+        assert sum(len(machine.outlines) for machine in from_hub.reported(member.env).machines) == MEMBERS * WORKTREES
         pauses = dict.fromkeys(agents, lambda: time.sleep(0.1))
         taken = medians({host: _editing(agent) for host, agent in agents.items()}, ROUNDS, pauses)
     many = f"{BRANCHES} fetched branches and {MEMBERS * WORKTREES} outlines"
@@ -61,7 +61,10 @@ def rows(box):
 def _delay(agent, other):
     def known():
         return [
-            file.path for machine in from_hub.machines(other.env) for item in machine.outlines for file in item.files
+            file.path
+            for machine in from_hub.reported(other.env).machines
+            for item in machine.outlines
+            for file in item.files
         ]
 
     delays = []

@@ -35,16 +35,26 @@ async def predicted(host: Host, services: Services, request: Request) -> Respons
 
 
 async def outlines(services: Services, request: Request) -> Response:
-    """``GET /v2/outlines?namespace=NAME``: `{machines, own}`, what the others have sent and what this machine sends."""
+    """``GET /v2/outlines?namespace=NAME``: `{machines, own, unheard}`, what the others and this machine have sent."""
     wanted = requests.filters(services, request, "namespace").get("namespace")
     namespaces = [name for name in sorted(services.team.settings.namespaces) if wanted in (None, name)]
     await services.peer_feeds.wait_for_news()
+    unheard = [name for name in namespaces if await _is_unheard(services, name)]
     board = services.outlines
     document = {
         "machines": [machine for name in namespaces for machine in board.machines(name)],
         "own": {name: board.own(name) for name in namespaces},
+        "unheard": unheard,
     }
     return responses.current(services.hub, document)
+
+
+async def _is_unheard(services: Services, namespace: str) -> bool:
+    """Does this member lack the team's outlines because it cannot reach the owner? A restart drops them all."""
+    entry = services.team.settings.namespaces.get(namespace)
+    if entry is None or not entry.edits or entry.owner == services.team.id or services.outlines.machines(namespace):
+        return False
+    return not await services.peer_feeds.is_following(entry.owner)
 
 
 async def report(services: Services, request: Request) -> Response:

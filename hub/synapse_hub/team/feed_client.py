@@ -312,6 +312,15 @@ class PeerFeeds:
         found = self._followed.get(peer)
         return found and found[0]
 
+    async def is_following(self, peer: str) -> bool:
+        """Does the feed of ``peer`` arrive? Waits briefly for the first attempt to connect."""
+        follower = self.get(peer)
+        if follower is None:
+            return False
+        with suppress(TimeoutError):
+            await asyncio.wait_for(follower.tried.wait(), OWNER_VERDICT_DEADLINE_SECONDS)
+        return follower.following
+
     def expect_news(self) -> None:
         """A server is about to run. What it is asked before the first `keep_up` waits for the peers as well."""
         self._heard.clear()

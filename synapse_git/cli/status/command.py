@@ -145,7 +145,7 @@ def _show(context: Context, everywhere: bool, all_hosts: bool, verbose: bool) ->
     if all_hosts:
         hosts = other_hosts.other_machines(context)
     if hosts and (namespace or not here):
-        machines = team_work.summarise(from_hub.machines(context.hub, namespace if here else ""), conflicts)
+        machines = team_work.summarise(from_hub.reported(context.hub, namespace if here else "").machines, conflicts)
     if context.json:
         listed = [status_conflicts.without_ended(item, rows) for item in listed]
         ids_by_root = {status_worktrees.root_of(item): item.worktree for item in shown}

@@ -69,6 +69,8 @@ def conflicts(context: Context, refs: str | None, only: str | None, all_hosts: b
         return not only or side.root == only_root or f"{side.branch}/".startswith(f"{only}/")
 
     remote = _remote(context, sides, is_required=all_hosts) if all_hosts or not refs else Remote()
+    if remote.warning:
+        output.message(f"note: {remote.warning}")
     elsewhere = [one for one in remote.conflicts if any(is_wanted(_as_side(party)) for party in (one.ours, one.theirs))]
     if only and not elsewhere and not any(map(is_wanted, (main, *sides))):
         _check_exists(here.root, only)
@@ -88,7 +90,7 @@ def conflicts(context: Context, refs: str | None, only: str | None, all_hosts: b
     context.answer(document, "\n\n".join(paragraphs))
     if found.conflicts or (all_hosts and any(one.certain for one in elsewhere)):
         return EXIT_REFUSED
-    return EXIT_CHECKOUT if found.unknown else 0
+    return EXIT_CHECKOUT if found.unknown or (all_hosts and remote.warning) else 0
 
 
 def _remote(context: Context, sides: Sequence[Side], *, is_required: bool) -> Remote:
@@ -98,8 +100,7 @@ def _remote(context: Context, sides: Sequence[Side], *, is_required: bool) -> Re
     except SynapseError as error:
         if is_required:
             raise
-        output.message(f"note: fetched branches and other machines were not compared: {error}")
-        return Remote()
+        return Remote(warning=f"fetched branches and other machines were not compared: {error}")
 
 
 def _as_side(party: Party) -> Side:
@@ -175,7 +176,7 @@ def _paragraphs(
         paragraphs.append("\n".join([*lines, f"  {_advice(context, found.main, conflict, people)}"]))
     if found.unknown:
         rows = [f"  {_with_people(side, people, reader)}: {side.problem}" for side in found.unknown]
-        paragraphs.append("\n".join(["Nobody can tell about", *rows]))
+        paragraphs.append("\n".join(["Could not compare", *rows]))
     concerned = {side[:2] for conflict in found.conflicts for side in conflict.sides if side is not found.main}
     clean = looked_at - len(found.unknown) - len(concerned)
     if not has_more and (clean or not paragraphs):

@@ -25,17 +25,19 @@ _STALE_S = 90.0
 class Remote(NamedTuple):
     conflicts: Sequence[Conflict] = ()
     machines: Sequence[Machine] = ()
+    # Says what could not be compared.
+    warning: str = ""
 
 
 def find(context: Context, worktrees: Sequence[Side]) -> Remote:
     """``worktrees``: as they have just been read. Only a team's member needs a hub. Raises: SynapseError."""
     here = context.checkout
     project = here.project() if here.outer is here else None
-    machines = from_hub.machines(context.hub, project.namespace) if project else []
+    reported = from_hub.reported(context.hub, project.namespace) if project else from_hub.Reported()
     records = {side.root: Recorded(side.commit, None, partial(_uncommitted, side)) for side in worktrees}
     with closing(Survey(here, records.get)) as survey:
-        survey.refresh(here, machines)
-        return Remote(survey.remote_conflicts(), machines)
+        survey.refresh(here, reported.machines)
+        return Remote(survey.remote_conflicts(), reported.machines, reported.warning)
 
 
 def paragraph(conflict: Conflict, machines: Sequence[Machine]) -> str:

@@ -24,8 +24,9 @@ def notes(here: Checkout, hub: Mapping[str, str], branch: Branch, commit: str) -
     pushed = Source(Party("branch", "pushed", branch.name), branch.ref, commit)
     try:
         project = here.project()
+        reported = from_hub.reported(hub, project.namespace) if project else from_hub.Reported()
         with git.deadline(_TIMEOUT_S), closing(Survey(here)) as survey:
-            survey.refresh(here, from_hub.machines(hub, project.namespace) if project else ())
+            survey.refresh(here, reported.machines)
             conflicts = survey.conflicts(pushed)
     except (SynapseError, OSError) as error:
         return [f"it was not compared with other branches: {texts.said(error)}"]
@@ -36,4 +37,6 @@ def notes(here: Checkout, hub: Mapping[str, str], branch: Branch, commit: str) -
             lines.append(f"it will conflict with {wording.name(found.theirs)} in {paths}")
     if len(lines) > _MAX_NAMED:
         lines[_MAX_NAMED:] = [f"and with {len(lines) - _MAX_NAMED} more: synapse-git conflicts"]
+    if reported.warning:
+        lines.append(reported.warning)
     return lines

@@ -19,7 +19,9 @@ GOOD = {"id": "a" * 16, "branch": "cart", "base": "1" * 40, "tip": "2" * 40, "fi
 
 
 def paths_of(host, machine):
-    outlines = [item for known in from_hub.machines(host.env) if known.name == machine for item in known.outlines]
+    outlines = [
+        item for known in from_hub.reported(host.env).machines if known.name == machine for item in known.outlines
+    ]
     return sorted(file.path for item in outlines for file in item.files)
 
 
@@ -45,9 +47,9 @@ def test_members_hear_of_each_other_through_the_owner_until_one_leaves(box, tmp_
         b.done("git", "config", "synapse.team.showTask", "true")
         until(lambda: "zebra1" in json.dumps(hub_client.query(c.env, "/v2/outlines").document))
         b.done("synapse-git", "team", "leave", NAMESPACE)
-        until(lambda: not (paths_of(a, "b") or paths_of(c, "b") or from_hub.machines(b.env)))
+        until(lambda: not (paths_of(a, "b") or paths_of(c, "b") or from_hub.reported(b.env).machines))
         a.done("synapse-git", "team", "remove", NAMESPACE, "c")
-        until(lambda: not (from_hub.machines(a.env) or from_hub.machines(c.env)))
+        until(lambda: not (from_hub.reported(a.env).machines or from_hub.reported(c.env).machines))
 
 
 def test_outlines_need_a_choice_survive_restarts_and_end_with_the_merge(box, tmp_path):
@@ -63,6 +65,22 @@ def test_outlines_need_a_choice_survive_restarts_and_end_with_the_merge(box, tmp
         b.done("git", "push", "-q", "origin", "cart:main")
         b.done("synapse-git", "hub", "start")
         until(lambda: paths_of(a, "b") == [])
+
+
+def test_a_member_that_restarts_without_its_owner_does_not_report_a_clean_result(box, tmp_path):
+    with pair(box, tmp_path, "--edits", "warn") as (a, b):
+        a.stop_hub()
+        b.stop_hub()
+        local, everywhere = b.synapse("conflicts"), b.synapse("conflicts", "--all-hosts")
+        assert (local.code, everywhere.code) == (0, 4)
+        b.done("sh", "-ec", "git switch -qc cart; echo b >>src/b.py; git commit -qam b")
+        pushed = b.synapse("land", "--pr")
+        assert pushed.code == 0, pushed.text
+        for ended in (local, everywhere, pushed):
+            assert "other machines were not compared" in ended.text
+        a.done("synapse-git", "hub", "start")
+        until(lambda: b.synapse("conflicts", "--all-hosts").code == 0)
+        assert not b.synapse("conflicts").err
 
 
 def test_a_bad_outline_is_logged_and_the_good_one_beside_it_is_kept(box, tmp_path):
