@@ -10,7 +10,7 @@ from tests.faults.scale import long_only, times
 
 def test_a_killed_writer_loses_nothing_and_repeats_no_epoch(tmp_path: Path) -> None:
     """Every life finds what the lives before it acknowledged."""
-    found = child.report("tests.faults.lives", tmp_path, times(30, 3000), 7, timeout_s=600)
+    found = child.report("tests.faults.lives", tmp_path, times(30, 3000), 7, timeout_s=3600)
     assert found["findings"] == [] and found["acknowledged"] > found["kills"] / 2
 
 

@@ -54,6 +54,9 @@ class Clock:
     def __exit__(self, *_: object) -> None:
         self._hub.kill()
         self._hub.wait()
+        # libfaketime removes these only at a normal exit.
+        for name in ("faketime_shm", "sem.faketime_sem"):
+            Path(f"/dev/shm/{name}_{self._hub.pid}").unlink(missing_ok=True)
 
     def restart(self) -> None:
         """As `start`, once the hub that runs has ended in peace."""

@@ -12,6 +12,7 @@ from tests.faults.scale import times
 from tests.hub.watch.watching import recorded
 
 FILES = ("src/a.py", "src/b.py")
+CONFLICT = re.compile(r"(?:Your edit was made\.\n)?.* will conflict with branch (\w+) .*:\n((?:  .*\n)+).*\n?")
 
 
 class Day:
@@ -57,15 +58,28 @@ class Day:
         path, line = self.random.choice(FILES), f"written_in_step_{len(self.steps)} = True"
         self.written[path].append(line)
         later = self.agent.append(path, line).told
-        assert not later, (later, self.steps)
+        assert not self.without_conflicts(later), (later, self.steps)
         self.agent.event("Stop")
         self.remember()
         return heard
 
     def check(self, heard):
-        for notice in heard.splitlines():
+        for notice in self.without_conflicts(heard).splitlines():
             paths = [path for path in FILES if path in notice.partition(". ")[0]]
             assert self.holds(notice, paths), (notice, self.steps)
+
+    def without_conflicts(self, heard):
+        """Check the notices of conflicts, which have several lines. Returns the rest."""
+        for branch, listed in CONFLICT.findall(heard):
+            paths = [path for path in FILES if path in listed]
+            assert paths and all(self.conflicts(path, branch) for path in paths), (heard, self.steps)
+        return CONFLICT.sub("", heard)
+
+    def conflicts(self, path, branch):
+        base, theirs = self.repo.parent / "base", self.repo.parent / "theirs"
+        base.write_text(self.git("show", f"{self.git('merge-base', 'HEAD', branch).strip()}:{path}"))
+        theirs.write_text(self.git("show", f"{branch}:{path}"))
+        return "<<<<<<<" in self.git("merge-file", "-p", path, str(base), str(theirs))
 
     def holds(self, notice, paths):
         if switch := re.search(r"is on (\S+) now, not on (\S+) any more", notice):
