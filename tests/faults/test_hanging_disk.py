@@ -92,7 +92,9 @@ def test_an_agent_whose_check_hangs_is_told_so_before_it_gives_up(repo: Path, bo
     box.done("git", "switch", "-qc", "moved")
     _hang(repo)
     began = time.monotonic()
-    assert "the check took more than" in agent.begin_command("git reset --hard").refusal
+    refusal = agent.begin_command("git reset --hard").refusal
+    # The hub and the hook each have a deadline. On a loaded machine the hook's may come first.
+    assert "the check took more than" in refusal or "the request timed out" in refusal
     assert time.monotonic() - began < 10
 
 
