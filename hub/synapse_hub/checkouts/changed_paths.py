@@ -189,7 +189,16 @@ def _fetched(here: Checkout) -> list[str]:
             lines = [os.fsdecode(line.rstrip(b"\n")).split("\t", 2) for line in file]
     except OSError:
         return []
-    return [fields[0] for fields in lines if len(fields) == 3]
+    return [fields[0] for fields in lines if len(fields) == 3 and not _is_from_here(fields[2], here)]
+
+
+def _is_from_here(source: str, here: Checkout) -> bool:
+    """Does ``branch 'x' of URL`` name this repository itself, as after ``git fetch .``?"""
+    url = source.split("' of ", 1)[-1]
+    path = os.path.join(here.root, url.removeprefix("file://"))
+    # Git drops .git from the end of the URL.
+    git_dirs = {os.path.realpath(path + suffix) for suffix in ("", ".git", "/.git")}
+    return not git_dirs.isdisjoint(map(os.path.realpath, (here.common_dir, f"{here.root}/.git")))
 
 
 # ---- which checkouts an update of references moves ----

@@ -115,6 +115,14 @@ def test_what_was_fetched_was_made_elsewhere(box: Box, held: Path) -> None:
     assert box.done("git", "log", "-1", "--format=%s") == "elsewhere\n"
 
 
+@pytest.mark.parametrize("url", [".", ".git", "{root}", "{root}/.git", "file://{root}"])
+def test_a_fetch_from_this_repository_does_not_excuse_a_commit(box: Box, held: Path, url: str) -> None:
+    made = _commit(box, "src/b.py")
+    box.done("git", "config", "uploadpack.allowAnySHA1InWant", "true")
+    box.done("git", "fetch", "-q", url.format(root=held), made)
+    refused(box.git("update-ref", "HEAD", made, agent="ana"), "src/b.py")
+
+
 def test_the_order_of_parents_hides_nothing(box: Box, held: Path) -> None:
     """A merge changes the checkout by what it brings, also where the branch that stood there comes second."""
     side = _commit(box, "src/b.py")
