@@ -280,6 +280,7 @@ _FIELDS: dict[str, tuple[type, ...]] = {
     "made": (list,),
     "began": (int, float),
     "first_id": (str,),
+    "beside": (list,),
 }
 
 
@@ -293,6 +294,7 @@ class AgentSession(NamedTuple):
     ``places``: the top directories of checkouts that it was started in; ``made``: of worktrees that it has made;
     ``began``: when it was first heard of, ``written``: when this was written down, in Unix seconds.
     ``first_id``: the id that it had before ``/clear`` or a fork gave it another, else ''.
+    ``beside``: of an ended session, the first ids of those that ran at the same time.
     """
 
     name: str
@@ -304,6 +306,7 @@ class AgentSession(NamedTuple):
     began: float = 0.0
     written: float = 0.0
     first_id: str = ""
+    beside: Sequence[str] = ()
 
 
 def name_of(harness: str, session: str, env: Mapping[str, str]) -> str:
@@ -418,8 +421,9 @@ def _read(folder: str, name: str) -> AgentSession | None:
 
 def _write(folder: str, session: AgentSession) -> None:
     said = {key: value for key, value in session._asdict().items() if key in _FIELDS}
-    if not session.first_id:  # an earlier release skips a file with a field that it does not know
-        del said["first_id"]
+    for key in ("first_id", "beside"):  # release 0.2.0 skips a file with a field that it does not know
+        if not said[key]:
+            del said[key]
     files.write(f"{folder}/{session.name}", json.dumps(said).encode(), 0o600)
 
 

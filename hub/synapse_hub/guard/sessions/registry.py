@@ -19,6 +19,7 @@ from synapse_hub.guard.sessions.notices import Notices
 from synapse_hub.guard.sessions.unread_comments import UnreadComments
 from synapse_hub.service.services import Services
 
+_MAX_BESIDE = 100
 _MAX_ENDED = 1000
 
 
@@ -94,18 +95,19 @@ class Sessions:
     def is_left_over(self, writers: Sequence[str], agent: str) -> bool:
         """Are ``writers`` sessions that had all ended when the session of ``agent`` began?
 
-        For one that ran beside them, their work is the person's. A chosen name keeps its work, since it comes back.
+        For one that ran beside them, their work is the person's, also once it is resumed. A chosen name keeps its
+        work, since it comes back.
         """
         session = self._known.get(top(agent))
-        return (
-            bool(writers) and session is not None and all(self._ended_by(top(name), session.began) for name in writers)
-        )
+        return bool(writers) and session is not None and all(self._preceded(top(name), session) for name in writers)
 
-    def _ended_by(self, name: str, at: float) -> bool:
+    def _preceded(self, name: str, later: AgentSession) -> bool:
         if not agent_names.is_session(name):
             return False
         known = self._known.get(name)
-        return known is None or (known.pid == OVER and known.written <= at)
+        if known is None:
+            return True
+        return known.pid == OVER and known.written <= later.began and self.id_of(later.name) not in known.beside
 
     def id_of(self, agent: str) -> str:
         """The id of the session of ``agent``, the same across ``/clear`` and forks; '' if there is none."""
@@ -166,7 +168,7 @@ class Sessions:
         session = self._known.pop(agent, AgentSession(agent))
         self._whereabouts.pop(agent, None)
         if session.id:
-            self.put(session._replace(pid=OVER, start="", written=time.time()))
+            self.put(session._replace(pid=OVER, start="", written=time.time(), beside=self._beside(session)))
         if agent == top(agent):
             for name in self.subagents_of(agent):
                 self._known.pop(name, None)
@@ -176,6 +178,11 @@ class Sessions:
             if not agent_names.is_session(agent):  # a chosen name is never freed, and its next session knows nothing
                 self.notices.forget_key(agent, *self.notices.told_keys(agent, ""))
         return session
+
+    def _beside(self, session: AgentSession) -> list[str]:
+        """The ids of the sessions that have run at the same time. Their own records may be gone when they resume."""
+        others = (one for one in self.known() if one.id and (one.pid != OVER or one.written > session.began))
+        return [one.first_id or one.id for one in others][-_MAX_BESIDE:]
 
     def forget(self, name: str) -> None:
         """The name of an ended session is free for another."""

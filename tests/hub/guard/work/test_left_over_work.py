@@ -89,6 +89,19 @@ def test_for_a_session_that_ran_beside_it_it_is_the_persons(box, repo, claude):
     assert "src/a.py" in running.run(COMMIT_ALL, check=False).question
 
 
+@pytest.mark.parametrize("restarts", [False, True])
+def test_it_stays_the_persons_when_that_session_is_resumed(box, repo, claude, restarts):
+    ended, running = claude("ended"), claude("running")
+    ended.append("src/a.py")
+    ended.exit()
+    running.exit()
+    if restarts:
+        box.stop_hub()
+    assert "src/a.py" in claude("running", "resume").run(COMMIT_ALL, check=False).question
+    claude("new").run(COMMIT_ALL)
+    assert committed(box) == ["src/a.py"]
+
+
 def test_a_resumed_session_has_its_work_again_but_not_what_was_adopted(box, morning, claude):
     morning.run("synapse-git adopt claude-1 src/a.py")
     resumed = claude("evening", "resume")
