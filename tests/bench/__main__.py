@@ -34,6 +34,7 @@ MEASURES = (
     "status",
     "history",
     "turns",
+    "view",
     "idle",
 )
 
