@@ -7,7 +7,7 @@ from contextlib import closing
 import pytest
 
 from synapse_git.history.attribution.file_writers import EDIT, Call
-from synapse_git.history.recording import handover
+from synapse_git.history.recording import handover, reading
 from synapse_git.history.recording.calls import Calls
 from synapse_git.history.recovery import losses
 from synapse_git.history.recovery.recover import Archive
@@ -17,6 +17,7 @@ from synapse_git.history.storage.store import Store
 from tests.faults.scale import variants
 from tests.history.grown import grow
 from tests.history.in_process import store_of
+from tests.waiting import until
 
 FEW, MANY = 1500, 6000
 # Reading one more row takes a few steps, so this is far less than a scan of any kind of row.
@@ -78,6 +79,9 @@ def actions(box, store, worktree):
 
     def record(script):
         box.done("sh", "-c", script)
+        # A file that was just written is read again at each pass, so the counts would depend on the machine's speed.
+        written = [path for path in (box.cwd / "src/a.py", box.cwd / "new") if path.exists()]
+        until(lambda: all(reading._stamp(path.stat()).settled for path in written))
         archive.catch_up()
 
     return {
