@@ -21,8 +21,8 @@ from tests.preloaded_hub import forked_hubs, reap
 from tests.simulated_agent import routes
 from tests.simulated_agent.agent import SimulatedAgent
 
-# How long an example takes says more about the other tests that run meanwhile.
-settings.register_profile("patient", deadline=None, suppress_health_check=[HealthCheck.too_slow])
+# How long an example takes says more about the other tests that run meanwhile. Only the long form draws new cases.
+settings.register_profile("patient", deadline=None, derandomize=not LONG, suppress_health_check=[HealthCheck.too_slow])
 settings.load_profile("patient")
 
 _MEMORY = "/dev/shm"

@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import rule, run_state_machine_as_test
 
 from tests.box import Box
-from tests.faults.scale import LONG, times, variants
+from tests.faults.scale import times, variants
 from tests.machine.git.checkouts import PLACES, Actor, Checkouts, actors, refused
 from tests.machine.git.layouts import FILES, LAYOUTS
 from tests.machine.git.oracle import Touched
@@ -319,7 +319,6 @@ def test_nothing_held_is_changed_and_nothing_free_is_refused(box: Box, layout: s
             max_examples=EXAMPLES,
             stateful_step_count=STEPS,
             deadline=None,
-            derandomize=not LONG,
             suppress_health_check=[HealthCheck.too_slow, HealthCheck.data_too_large],
             phases=[Phase.generate, Phase.shrink],
             database=None,
