@@ -144,7 +144,7 @@ warns_without_hub() {
 without_program() {
 	answer=ok
 	[ ! -f "${python%/bin/*}.uninstalled" ] && [ ! -f "${python%/*/bin/*}.uninstalled" ] || return
-	gone="synapse-git cannot run ($python), so nobody can tell whether others work on what this changes."
+	gone="synapse-git cannot run ($python), so this change was not checked against other agents' work."
 	if [ -n "${SYNAPSE_OVERRIDE-}" ] && write_down; then
 		answer="ok${newline}$gone It goes in, and is recorded in $record"
 	elif [ "$name" = pre-push ] || warns_without_hub; then
