@@ -15,6 +15,8 @@ from synapse_git.base.constants import AUTOMATIC, COMMAND
 
 # How much of another's words a refusal repeats, in characters; `show` has them all.
 _REPEATED = 200
+# A smaller difference between the hub's clock and this machine's may be just the time that the reply took.
+_SAME_CLOCK_S = 5.0
 _ADDRESSES = (("the user's ", "your "), ("the user has ", "you have "), ("the user is ", "you are "))
 
 OUTSIDE_SANDBOX = "Run it outside the sandbox. In Claude Code, add the command to the setting sandbox.excludedCommands"
@@ -163,6 +165,12 @@ def moment(instant: float) -> str:
     """Local time of day, with the date when it is not today."""
     now, then = time.localtime(), time.localtime(instant)
     return time.strftime("%H:%M:%S" if now[:3] == then[:3] else "%Y-%m-%d %H:%M", then)
+
+
+def hub_moment(instant: float, now: float) -> str:
+    """`moment` for an instant on the hub's clock, which showed ``now`` when the hub replied."""
+    ahead = time.time() - now
+    return moment(instant if abs(ahead) < _SAME_CLOCK_S else instant + ahead)
 
 
 def size(count: int) -> str:

@@ -1,4 +1,6 @@
-"""How sizes and the remaining time of a claim are shown."""
+"""How sizes, the hub's times and the remaining time of a claim are shown."""
+
+import time
 
 import pytest
 
@@ -26,3 +28,15 @@ def test_a_refusal_shows_the_time_left_on_the_clock_of_the_hub(task, left_s, sho
     claim = {"owner": "ana", "task_id": task, "paths": ["a.py"], "lease_expires_at": 1000 + left_s}
     lines = texts.refusal({"now": 1000, "conflicts": [claim]})
     assert lines[1] == f"  a.py is held by ana {shown}"
+
+
+@pytest.mark.parametrize(
+    ("elapsed_s", "shown"), [(0, "12:00:59"), (0.2, "12:00:59"), (3, "12:00:59"), (600, "12:10:59"), (-600, "11:50:59")]
+)
+def test_a_time_of_the_hub_moves_with_a_reset_clock_but_not_with_a_slow_reply(monkeypatch, elapsed_s, shown):
+    sent_at = time.mktime((2020, 6, 1, 12, 0, 59, 0, 0, -1)) + 0.9
+    replied_at, localtime = sent_at + 30, time.localtime
+    with monkeypatch.context() as patch:
+        patch.setattr(time, "time", lambda: replied_at + elapsed_s)
+        patch.setattr(time, "localtime", lambda at=replied_at: localtime(at))
+        assert texts.hub_moment(sent_at, replied_at) == shown

@@ -157,7 +157,7 @@ def _once(found: list[dict[str, Any]]) -> Iterator[dict[str, Any]]:
 
 def _told(one: Message, agent: str, now: float) -> str:
     """``14:05:00  ana to you: …``; the lines after the first are set in."""
-    moment = texts.moment(time.time() + one["timestamp"] - now)
+    moment = texts.hub_moment(one["timestamp"], now)
     sender = "the hub" if one["sender"] == HUB_AGENT else one["sender"]
     to = "you" if one["to"] == agent else one["to"] or "everyone"
     body = path_display.spelling().notice(one["body"]) if one["sender"] == HUB_AGENT else one["body"]

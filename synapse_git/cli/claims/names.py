@@ -170,7 +170,7 @@ def list_names(context: Context) -> None:
     for one in reply.document["names"]:
         what = "belongs to a running session" if one["connected"] else "belongs to no session"
         if not one["connected"] and one["free_at"] is not None:
-            until = texts.moment(time.time() + one["free_at"] - reply.document["now"])
+            until = texts.hub_moment(one["free_at"], reply.document["now"])
             what = f"belongs to a session that may come back until {until}"
         lines.append(f"{repo_paths.show(one['agent'])}: {what}" + (f", key {one['key']}" if one["key"] else ""))
     context.answer(reply.body, "\n".join(lines) or "no name belongs to a session")

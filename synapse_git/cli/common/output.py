@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import os
 import sys
-import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, TextIO
@@ -133,7 +132,7 @@ def until(claim: Claim, now: float) -> str:
     """When a claim expires, by this machine's clock; ``now`` is the hub's, at which the claim was told."""
     if claim["task_id"].startswith(COMMAND):
         return "its command ends"
-    moment = texts.moment(time.time() + claim["lease_expires_at"] - now)
+    moment = texts.hub_moment(claim["lease_expires_at"], now)
     # One that was taken away keeps others out until then, and is its holder's no more.
     return f"{moment}, taken away" if claim.get("status") == "revoked" else moment
 

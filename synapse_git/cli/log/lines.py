@@ -56,7 +56,7 @@ def _was(event: Event) -> str:
 def note(one: Event, now: float) -> str:
     """A note on a task."""
     task = f" ({one['task_id']})" if one["task_id"] else ""
-    return f"{texts.moment(time.time() + one['at'] - now)}  {one['agent']}{task}: {repo_paths.show(one['text'])}"
+    return f"{texts.hub_moment(one['at'], now)}  {one['agent']}{task}: {repo_paths.show(one['text'])}"
 
 
 def date(instant: float) -> str:

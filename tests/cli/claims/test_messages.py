@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import re
 import subprocess
 import time
 from pathlib import Path
@@ -27,9 +26,7 @@ def test_what_is_sent_waits_until_it_is_acknowledged(box: Box) -> None:
     box.stop_hub()
     shown = box.done("synapse-git", "inbox", agent="ben")
     assert "ana to you: src is yours\n" in shown and "ana to everyone: lunch\n" in shown
-    # Times are converted from the hub's clock, so they shift by as long as its reply takes.
-    clock = re.compile(r"\d\d:\d\d:\d\d")
-    assert clock.sub("TIME", box.done("synapse-git", "inbox", agent="ben")) == clock.sub("TIME", shown)
+    assert box.done("synapse-git", "inbox", agent="ben") == shown
     late = box.synapse("send", "--to", "ben", "too late to be shown", agent="cyd")
     assert late.code == 0 and "note: no agent" not in late.err
     mistyped = box.synapse("send", "--to", "bne", "hi", agent="cyd")
