@@ -228,6 +228,12 @@ class Ownership(msgspec.Struct, frozen=True, omit_defaults=True):
     def owners(self) -> Writers:
         return self.whole.union(*(marks for run in self.runs or () for marks in (run.added_by, run.removed_by)))
 
+    @property
+    def is_provisional(self) -> bool:
+        """Was a line written or touched up during a call that is not settled yet?"""
+        touch_ups = (one for run in self.runs or () if run.touch_up for one in run.touch_up.with_earlier())
+        return any(writer.seen for writer in self.owners.union(*(one.by for one in touch_ups)))
+
     def with_text(self, texts: Sequence[bytes] | None) -> Owned:
         """``texts``: the lines of the file. If they are missing or do not fit, all owners share the whole."""
         if self.runs is None or texts is None or len(texts) != sum(run.count for run in self.runs if not run.texts):

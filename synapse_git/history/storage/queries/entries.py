@@ -165,6 +165,7 @@ class EntryQueries(Connection):
 
     def put_entry(self, worktree: int, path: str, entry: Entry, *, replaces: int | None = None) -> None:
         is_provisional = any(writer.seen for writer in (entry.writer, *entry.owners))
+        is_provisional |= entry.ownership is not None and entry.ownership.is_provisional
         self._execute(
             "INSERT OR REPLACE INTO entries (id, worktree, path, at, blob, stash, provisional, status, entry) "
             "VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)",

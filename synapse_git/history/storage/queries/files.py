@@ -75,8 +75,7 @@ class FileQueries(Connection):
         if state is None:
             self._execute("DELETE FROM files WHERE worktree = ? AND path = ?", worktree, name)
             return
-        is_provisional = any(owner.seen for owner in state.ownership.owners)
-        columns = (state.copy.blob, state.ignored, state.pending, is_provisional)
+        columns = (state.copy.blob, state.ignored, state.pending, state.ownership.is_provisional)
         statement = "INSERT OR REPLACE INTO files (worktree, path, blob, ignored, pending, provisional, state) VALUES "
         self._execute(statement + "(?, ?, ?, ?, ?, ?, ?)", worktree, name, *columns, msgspec.msgpack.encode(state))
 
