@@ -40,6 +40,7 @@ RELEASES = (
     "324ec93",
     "c97f384",
     "84ed6af",
+    "1e83b54",
 )
 """The commit of every release, oldest first. Add one when it is published."""
 
