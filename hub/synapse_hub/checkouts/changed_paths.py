@@ -193,12 +193,23 @@ def _fetched(here: Checkout) -> list[str]:
 
 
 def _is_from_here(source: str, here: Checkout) -> bool:
-    """Does ``branch 'x' of URL`` name this repository itself, as after ``git fetch .``?"""
+    """Does ``branch 'x' of URL`` name this repository or one of its worktrees, as after ``git fetch .``?
+
+    Git drops ``.git`` from the end of the URL, so ``../api`` may also mean ``../api.git``. If one of the two is
+    another repository, the fetch counts as coming from there.
+    """
     url = source.split("' of ", 1)[-1]
     path = os.path.join(here.root, url.removeprefix("file://"))
-    # Git drops .git from the end of the URL.
-    git_dirs = {os.path.realpath(path + suffix) for suffix in ("", ".git", "/.git")}
-    return not git_dirs.isdisjoint(map(os.path.realpath, (here.common_dir, f"{here.root}/.git")))
+    repositories = {_repository_at(path), _repository_at(f"{path}.git")} - {None}
+    return repositories == {os.path.realpath(here.common_dir)}
+
+
+def _repository_at(path: str) -> str | None:
+    """The real common dir of the checkout or git dir at ``path``, or None if it is neither."""
+    for git_dir in (checkout.at(path), path):
+        if os.path.lexists(f"{git_dir}/HEAD"):
+            return os.path.realpath(checkout.shared(git_dir))
+    return None
 
 
 # ---- which checkouts an update of references moves ----

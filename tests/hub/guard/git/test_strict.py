@@ -115,8 +115,22 @@ def test_what_was_fetched_was_made_elsewhere(box: Box, held: Path) -> None:
     assert box.done("git", "log", "-1", "--format=%s") == "elsewhere\n"
 
 
-@pytest.mark.parametrize("url", [".", ".git", "{root}", "{root}/.git", "file://{root}"])
+def test_a_bare_repository_beside_this_one_with_the_same_name_is_elsewhere(box: Box, held: Path) -> None:
+    """FETCH_HEAD has the same text for ``../api.git`` as for ``../api``."""
+    remote = f"../{held.name}.git"
+    box.done("git", "clone", "-q", "--bare", held, remote)
+    box.done("git", "clone", "-q", remote, "../clone")
+    clone = held.parent / "clone"
+    box.write("src/b.py", cwd=clone)
+    box.done("git", "commit", "-qam", "elsewhere", cwd=clone)
+    box.done("git", "push", "-q", cwd=clone)
+    allowed(box.git("pull", "-q", "--ff-only", remote, "main", agent="ana"))
+    assert box.done("git", "log", "-1", "--format=%s") == "elsewhere\n"
+
+
+@pytest.mark.parametrize("url", [".", ".git", "{root}", "{root}/.git", "file://{root}", "../linked", "../linked/.git"])
 def test_a_fetch_from_this_repository_does_not_excuse_a_commit(box: Box, held: Path, url: str) -> None:
+    box.done("git", "worktree", "add", "-q", "../linked")
     made = _commit(box, "src/b.py")
     box.done("git", "config", "uploadpack.allowAnySHA1InWant", "true")
     box.done("git", "fetch", "-q", url.format(root=held), made)
