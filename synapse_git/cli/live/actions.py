@@ -48,10 +48,10 @@ class Actions:
             "U": self._undo_since,
             "L": self._land,
         }
-        self._on_agent = {"s": self._send, "h": self._hand_over, "r": self._release}
+        self._on_agent = {"s": self._send, "r": self._release}
 
     def takes(self, key: str) -> bool:
-        return key in ("a", "l", "m", "S", *self._on_selected, *self._on_agent)
+        return key in ("a", "h", "l", "m", "S", *self._on_selected, *self._on_agent)
 
     def press(self, key: str, worktrees: Sequence[Place], selected: Selected) -> str:
         """``worktrees`` and ``selected``: what the person saw when they pressed it."""
@@ -59,6 +59,8 @@ class Actions:
         try:
             if key == "a":
                 return self._allow(worktrees, row.agent if row else None)
+            if key == "h":
+                return self._hand_over(worktrees, row.agent) if row and row.agent else ""
             if key == "l":
                 return self._losses(worktrees)
             if key == "m":
@@ -237,11 +239,18 @@ class Actions:
         text = self._dialogs.ask(f"Tell {name}: ") if name != "you" and not is_uncertain(name) else ""
         return self._quietly(["send", "--to", name, "--", text]) if text else ""
 
-    def _hand_over(self, agent: Agent) -> str:
-        name, tasks = agent.name, _tasks(agent)
-        to = self._dialogs.ask(f"Hand over the claims of {name} to: ") if tasks else ""
+    def _hand_over(self, worktrees: Sequence[Place], agent: Agent) -> str:
+        """Give the agent's claims to another. The hub takes any name, so one that may be mistyped needs a yes."""
+        to = self._dialogs.ask(f"Hand over the claims of {agent.name} to: ") if agent.tasks else ""
+        if not to:
+            return ""
+        shown = {other.name for worktree in worktrees for other in worktree.agents}
+        if to not in shown:
+            warning = Text(f"No agent here is called {texts.said(to)}.", "yellow")
+            if not self._dialogs.confirm("Hand them over anyway?", Panel("Unknown name", [warning])):
+                return _NOTHING_DONE
         handoffs = (["handoff", "-t", task.task, "--agent", task.owner, "--", to] for task in agent.tasks)
-        return self._quietly(*handoffs) if to else ""
+        return self._quietly(*handoffs)
 
     def _release(self, agent: Agent) -> str:
         name, tasks = agent.name, _tasks(agent)

@@ -1,0 +1,46 @@
+"""The keys of the live view that hand over and release an agent's claims."""
+
+import json
+
+from tests.live_terminal import live_view
+from tests.waiting import until
+
+
+def owners(box):
+    return {
+        claim["task_id"]: claim["owner"] for claim in json.loads(box.done("synapse-git", "status", "--json"))["claims"]
+    }
+
+
+def test_claims_go_to_a_shown_agent_at_once(box, repo):
+    box.done("synapse-git", "claim", "src", "-t", "login", "--agent", "ana")
+    box.done("synapse-git", "claim", "docs", "-t", "guide", "--agent", "ben")
+    with live_view(box, LINES="30") as type_until:
+        type_until("", "ben")
+        type_until("h", "claims of ana to:")
+        type_until("ben\n", "is ben's now")
+    assert owners(box) == {"login": "ben", "guide": "ben"}
+
+
+def test_a_name_that_is_not_shown_needs_a_yes(box, repo):
+    box.done("synapse-git", "claim", "src", "-t", "login", "--agent", "ana")
+    with live_view(box, COLUMNS="80", LINES="24") as type_until:
+        type_until("", "ana")
+        type_until("h", "claims of ana to:")
+        assert "No agent here is called bne" in type_until("bne\n", "[y/N]")
+        type_until("\n", "Nothing was changed")
+        assert owners(box) == {"login": "ana"}
+        type_until("h", "claims of ana to:")
+        type_until("ben\n", "[y/N]")
+        type_until("y\n", "is ben's now")
+    assert owners(box) == {"login": "ben"}
+
+
+def test_releasing_an_agents_claims_takes_a_reason_and_tells_it(box, repo):
+    box.done("synapse-git", "claim", "src", "-t", "login", "--agent", "ana")
+    with live_view(box, LINES="30") as type_until:
+        type_until("", "ana")
+        type_until("r", "Tell it why:")
+        type_until("it is stuck\n", "quit")
+        until(lambda: not owners(box))
+    assert "it is stuck" in box.done("synapse-git", "inbox", "--agent", "ana")
