@@ -59,7 +59,7 @@ def status(context: Context) -> None:
 def _tell(context: Context, health: Mapping[str, Any]) -> None:
     shares = "not in a team, so claims count on this machine only"
     if team := health.get("team"):
-        shares = f"called {team} in its team: synapse-git team status"
+        shares = f"in a team as {team}; for details: synapse-git team status"
     does = "runs" if health.get("stands_by") else "is running"
     context.answer(
         {name: health.get(name) for name in _TOLD},
