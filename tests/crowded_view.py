@@ -33,8 +33,8 @@ def start_hub(box):
 
 
 def follow(box):
-    """Returns a set, to which each `brief_claim` is added when the overview shows it."""
-    seen, is_open = set(), threading.Event()
+    """Returns a dict, which gets the name of each `brief_claim` and the monotonic time when the overview showed it."""
+    seen, is_open = {}, threading.Event()
 
     def read():
         with suppress(HubUnreachable):  # until it is stopped
@@ -42,7 +42,7 @@ def follow(box):
                 is_open.set()
                 agents = chain(*(one["agents"] for one in json.loads(event["data"])["view"]["worktrees"]))
                 for task in chain(*(one["tasks"] for one in agents if one["name"] == "ana")):
-                    seen.add(task["task"])
+                    seen.setdefault(task["task"], time.monotonic())
 
     threading.Thread(target=read, daemon=True).start()
     assert is_open.wait(30)

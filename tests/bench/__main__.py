@@ -22,6 +22,7 @@ MEASURES = (
     "watch",
     "team",
     "database",
+    "takeover",
     "observation",
     "conflicts",
     "outlines",

@@ -1,20 +1,36 @@
-"""What an open live view costs the hub, with 50 agents and two new claims a second."""
+"""What an open live view costs the hub and how soon it shows a change, with 50 agents and two new claims a second."""
 
+import statistics
 import time
+from functools import partial
 
 from tests import crowded_view
 from tests.bench.measure import Row, hub_processor_s
+from tests.waiting import until
 
 CHANGES = 40
 GOAL_PERCENT = 2.0
+GOAL_DELAY_S = 0.5
 
 
 def rows(box):
     crowded_view.start_hub(box)
     closed = _percent_of_a_core(box, "closed")
-    crowded_view.follow(box)
+    seen = crowded_view.follow(box)
     added = _percent_of_a_core(box, "open") - closed
-    return [Row("share of a core that an open view adds to the hub; limit", added, GOAL_PERCENT, 1, "%")]
+    delays = [_delay_s(box, seen, f"timed{number}") for number in range(CHANGES)]
+    return [
+        Row("share of a core that an open view adds to the hub; limit", added, GOAL_PERCENT, 1, "%"),
+        Row("from a claim until the view has it, median; limit", statistics.median(delays), GOAL_DELAY_S, 1, "s"),
+        Row("from a claim until the view has it, longest; limit", max(delays), GOAL_DELAY_S, 1, "s"),
+    ]
+
+
+def _delay_s(box, seen, name):
+    began = time.monotonic()
+    with crowded_view.brief_claim(box, name):
+        until(partial(seen.__contains__, name))
+    return seen[name] - began
 
 
 def _percent_of_a_core(box, prefix):

@@ -41,12 +41,16 @@ NEVER_LOOKS = breakage(
 )
 CLIENTS = 16
 _PATIENCE_S = 1.5
+# Longer than a hub's lease, so that the other hub takes over.
+FULL_OUTAGE_S = 4.5
+_OUTAGE_S = FULL_OUTAGE_S if LONG else 1.2
 
 
 class Owners:
     """Two hubs, a primary database and its standby, and a way from each hub to each database."""
 
-    def __init__(self, directory: Path, root: Path, *, replicated: bool) -> None:
+    def __init__(self, directory: Path, root: Path, *, replicated: bool, outage_s: float = _OUTAGE_S) -> None:
+        self._outage_s = outage_s
         self._stack = ExitStack()
         self.databases = [postgres.Server()]
         if replicated:
@@ -97,14 +101,14 @@ class Owners:
     def stop_hub(self, number: int) -> None:
         """For long enough to be replaced."""
         self.hubs[number].signal(signal.SIGSTOP)
-        time.sleep(4.5 if LONG else 1.2)
+        time.sleep(self._outage_s)
         self.hubs[number].signal(signal.SIGCONT)
 
     def cut_hub_off(self, number: int) -> None:
         """From the databases, and nobody is told."""
         for way in self.ways[number]:
             way.silent = True
-        time.sleep(4.5 if LONG else 1.2)
+        time.sleep(self._outage_s)
         for way in self.ways[number]:
             way.silent = False
 
@@ -203,12 +207,14 @@ def sources(*broken: Breakage) -> Iterator[Path]:
 @long_only
 @pytest.mark.skipif(bool(postgres.MISSING), reason=postgres.MISSING)
 def test_two_hubs_on_one_database_lose_nothing_and_grant_nothing_twice(tmp_path: Path) -> None:
-    """Hubs are killed, stopped and cut off, the database is killed and replaced by its standby, under 16 clients."""
+    """Hubs are killed, stopped and cut off, the database is killed and replaced by its standby, under 16 clients.
+
+    `play` fails if no hub grants again after a fault. `tests.bench.takeover` measures how soon one does.
+    """
     with sources() as root, Owners(tmp_path, root, replicated=True) as owners:
         calls, gaps = play(owners, times(5, 100), seed=7)
         assert history.check(calls, last_copy(owners)) == []
     print(f"{len(calls)} calls, without a grant: median {statistics.median(gaps):.1f} s, longest {max(gaps):.1f} s")
-    assert statistics.median(gaps) < 4.0
 
 
 @pytest.mark.skipif(bool(postgres.MISSING), reason=postgres.MISSING)

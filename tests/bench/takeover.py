@@ -1,0 +1,20 @@
+"""How long grants stop when one of two hubs on one PostgreSQL, or the database itself, fails under 16 clients."""
+
+import statistics
+
+from tests import postgres
+from tests.bench.measure import Row
+from tests.faults import tree
+from tests.faults.test_takeover import FULL_OUTAGE_S, Owners, play
+
+FAULTS = 20
+GOAL_S = 4.0
+
+
+def rows(box):
+    """Nothing where PostgreSQL is missing."""
+    if postgres.MISSING:
+        return []
+    with Owners(box.home, tree.ROOT, replicated=True, outage_s=FULL_OUTAGE_S) as owners:
+        _, gaps = play(owners, FAULTS, seed=7)
+    return [Row("time without a grant after a fault, median; limit", statistics.median(gaps), GOAL_S, 1, "s")]
