@@ -41,6 +41,7 @@ RELEASES = (
     "c97f384",
     "84ed6af",
     "1e83b54",
+    "285ddff",
 )
 """The commit of every release, oldest first. Add one when it is published."""
 
