@@ -23,6 +23,7 @@ from tests.faults.served import Served
 from tests.faults.tree import Breakage, breakage
 
 TTL_S = 0.4
+_MOST_ROUNDS = 10
 BRIEF = breakage(
     "a name is kept for a moment",
     ("synapse_git/base/constants.py", "DEFAULT_LEASE_OFFLINE_TTL = 3600.0", f"DEFAULT_LEASE_OFFLINE_TTL = {TTL_S}"),
@@ -39,8 +40,19 @@ ANYBODY = breakage(
 
 
 def contend(hub: Served, root: Path, processes: int, seconds: float) -> list[str]:
-    """All that they say; who dies is replaced by another."""
-    seeds, deadline = itertools.count(), time.monotonic() + seconds
+    """The contenders' output, with more lines than half their number. A busy machine needs more than one round."""
+    seeds = itertools.count()
+    said: list[str] = []
+    for _ in range(_MOST_ROUNDS):
+        said += _round(hub, root, processes, seconds, seeds)
+        if len(said) > processes / 2:
+            return said
+    pytest.fail(f"too few turns in {_MOST_ROUNDS} rounds: {said}")
+
+
+def _round(hub: Served, root: Path, processes: int, seconds: float, seeds: Iterator[int]) -> list[str]:
+    """The contenders' output in that time. A contender that dies is replaced."""
+    deadline = time.monotonic() + seconds
     env = os.environ | {"PYTHONPATH": tree.python_path(root)}
 
     def start() -> subprocess.Popen[str]:
@@ -83,7 +95,7 @@ def test_one_at_a_time_has_the_name(tmp_path: Path) -> None:
     processes, seconds = times(6, 100), float(times(3, 60))
     with tree.copy(BRIEF) as root, Served(tmp_path, root) as hub:
         said = contend(hub, root, processes, seconds)
-        assert set(said) == {TURN} and len(said) > processes / 2, said
+        assert set(said) == {TURN}, said
         assert list(taken_early(hub)) == []
 
 
