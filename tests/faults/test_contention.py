@@ -40,7 +40,7 @@ ANYBODY = breakage(
 
 
 def contend(hub: Served, root: Path, processes: int, seconds: float) -> list[str]:
-    """The contenders' output, with more lines than half their number. A busy machine needs more than one round."""
+    """Run rounds until the output has more than `processes / 2` lines, and return it. A busy machine needs several."""
     seeds = itertools.count()
     said: list[str] = []
     for _ in range(_MOST_ROUNDS):
