@@ -223,6 +223,8 @@ def _run(state: str) -> bool:
             await asyncio.to_thread(relay.open)
             services.team_changed()
             await asyncio.to_thread(announce, state, path)
+            with logged("ending dead sessions"):
+                await asyncio.to_thread(hooks.catch_up)
             log.info("hub %s %s serves %s from event %d", hub.hub_id[:8], __version__, path, hub.state.seq)
 
         with asyncio.Runner(loop_factory=lambda: loop) as runner:

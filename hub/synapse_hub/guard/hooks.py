@@ -146,6 +146,10 @@ class Hooks:
         self._first_answers = FirstAnswers()
         self.pipes = HookPipes(hub_process.pipes_dir(state), self._answer_by_pipe)
 
+    def catch_up(self) -> None:
+        """End the sessions that died while no hub ran. Not for the event loop."""
+        self._sessions.tend()
+
     def look(self) -> None:
         """Periodic housekeeping: free abandoned slots, reap dead sessions, poll HEAD."""
         self.pipes.announce()  # hooks stay away from a hub that hung

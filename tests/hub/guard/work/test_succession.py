@@ -11,6 +11,7 @@ import pytest
 
 from synapse_git.agents import running_calls
 from synapse_git.agents.running_calls import RunningCall
+from synapse_git.client import hub_client
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import OwnProcess
 from tests.waiting import until
@@ -64,6 +65,25 @@ def test_a_new_chat_takes_over_from_an_idle_one_only_in_a_terminal(box, repo, in
         chat.event("Stop")
         chat.session = "one"
         chat.append("src/a.py")
+
+
+def test_a_starting_hub_frees_the_files_of_a_session_that_died_without_it(box, repo, claude):
+    killed, other = claude("one"), claude("other")
+    killed.append("src/a.py")
+    killed.run("synapse-git claim docs")
+    other.append("src/b.py")
+    box.stop_hub()
+    killed.exit(suddenly=True)
+
+    def held_at_start():
+        """A busy hub may answer before it has looked. Restarting it keeps its periodic check out of the test."""
+        box.done("synapse-git", "hub", "start")
+        held = sorted(path for claim in hub_client.claims(box.env) for path in claim["paths"])
+        box.stop_hub()
+        return held
+
+    until(lambda: held_at_start() == ["docs", "src/b.py"])
+    assert not other.append("src/a.py", check=False).refusal
 
 
 def test_a_fork_in_a_new_process_keeps_the_work_as_its_own(box, repo, claude):
