@@ -10,7 +10,8 @@ import logging
 import os
 import threading
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from itertools import groupby
 from typing import NamedTuple
 
@@ -136,12 +137,14 @@ class AfterCommit:
         state = self._claims.state()
         if not any(tree in state.trees for tree in trees if any(tree)):
             return set()
-        committed = set(self._near_claims(here, _committed(env, paired)))
+        tips = {path: tip for tip, paths in _committed(env, paired) for path in self._near_claims(here, paths)}
+        committed = set(tips)
         moved = set(self._near_claims(here, _moved(env, moves)))
         if not moved and not committed:
             return set()
         commit = self.claim_ends.survey_commit(here, Occasion.COMMIT, author, committed)
-        self._notices.committed(here, commit)
+        for tip in dict.fromkeys(tips.values()):
+            self._notices.committed(here, replace(commit, files={path for path in tips if tips[path] == tip}), tip)
         self.claim_ends.end(here, commit)
         if author is not None:
             return set()
@@ -167,20 +170,18 @@ class AfterCommit:
         return path_index.near(state.tree(tree_key("", here.tree())), spelled) if here.tree() else []
 
 
-def _committed(env: dict[str, str], paired: _Moves) -> list[str]:
-    """The files of the new commits. Git is asked only where no hook has listed them."""
-    paths: list[str] = []
+def _committed(env: dict[str, str], paired: _Moves) -> Iterator[tuple[str, list[str]]]:
+    """For each series of new commits, its last one and its files. Git is asked only where no hook has listed them."""
     for are_commits, group in groupby(paired, key=lambda pair: pair[0].commits):
         if not are_commits:
             continue
         series = list(group)
+        old, new = series[0][0].old, series[-1][0].new
         listed = [expected.paths for _, expected in series if expected and expected.paths is not None]
         if len(listed) == len(series):
-            paths += [path for files in listed for path in files]
+            yield new, [path for files in listed for path in files]
         else:
-            old, new = series[0][0].old, series[-1][0].new
-            paths += changed_paths.committed(env, [new, f"^{old}"] if old.strip("0") else [new])
-    return paths
+            yield new, changed_paths.committed(env, [new, f"^{old}"] if old.strip("0") else [new])
 
 
 def _moved(env: dict[str, str], moves: Sequence[Move]) -> list[str]:

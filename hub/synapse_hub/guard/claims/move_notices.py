@@ -7,7 +7,7 @@ from collections.abc import Collection, Sequence
 
 from synapse_git.agents import agent_names
 from synapse_git.base.constants import AUTOMATIC, LANDING
-from synapse_git.repo import checkout, refs
+from synapse_git.repo import checkout
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
 from synapse_hub.checkouts.changed_paths import Paths
@@ -46,9 +46,11 @@ class MoveNotices:
                 post_switch(notices, agent, here.root, before)
             notices.set_branch(agent, here.root, branch)
 
-    def committed(self, here: Checkout, commit: Ending) -> None:
-        """Tell the holders of claims whose files somebody else has committed."""
-        head = refs.head(here.git_dir)
+    def committed(self, here: Checkout, commit: Ending, tip: str) -> None:
+        """Tell the holders of claims whose files somebody else has committed.
+
+        ``tip``: the last of those commits. ``HEAD`` may be on another branch by now.
+        """
         for claim in self._services.claims.around(here.namespace(), here.tree()):
             if claim.owner == commit.agent or not commit.touches(claim):
                 continue
@@ -58,7 +60,7 @@ class MoveNotices:
             if files and (commit.agent or not self._work.runs(claim.owner)):
                 who = "The user" if commit.agent == agent_names.person(self._sessions.env) else commit.agent
                 by_edits = claim.task_id.startswith(AUTOMATIC)
-                notice = Committed(here.root, claim.owner, tuple(files), who or "Somebody", head, by_edits)
+                notice = Committed(here.root, claim.owner, tuple(files), who or "Somebody", tip, by_edits)
                 self._sessions.notices.post(claim.owner, notice)
 
     def changed_unchecked(self, here: Checkout, action: Action, paths: Collection[str]) -> None:

@@ -3,8 +3,10 @@
 The oracle knows only Git and the files: which lines the agent has written, and where those are now.
 """
 
+import os
 import random
 import re
+import signal
 
 import pytest
 
@@ -115,6 +117,25 @@ def test_each_notice_holds_when_it_is_delivered(box, repo, claude, seed, restart
         if restarts:
             box.stop_hub()
     assert any(heard)
+
+
+@pytest.mark.parametrize(("branch", "told"), [("main", ["src/b.py"]), ("side", ["src/a.py"])])
+def test_a_hub_that_looks_late_tells_only_of_the_commits_on_the_current_branch(box, repo, claude, branch, told):
+    box.done("git", "switch", "-qc", "side")
+    agent = claude("one")
+    agent.run("synapse-git claim src")
+    for path in FILES:
+        agent.append(path)
+    agent.event("Stop")
+    hub = box.hub_pid()
+    os.kill(hub, signal.SIGSTOP)
+    try:
+        for step in ("commit -qm a src/a.py", "switch -q main", "commit -qm b src/b.py", f"switch -q {branch}"):
+            box.done("git", "-c", "core.hooksPath=/dev/null", *step.split())
+    finally:
+        os.kill(hub, signal.SIGCONT)
+    heard = agent.event("UserPromptSubmit", prompt="go on").text + agent.run("true").text
+    assert re.findall(r"has committed (.*), which you", heard) == told
 
 
 @pytest.mark.parametrize("staged", [False, True])
