@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import NamedTuple, Self
 
 from tests.hub.team.hosts import Host
+from tests.waiting import until
 
 _PROGRAMS = ("unshare", "nsenter", "ip", "nft")
 _ROUTED = "/proc/sys/net/ipv4/ip_forward"
@@ -52,12 +53,13 @@ class _Room:
     def close(self) -> None:
         self._keeper.communicate()
 
-    def run(self, *command: str, stdin: str = "") -> None:
-        """Raises: RuntimeError, with what the command said."""
+    def run(self, *command: str, stdin: str = "") -> str:
+        """The command's output. Raises: RuntimeError, with what the command said."""
         where = {**os.environ, "PATH": _path()}
         ended = subprocess.run([*self.inside, *command], env=where, input=stdin, capture_output=True, text=True)
         if ended.returncode:
             raise RuntimeError(f"{' '.join(command)}: {ended.stderr.strip()}")
+        return ended.stdout
 
 
 class Network:
@@ -104,6 +106,8 @@ class Network:
     def _join(self, room: _Room, name: str) -> None:
         room.run("ip", "link", "set", "dev", "way", "up")
         room.run("ip", "route", "replace", "default", "via", self._gate(name))
+        # Linux reports a new link as running up to a second late. Until then a hub does not offer its address.
+        until(lambda: "state UP" in room.run("ip", "link", "show", "dev", "way"))
 
     # ---- what happens to it ----
 
