@@ -54,6 +54,7 @@ class Clock:
     def __exit__(self, *_: object) -> None:
         self._hub.kill()
         self._hub.wait()
+        print((self._host.home / "hub.log").read_text())  # pytest shows this if the test fails
         # libfaketime removes these only at a normal exit.
         for name in ("faketime_shm", "sem.faketime_sem"):
             Path(f"/dev/shm/{name}_{self._hub.pid}").unlink(missing_ok=True)

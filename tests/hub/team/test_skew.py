@@ -58,7 +58,10 @@ def timed(box: Box, tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[
 
 def reason(host: Host, *arguments: str) -> str:
     """Why the host's agent was refused, '' if it was not."""
-    return str(host.synapse(*arguments, "--json", agent=host.name).json().get("reason", ""))
+    result = host.synapse(*arguments, "--json", agent=host.name)
+    if result.code:
+        print(host.name, arguments, result.text)  # pytest shows this if the test fails
+    return str(result.json().get("reason", ""))
 
 
 def covered(host: Host, path: str = "src/a.py") -> bool:
