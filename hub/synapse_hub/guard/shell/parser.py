@@ -47,6 +47,7 @@ _MAX_TYPED_WORDS = 200
 _MAX_STAGES = 3 * MAX_COMMAND_STEPS
 _READ_LOOP = re.compile(r"while\s+(?P<whole>IFS=\s+)?read\s+(-r\s+)?(?P<name>\w+)\s*[;\n]\s*do\s")
 _BRANCHES = ("elif_clause", "else_clause", "case_item")
+_CONSTANT_CONDITIONS = {"true": True, ":": True, "false": False}
 # The arguments of other readers are not worth a search of the disk.
 _NEED_ARGUMENTS = ("cd", "pushd", "echo", "printf", "set", "realpath", "readlink", "dirname", "basename", "env", "exec")
 
@@ -346,7 +347,7 @@ class _Shell:
         """Every branch starts from the same scope. Afterwards only what all agree on is known."""
         parts = node.children
         then = next((at for at, part in enumerate(parts) if part.type in ("then", "in")), 0)
-        holds = self._sequence(parts[:then]).succeeds
+        holds = self._holds(parts[:then])
         rest = parts[then:]
         branches = [[part for part in rest if part.type not in _BRANCHES]]
         branches += [part.children for part in rest if part.type in _BRANCHES]
@@ -360,6 +361,14 @@ class _Shell:
             ends.append(self._scope)
         for end in ends:
             self._scope.merge(end)
+
+    def _holds(self, condition: Sequence[Node]) -> bool | None:
+        """Run the condition of an ``if``. Only a bare ``true`` is certain: ``sudo -n true`` or ``true <a`` can fail."""
+        succeeds = self._sequence(condition).succeeds
+        match [part for part in condition if part.is_named]:
+            case [only] if only.type == "command" and text_of(only) not in self._scope.functions:
+                return _CONSTANT_CONDITIONS.get(text_of(only), succeeds)
+        return succeeds
 
     def _while(self, node: Node) -> None:
         """A second round stands for all later ones, without what the first has changed."""

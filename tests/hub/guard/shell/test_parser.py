@@ -75,6 +75,9 @@ COMMANDS = [
     *("(cd d; (cd e; rm z.py); rm x); rm a", "f() { rm a; }; rm b", "function f { rm a\n}\nrm b", "((a > b)) || true"),
     *("[[ a > b ]] || true", "diff <(echo x) <(echo x) > new"),
     *("if true; then rm a; fi", "while true; do rm a; break; done"),
+    *("if true; then cd d; fi; rm x", "if :; then rm a; else rm b; fi", "if false; then cd d; rm x; fi; rm a"),
+    *("if false; then rm a; else cd d; fi; rm x", "false() { :; }; if false; then rm a; fi"),
+    *("case false in false) rm a;; esac", "if true 2>/dev/null <missing; then :; else rm a; fi"),
     # directories
     *("cd d && rm x", "cd d; rm x"),
     *("cd d/e/.. && rm x", "mkdir -p new && cd new && echo > f", "pushd d >/dev/null; rm x"),
