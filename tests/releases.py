@@ -42,6 +42,7 @@ RELEASES = (
     "84ed6af",
     "1e83b54",
     "285ddff",
+    "9c4c3e9",
 )
 """The commit of every release, oldest first. Add one when it is published."""
 
