@@ -2,6 +2,9 @@
 
 A file passes through `reading`, `shares`, `drafts`, `fingerprint_losses`, `file_renames`, `returned_lines`,
 `restored_by_git`, `copy_then_cut`, `file_snapshots` and `entries`, in that order.
+
+A command records by itself while no hub does, so two processes may read the same change. The first one stores it. The
+other finds the file's record replaced when it is about to store, and begins its pass again.
 """
 
 from __future__ import annotations
@@ -9,6 +12,8 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Callable, Collection, Iterator
+from contextlib import suppress
+from functools import partial
 
 from msgspec.structs import replace
 
@@ -38,6 +43,7 @@ from synapse_git.history.recording.restored_by_git import GitReturns
 from synapse_git.history.recording.stashes import Stashes
 from synapse_git.history.recording.survival import Survival
 from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.storage.database import HistoryError
 from synapse_git.history.storage.file_owners import Owned
 from synapse_git.history.storage.records import FileState
 from synapse_git.history.storage.store import FileSet, Store, Worktree
@@ -51,8 +57,13 @@ _SCAN_ABOVE = 500
 _PAGE_BYTES = 4096
 # A command that has truncated a file is given this long to fill it.
 _WRITING_S = 3.0
+_MAX_ATTEMPTS = 5
 
 CauseOf = Callable[[Reading], Cause]
+
+
+class _Overtaken(Exception):
+    """Another process has recorded a file since this pass read it."""
 
 
 class Recorder:
@@ -80,7 +91,7 @@ class Recorder:
         ``named``: files that a call is about to change, which are copied up to a higher limit. Raises: CheckoutError.
         """
         if not self.tree.exists():
-            return self._record_gone(cause_of)
+            return self._retrying(partial(self._record_gone, cause_of))
         self._stashes.look()
         head = refs.head(self.tree.git_dir)
         paths = None if touched is None else self._candidates({*touched, *named, *self._half_written}, head)
@@ -88,7 +99,9 @@ class Recorder:
         if paths is None:
             differing, ignored = self.tree.scan()
             paths = {*differing, *ignored, *named, *self.store.paths(self.id)}
-        return self._record(paths, ignored, head, cause_of, named) if paths or head != self.head else []
+        if not paths and head == self.head:
+            return []
+        return self._retrying(partial(self._record, paths, ignored, head, cause_of, named))
 
     def owned(self, state: FileState) -> Owned:
         """The owners of a recorded file, with the text of each line."""
@@ -111,7 +124,17 @@ class Recorder:
     def catch_up(self, due: Collection[str], cause_of: CauseOf) -> None:
         """Copy as many of these files as one pass may. Raises: CheckoutError."""
         if self.tree.exists() and refs.head(self.tree.git_dir) == self.head:
-            self._record(due, None, self.head, cause_of, ())
+            self._retrying(partial(self._record, due, None, self.head, cause_of, ()))
+
+    def _retrying(self, one_pass: Callable[[], Iterator[list[Change]]]) -> list[Change]:
+        """``one_pass`` yields the changes of each transaction. Those stay stored if a later one is overtaken."""
+        changes: list[Change] = []
+        for _ in range(_MAX_ATTEMPTS):
+            with suppress(_Overtaken):
+                for stored in one_pass():
+                    changes += stored
+                return changes
+        raise HistoryError(f"another process is recording the changes in {self.tree.root}. Try again")
 
     def _record(
         self,
@@ -120,7 +143,7 @@ class Recorder:
         head: str,
         cause_of: CauseOf,
         named: Collection[str],
-    ) -> list[Change]:
+    ) -> Iterator[list[Change]]:
         is_scan = ignored is not None  # other passes are too small to reach a limit
         reader = Reader(self.tree, head, named, self.store.paths_with_removals(self.id) if is_scan else ())
         survival = Survival(self.tree, self.head, head)
@@ -129,17 +152,16 @@ class Recorder:
         readings = reader.read(states, ignored, lambda one: self._skip_half_written(one, cause_of))
         readings = self._without_emptied(readings, cause_of)
         if not (readings or is_scan or head != self.head):
-            return []
+            return
         merged = MergeResult.of(self.tree) if readings else None
         git_returns = GitReturns(self.store, self.tree, self._stashes, self.head, head)
         names = self.renamed_names(lambda: self._versions(readings, reader))
-        changes: list[Change] = []
         drafts = []
         for reading in readings:
             steps = shares.divided(reading, self._cause(reading, cause_of, merged), self.store.blobs, reader)
             for version, cause in steps[:-1]:
                 version.old = reading.old
-                changes += self._save(
+                yield self._save(
                     [draft(version, cause, self.store.blobs, reader, self._renames, names)],
                     survival,
                     git_returns,
@@ -147,7 +169,7 @@ class Recorder:
                 )
                 reading.old = self.store.file(self.id, reading.path)
             drafts.append(draft(*steps[-1], self.store.blobs, reader, self._renames, names))
-        return [*changes, *self._save(drafts, survival, git_returns, head)]
+        yield self._save(drafts, survival, git_returns, head)
 
     def _versions(self, readings: Collection[Reading], reader: Reader) -> Versions:
         versions = {}
@@ -190,7 +212,7 @@ class Recorder:
         is_just_now = not one.ignored and one.changed_at > time.time() - _WRITING_S
         return bool(cause.writer.seen) and (cause.exact or is_just_now)
 
-    def _record_gone(self, cause_of: CauseOf) -> list[Change]:
+    def _record_gone(self, cause_of: CauseOf) -> Iterator[list[Change]]:
         """Git cannot be asked any more. What is left on the disk stays as it was recorded."""
         names = self.renamed_names(dict)
         drafts = []
@@ -199,7 +221,8 @@ class Recorder:
                 reading = Reading(path, old, None, time.time(), ignored=old.ignored, clean=True)
                 drafts.append(draft(reading, cause_of(reading), self.store.blobs, None, self._renames, names))
         git_returns = GitReturns(self.store, self.tree, self._stashes, self.head, self.head)
-        return self._save(drafts, None, git_returns, self.head) if drafts else []
+        if drafts:
+            yield self._save(drafts, None, git_returns, self.head)
 
     def _candidates(self, touched: set[str], head: str) -> set[str] | None:
         """The files that ``touched`` and a move of HEAD stand for; None if a scan is the better way."""
@@ -251,6 +274,8 @@ class Recorder:
         maker = Entries(self.store, self.id, branch, survival, others)
         changes = [maker.change(one, state) for one, state in zip(drafts, states, strict=True)]
         with self.store.transaction():
+            if any(self._is_overtaken(one.reading) for one in drafts):
+                raise _Overtaken
             returning.save()
             for one, state, change in zip(drafts, states, changes, strict=True):
                 self.store.put_file(self.id, one.path, state)
@@ -262,3 +287,10 @@ class Recorder:
             self.store.synced(self.id, head)
         self.head = head
         return [change for one, change in zip(drafts, changes, strict=True) if change and one.changed]
+
+    def _is_overtaken(self, reading: Reading) -> bool:
+        """Owners are not compared: they also change when a call is settled."""
+        old, stored = reading.old, self.store.file(self.id, reading.path)
+        if old is None or stored is None:
+            return old is not stored
+        return (old.copy, old.base) != (stored.copy, stored.base)
