@@ -72,11 +72,15 @@ class ChangeSearch:
 
     def contains(self, commit: str, old: str, new: str) -> bool:
         """Is the merge of the change into ``commit`` clean, and does it change nothing?"""
-        for change in self._diff(old, new):
-            for path in (change.old_path, change.new_path):
-                if self._entry(commit, path) != self._entry(new, path):
-                    return self._merge_gives(commit, old, commit, new)
-        return True  # both sides have the same files, so there is nothing to merge
+        if all(self._has_same_file(commit, new, change) for change in self._diff(old, new)):
+            return True  # Git's merge takes a file that both sides have as it is
+        return self._merge_gives(commit, old, commit, new)
+
+    def _has_same_file(self, commit: str, new: str, change: FileChange) -> bool:
+        """A path that both lack proves nothing: one may have deleted the file, and the other moved it."""
+        if change.letter in ("D", "R"):
+            return False
+        return self._entry(commit, change.new_path) == self._entry(new, change.new_path)
 
     def _merge_gives(self, expected: str, base: str, ours: str, theirs: str) -> bool:
         names = [f"{commit}^{{tree}}" for commit in (expected, base, ours, theirs)]
@@ -97,12 +101,17 @@ class ChangeSearch:
         if self._entry(commit.id, change.old_path) == before:
             return False
         if change.letter == "D":
-            left = self._entry(commit.id, change.old_path)
-            return left is None or stat.S_ISDIR(left.mode)
+            # Git's merge misses a rename if later commits have rewritten the file. Main's log still shows it.
+            left = [name for name in self._log.names(change) if self._has_file(commit.id, name)]
+            return all(self._has_file(new, name) for name in left)
         version = self._version(commit.id, change)
         if version is None:
             return False
         return self._has_lines(before, after, version, self._version(commit.parent, change))
+
+    def _has_file(self, commit: str, path: str) -> bool:
+        entry = self._entry(commit, path)
+        return entry is not None and not stat.S_ISDIR(entry.mode)
 
     def _version(self, commit: str, change: FileChange) -> TreeEntry | None:
         for name in self._log.names(change):

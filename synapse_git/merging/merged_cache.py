@@ -15,6 +15,8 @@ NAME = "merged.json"
 
 _FORMAT = Format(version=1, max_bytes=1 << 20)
 _MAX_ANSWERS = 500
+# Up to 0.6.4 the key was "answers". Those took a moved file for a deleted one, so they are not read.
+_KEY = "answers_2"
 
 _writing = threading.Lock()
 
@@ -53,7 +55,7 @@ def put(common_dir: str, tip: str, main: str, part: MergedPart) -> None:
         answers[f"{tip} {main}"] = part
         trim(answers, _MAX_ANSWERS)
         files.make_folder(os.path.dirname(_path(common_dir)))
-        _FORMAT.write(_path(common_dir), {"answers": answers})
+        _FORMAT.write(_path(common_dir), {_KEY: answers})
 
 
 def _path(common_dir: str) -> str:
@@ -62,7 +64,7 @@ def _path(common_dir: str) -> str:
 
 def _read(common_dir: str) -> dict[str, Any]:
     with suppress(NewerFormat):
-        answers = _FORMAT.read(_path(common_dir)).get("answers")
+        answers = _FORMAT.read(_path(common_dir)).get(_KEY)
         if isinstance(answers, dict):
             return answers
     return {}
