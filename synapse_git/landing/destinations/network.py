@@ -74,9 +74,9 @@ class Network:
         """Update its remote-tracking ref, also in a single-branch clone. Fails if the remote has no such branch."""
         return self._fetch(directory, branch.remote, f"+refs/heads/{branch.name}:{branch.ref}")
 
-    def fetch_if_present(self, directory: str, branch: RemoteBranch) -> Done:
-        """The same, but the ref is deleted if the remote has no such branch. Only a pattern may match nothing."""
-        return self._fetch(directory, branch.remote, f"+refs/heads/{branch.name}*:{branch.ref}*", "--prune")
+    def forget(self, directory: str, branch: RemoteBranch) -> Done:
+        """Delete the remote-tracking ref of a branch that the remote no longer has."""
+        return self._git(directory, _FETCH_TIMEOUT_S, "update-ref", "--no-deref", "-d", branch.ref)
 
     def fetch_commits(self, directory: str, url: str, ref: str) -> Done:
         """Fetch the commits of ``ref`` from an address. No local ref changes."""
@@ -97,8 +97,8 @@ class Network:
             fix = "Git cannot ask for a password here. Land in a terminal, or use a credential helper or ssh-agent"
         return NotLanded(Reason.REMOTE, detail, fix, output=done.errors)
 
-    def _fetch(self, directory: str, remote: str, refspec: str, prune: str = "--no-prune") -> Done:
-        options = ("--quiet", "--no-tags", "--no-write-fetch-head", "--no-auto-maintenance", prune)
+    def _fetch(self, directory: str, remote: str, refspec: str) -> Done:
+        options = ("--quiet", "--no-tags", "--no-write-fetch-head", "--no-auto-maintenance", "--no-prune")
         return self._git(directory, _FETCH_TIMEOUT_S, "fetch", *options, "--", remote, refspec)
 
     def _git(self, directory: str, timeout_s: float, *arguments: str) -> Done:

@@ -64,16 +64,14 @@ class LiveRemoteView(RemoteView):
     def fetch(self, branch: RemoteBranch) -> str:
         if branch not in self._tips:
             self._reporter.message(f"fetching {repo_paths.show(branch.short)}")
-            self._check(self._network.fetch_if_present(self._root, branch), branch.short)
-            self._tips[branch] = self._fetched(branch)
+            self._tips[branch] = self._update(branch)
         return self._tips[branch]
 
     def tip(self, target: Target) -> str:
-        ref = f"refs/heads/{target.name}"
-        listed = self._list(target.remote, target.remote if target.is_tracked else target.url, target.short, ref)
-        tip = listed.get(ref, "")
         if target.is_tracked:
-            return tip if tip == self._fetched(target.branch) else self.fetch(target.branch)
+            return self._update(target.branch)
+        ref = f"refs/heads/{target.name}"
+        tip = self._list(target.remote, target.url, target.short, ref).get(ref, "")
         if tip and not git.commit_id(self._common_dir, tip):
             self._check(self._network.fetch_commits(self._root, target.url, ref), target.short)
         return tip
@@ -89,6 +87,19 @@ class LiveRemoteView(RemoteView):
         address = forge_address.of(self._common_dir, remote, target, self._env)
         names = forges.open_bases(address, self._root, self._env)
         return None if names is None else [RemoteBranch(remote, name) for name in names]
+
+    def _update(self, branch: RemoteBranch) -> str:
+        """Bring one remote-tracking ref up to date, and return its commit.
+
+        The remote is asked first, since a fetch fails alike for a missing branch and for a remote out of reach.
+        """
+        ref = f"refs/heads/{branch.name}"
+        tip = self._list(branch.remote, branch.remote, branch.short, ref).get(ref, "")
+        if tip == self._fetched(branch):
+            return tip
+        update = self._network.fetch if tip else self._network.forget
+        self._check(update(self._root, branch), branch.short)
+        return self._fetched(branch)
 
     def _list(self, remote: str, source: str, subject: str, *refs: str) -> dict[str, str]:
         """The commits of ``refs`` at ``source``. The same request tells the default branch of ``remote``."""
