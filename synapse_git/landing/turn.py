@@ -66,6 +66,9 @@ def _remove(invocation: Invocation, lander: Lander, outcome: Outcome, destinatio
             verdict = removal.judge(here, branch, main.root, people_in(invocation, branch.root))
             verdict = removal.carry_out(here, lander.steps, verdict)
             why, outcome.set_aside = verdict.kept, verdict.set_aside
+            if verdict.why_branch_stays:
+                outcome.notes.append(f"its worktree is removed, but {verdict.why_branch_stays}")
+                return
         else:
             why = f"it has commits that {main.shown} lacks"
     except (NotLanded, CheckoutError, OSError) as error:

@@ -91,7 +91,10 @@ def _line(verdict: Verdict, *, dry_run: bool) -> str:
     branch = verdict.branch
     if verdict.kept:
         return f"kept {branch.shown}: {verdict.kept}"
-    worktree = "" if branch.is_detached else f" and its worktree {texts.said(branch.root, most=None)}"
+    root = texts.said(branch.root, most=None)
+    if verdict.why_branch_stays:
+        return f"removed the worktree {root} of {branch.shown}; {verdict.why_branch_stays}"
+    worktree = "" if branch.is_detached else f" and its worktree {root}"
     if dry_run:
         return f"would remove {branch.shown}{worktree}"
     return f"removed {branch.shown}{worktree} (was {branch.commit[:10]})"

@@ -56,7 +56,7 @@ def read(here: Checkout) -> dict[str, Branch]:
     """All local branches by name. Raises: CheckoutError."""
     form = "%(refname)%00%(objectname)%00%(worktreepath)%00%(upstream)%00"
     detached = {root: git_dir for root, git_dir in git_dirs(here.common_dir).items() if not refs.branch(git_dir)}
-    away = _left_for_a_while(here, detached)
+    away = {ref: root for root, ref in _left_for_a_while(here, detached).items()}
     found = {}
     for row in git.output(here.common_dir, "for-each-ref", f"--format={form}", _HEADS).split("\0\n"):
         if row:
@@ -68,6 +68,22 @@ def read(here: Checkout) -> dict[str, Branch]:
         if root not in taken and (commit := refs.head(git_dir)):
             found[root] = Branch(root, commit, root, "", _head_ref(here.common_dir, git_dir))
     return found
+
+
+def worktrees_of(here: Checkout, branch: Branch) -> list[str]:
+    """The roots of all worktrees that have ``branch``. With ``--force``, Git allows several. Raises: CheckoutError."""
+    if branch.is_detached:
+        return [branch.root]
+    checkouts = git_dirs(here.common_dir)
+    is_bare = git.output(here.common_dir, "config", "--bool", "core.bare", ok=(0, 1)) == "true"
+    if here.common_dir not in checkouts.values() and not is_bare:  # a separate git dir does not name its checkout
+        checkouts[_files_of(os.path.realpath(here.common_dir), here)] = here.common_dir
+    detached = {root: git_dir for root, git_dir in checkouts.items() if not refs.branch(git_dir)}
+    roots = [root for root, git_dir in checkouts.items() if refs.branch(git_dir) == branch.name]
+    roots += [root for root, ref in _left_for_a_while(here, detached).items() if ref == branch.ref]
+    if branch.root:
+        roots.append(branch.root)  # last, so that its spelling wins
+    return sorted({os.path.realpath(root): root for root in roots}.values())
 
 
 def git_dirs(common_dir: str) -> dict[str, str]:
@@ -187,15 +203,15 @@ def _files_of(root: str, here: Checkout) -> str:
 
 
 def _left_for_a_while(here: Checkout, detached: Mapping[str, str]) -> dict[str, str]:
-    """Roots by ref. Git lists no worktree for a branch during a rebase, a bisection, or 0.5.0's test of main."""
+    """Refs by root. Git lists no worktree for a branch during a rebase, a bisection, or 0.5.0's test of main."""
     found = {}
     for root, git_dir in detached.items():
         for file, prefix in (("rebase-merge/head-name", ""), ("rebase-apply/head-name", ""), ("BISECT_START", _HEADS)):
             with suppress(OSError):
                 name = os.fsdecode(files.read(f"{git_dir}/{file}", _MAX_REF_BYTES)).removesuffix("\n")
-                found[prefix + name] = root
+                found[root] = prefix + name
     with suppress(CheckoutError):
         running = state.read(here).running if detached else None
         if running and running.detached_at and running.root in detached:
-            found[running.ref] = running.root
+            found[running.root] = running.ref
     return found

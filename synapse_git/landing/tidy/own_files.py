@@ -15,6 +15,7 @@ from synapse_git.history.recovery import databases
 from synapse_git.history.storage import selection
 from synapse_git.isolation.prepare import prepared_state
 from synapse_git.isolation.toolchains.virtualenvs import STAMP
+from synapse_git.landing.tidy import unlisted_files
 from synapse_git.merging import worktree_changes
 from synapse_git.repo import git
 
@@ -22,6 +23,7 @@ _DISPOSABLE_ENDINGS = (".pyc", ".pyo", ".class", ".DS_Store")
 _INSTALLED = ("node_modules", "bower_components", ".pnpm-store", "__pycache__")
 # Anything else in a virtualenv may be work, such as the clone of an editable install in src.
 _OF_VIRTUALENV = ("bin", "include", "lib", "lib64", "share", "pyvenv.cfg", "CACHEDIR.TAG", ".gitignore", ".lock", STAMP)
+_SUBMODULE = "160000"
 _UNTRACKED = ("ls-files", "-z", "--others", "--exclude-standard")
 
 
@@ -35,21 +37,30 @@ class OwnFiles(NamedTuple):
 def find(root: str, main_root: str) -> OwnFiles:
     """Compare the worktree at ``root`` with main's checkout. Raises: CheckoutError, OSError."""
     found = OwnFiles([one.path for one in worktree_changes.find(root) if one.mode is not None], [])
-    for entry in _listed(root, "ls-files", "-z", "-v"):
+    tracked = []
+    for entry in _listed(root, "ls-files", "-z", "-v", "--stage"):
+        facts, _, path = entry.partition("\t")
+        letter, mode, *_ = facts.split()
+        if mode == _SUBMODULE and not os.path.lexists(f"{root}/{path}/.git"):
+            continue
+        tracked.append(path)
         # Edits that `git status` hides: skip-worktree is S, assume-unchanged is in lower case.
-        letter, path = entry[0], entry[2:]
         if letter != "H" and os.path.lexists(f"{root}/{path}") and not _has_twin(root, main_root, path):
             found.work.append(path)
-    for path in _listed(root, *_UNTRACKED):
+    untracked = _listed(root, *_UNTRACKED)
+    ignored = _listed(root, *_UNTRACKED, "--ignored", "--directory")
+    unlisted = unlisted_files.find(root, [path.removesuffix("/") for path in (*tracked, *untracked, *ignored)])
+    found.work.extend(path for path in sorted(unlisted) if not path.endswith(_DISPOSABLE_ENDINGS))
+    for path in untracked:
         if not _is_disposable_file(root, main_root, path):
             (found.doubtful if selection.is_compiled(path) else found.work).append(path)
-    _add_ignored(root, main_root, found)
+    _add_ignored(root, main_root, ignored, found)
     return found
 
 
-def _add_ignored(root: str, main_root: str, found: OwnFiles) -> None:
+def _add_ignored(root: str, main_root: str, ignored: list[str], found: OwnFiles) -> None:
     rules = selection.Selection.read(root)
-    listed = {path.removesuffix("/") for path in _listed(root, *_UNTRACKED, "--ignored", "--directory")}
+    listed = {path.removesuffix("/") for path in ignored}
     # Git may list both a directory and what is in it.
     waiting = sorted(path for path in listed if listed.isdisjoint(repo_paths.upwards(os.path.dirname(path))))
     while waiting:

@@ -12,11 +12,11 @@ import psutil
 
 from synapse_git.base import files, process_table, processes, repo_paths, texts
 from synapse_git.base.interruptions import uninterrupted
-from synapse_git.landing.model import set_aside, uncommitted_files
+from synapse_git.landing.model import branches, set_aside, uncommitted_files
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.set_aside import Entry
 from synapse_git.landing.model.steps import Steps
-from synapse_git.landing.tidy import own_files
+from synapse_git.landing.tidy import own_files, own_refs
 from synapse_git.repo import checkout, git, refs, unseen_worktrees
 from synapse_git.repo.checkout import Checkout
 
@@ -37,12 +37,21 @@ class Verdict(NamedTuple):
     """``kept``: why the branch and its worktree stay, '' if they go.
 
     ``doubtful``: the files to move out of the worktree first. ``set_aside``: where they are afterwards.
+    ``also_in``: the other worktrees that have the branch checked out. While there are any, only the worktree goes.
     """
 
     branch: Branch
     kept: str = ""
     doubtful: Sequence[str] = ()
     set_aside: Entry | None = None
+    also_in: Sequence[str] = ()
+
+    @property
+    def why_branch_stays(self) -> str:
+        """Empty unless the worktree goes without its branch."""
+        if self.kept or not self.also_in:
+            return ""
+        return f"the branch stays, since it is also checked out in {_listed(self.also_in)}"
 
 
 def judge(here: Checkout, branch: Branch, main_root: str, people: Sequence[str]) -> Verdict:
@@ -61,27 +70,29 @@ def judge(here: Checkout, branch: Branch, main_root: str, people: Sequence[str])
 
 
 def carry_out(here: Checkout, steps: Steps, verdict: Verdict) -> Verdict:
-    """Remove what may go, and return what became of it. Git may still refuse."""
+    """Remove what may go, and return what became of it. Git may still refuse. Raises: CheckoutError."""
     if verdict.kept:
         return verdict
     branch = verdict.branch
+    also_in = [root for root in branches.worktrees_of(here, branch) if root != branch.root]
     with uninterrupted():
         try:
             entry = set_aside.move(here.common_dir, branch.root, verdict.doubtful) if verdict.doubtful else None
         except OSError as error:
             why = f"{_listed(verdict.doubtful)} cannot be moved to the git dir ({error.strerror})"
             return Verdict(branch, f"{why}. Move or delete that yourself, then run this again")
-        kept = _remove(here, steps, branch)
+        kept = _remove(here, steps, branch, keeps_branch=bool(also_in))
         if kept and entry and os.path.lexists(f"{branch.root}/.git") and set_aside.move_back(entry):
             entry = None
-    return Verdict(branch, kept, set_aside=entry)
+    return Verdict(branch, kept, set_aside=entry, also_in=also_in)
 
 
-def _remove(here: Checkout, steps: Steps, branch: Branch) -> str:
-    """Returns why the branch or its worktree is still there, '' if both are gone."""
+def _remove(here: Checkout, steps: Steps, branch: Branch, *, keeps_branch: bool) -> str:
+    """Returns why the branch or its worktree is still there, '' if all went as planned."""
     given = {"root": branch.root, "ref": branch.ref, "tip": branch.commit}
     unlock = "yes" if branch.root and _has_stale_lock(branch.root) else ""
-    done = steps.run(here.common_dir, _REMOVE, **given, name="" if branch.is_detached else branch.name, unlock=unlock)
+    name = "" if branch.is_detached or keeps_branch else branch.name
+    done = steps.run(here.common_dir, _REMOVE, **given, name=name, unlock=unlock)
     return "" if done.ok else "".join(done.errors[:1]).removeprefix("fatal: ") or "Git refused"
 
 
@@ -124,20 +135,12 @@ def _judge_content(branch: Branch, main_root: str) -> Verdict:
         if found.work:
             return Verdict(branch, f"{place} has files that exist nowhere else: {_listed(found.work)}")
         doubtful += [os.path.join(path, inner) for inner in found.doubtful]
-    if why := _has_submodule_commits(branch.root, main_root, submodules):
-        return Verdict(branch, why)
+    if name := own_refs.submodule_with_commits(branch.root, main_root, submodules):
+        return Verdict(branch, f"its submodule {repo_paths.show(name)} has commits that exist nowhere else")
+    if private := own_refs.private_refs(branch):
+        keep = f"git -C {texts.shell(branch.root)} tag NAME {texts.shell(private[0])}"
+        return Verdict(branch, f"only its worktree has what is in {_listed(private)}. Keep that first: {keep}")
     return Verdict(branch, doubtful=sorted(doubtful))
-
-
-def _has_submodule_commits(root: str, main_root: str, submodules: Sequence[str]) -> str:
-    # The repositories of its submodules go with it, also of those that are no longer checked out.
-    modules = f"{checkout.at(root)}/modules"
-    inner = {checkout.at(f"{root}/{path}") for path in submodules}
-    for git_dir in sorted(inner.union(_repositories_in(modules))):
-        name = os.path.relpath(git_dir, modules)
-        if _has_own_commits(git_dir, f"{checkout.at(main_root)}/modules/{name}"):
-            return f"its submodule {repo_paths.show(name)} has commits that exist nowhere else"
-    return ""
 
 
 def _submodules(root: str) -> Iterator[str]:
@@ -147,26 +150,6 @@ def _submodules(root: str) -> Iterator[str]:
         if entry.startswith("160000 ") and os.path.lexists(f"{root}/{path}/.git"):
             yield path
             yield from (f"{path}/{inner}" for inner in _submodules(f"{root}/{path}"))
-
-
-def _repositories_in(folder: str) -> Iterator[str]:
-    for directory, folders, names in os.walk(folder):
-        if "HEAD" in names and "objects" in folders:
-            yield directory
-            folders[:] = [name for name in folders if name == "modules"]
-
-
-def _has_own_commits(git_dir: str, other_git_dir: str) -> bool:
-    """Has it commits, stashed ones too, that are neither on its remotes nor on a ref of the other repository?"""
-
-    def listed(repository: str, *revisions: str) -> list[str]:
-        # Without --work-tree, Git fails if the submodule's directory is gone.
-        return git.output(repository, "--work-tree=.", "rev-list", "--ignore-missing", *revisions, "--").split()
-
-    unpushed = listed(git_dir, "HEAD", "--branches", "refs/stash", "--not", "--remotes", "--tags")
-    if not unpushed or not os.path.isdir(other_git_dir):
-        return bool(unpushed)
-    return not set(listed(other_git_dir, "--all")).issuperset(unpushed)
 
 
 def _listed(paths: Sequence[str]) -> str:

@@ -53,7 +53,8 @@ def _merged_into(here: Checkout, candidates: Sequence[Branch], base: str) -> lis
 
 def judge(here: Checkout, found: Merged, people_in: Callable[[str], Sequence[str]]) -> Iterator[Verdict]:
     """Lazily, so that each worktree is checked just before it is removed. A nested one comes first."""
-    for branch in sorted(found.branches, key=lambda branch: (-branch.root.count("/"), branch.root)):
+    worktrees = [one._replace(root=root) for one in found.branches for root in branches.worktrees_of(here, one)]
+    for branch in sorted(worktrees, key=lambda branch: (-branch.root.count("/"), branch.root)):
         if branch.name not in found.begun:
             yield Verdict(branch, "it has had no commit of its own")
             continue

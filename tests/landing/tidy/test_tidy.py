@@ -120,3 +120,40 @@ def test_conflicts_are_in_status_without_any_agent_and_a_changelog_counts_for_pu
     remote.colleague("echo '- theirs' >>CHANGELOG.md")
     project.sh("git fetch -q")
     assert progress(project)["one"] == "merged; its new changes conflict with main"
+
+
+def test_what_git_does_not_list_keeps_a_worktree(project):
+    library = project.box.init(str(project.root.parent / "library"))
+    project.commit(f"{SUBMODULE} add {library} lib")
+    inside = {
+        "empty": "git update-ref refs/worktree/start main",
+        "unfetched": "mkdir lib/src; echo >lib/src/patch.py",
+        "nested": "git init -q src",
+        "tagged": f"{SUBMODULE} update --init; cd lib; git tag x $(git commit-tree -m x HEAD^{{tree}})",
+        "ref": "git update-ref refs/worktree/saved $(git commit-tree -m saved HEAD^{tree})",
+    }
+    for name, script in inside.items():
+        project.sh(script, project.branch(name))
+        project.sh(f"git merge -q --no-edit {name}")
+    found = tidy(project)
+    keep = found.pop("ref")
+    assert found == {
+        "empty": "removed",
+        "unfetched": "its worktree has files that exist nowhere else: lib/src/patch.py",
+        "nested": "its worktree has files that exist nowhere else: src/.git",
+        "tagged": "its submodule lib has commits that exist nowhere else",
+    }
+    project.sh(keep.partition("first: ")[2])
+    assert (tidy(project)["ref"], project.sh("git log -1 --format=%s NAME")) == ("removed", "saved")
+
+
+def test_a_branch_goes_with_the_last_worktree_that_has_it(project):
+    project.branch("one")
+    project.sh("git merge -q one; git worktree add -qf ../twice one; git worktree add -qf ../busy one")
+    project.sh("echo >../busy/notes.txt")
+    found = tidy(project)
+    assert (found["one"], found["twice"], "notes.txt" in found["busy"]) == ("removed", "removed", True)
+    assert project.status(project.root.parent / "busy") == "## one\n?? notes.txt"
+    project.sh("rm ../busy/notes.txt; git worktree add -qf ../again one")
+    assert "the branch stays" in project.outcome("one", "--remove")["notes"][-1]
+    assert [*tidy(project).values()] == ["removed"] and not project.sh("git branch --list one")
