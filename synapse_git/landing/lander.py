@@ -17,7 +17,7 @@ from synapse_git.landing.model.invocation import Invocation
 from synapse_git.landing.model.outcome import NotLanded, Outcome, Reason, Status
 from synapse_git.landing.model.steps import Steps
 from synapse_git.landing.stages import claims, combine, remarks, submodules
-from synapse_git.landing.stages.checks import check_finished, nothing_to_push
+from synapse_git.landing.stages.checks import check_finished
 from synapse_git.landing.stages.combine import Method
 from synapse_git.landing.stages.destination import Candidate, Destination, Destinations
 from synapse_git.landing.stages.people import people_in, tell
@@ -80,8 +80,8 @@ class Lander:
         outcome.into = main.name
         if branches.is_merged(self._here, branch, main):
             outcome.status = Status.ALREADY
-        elif not is_named and destination.is_pushed(branch):
-            outcome.status, outcome.failure = Status.SKIPPED, nothing_to_push(branch)
+        elif not is_named and (why := destination.why_only_by_name(branch)):
+            outcome.status, outcome.failure = Status.SKIPPED, why
         else:
             destination.check_branch(branch)
             with self._workplace(branch, people) as (checked_out, own_steps):

@@ -12,7 +12,7 @@ from synapse_git.landing.model import branches, own_commits, state
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.invocation import Invocation
 from synapse_git.landing.model.outcome import NotLanded, Outcome, Reason, Status
-from synapse_git.landing.stages.checks import check_finished, nothing_to_push
+from synapse_git.landing.stages.checks import check_finished
 from synapse_git.landing.stages.destination import Destination, Destinations
 from synapse_git.landing.stages.people import people_in
 from synapse_git.repo import git
@@ -76,8 +76,8 @@ def _of_all(
             outcome.status, outcome.failure = Status.PLANNED, None
         if outcome.status is Status.PLANNED:
             outcome.failure = _in_first_checkout(known[name])
-            if predict and destinations.plan(known[name]).is_pushed(known[name]):
-                outcome.failure = nothing_to_push(known[name])
+            if predict and (why := destinations.plan(known[name]).why_only_by_name(known[name])):
+                outcome.failure = why
         if outcome.failure:
             outcome.status = Status.SKIPPED
         if outcome.status is not Status.ALREADY or name in begun:

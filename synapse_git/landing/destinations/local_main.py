@@ -41,8 +41,8 @@ class LocalMain:
     def fetch(self, branch: Branch, steps: Steps) -> LocalMain:  # noqa: ARG002
         return self
 
-    def is_pushed(self, branch: Branch) -> bool:  # noqa: ARG002
-        return False
+    def why_only_by_name(self, branch: Branch) -> None:
+        """``--all`` may take any branch."""
 
     def check_branch(self, branch: Branch) -> None:
         """Any branch may land."""

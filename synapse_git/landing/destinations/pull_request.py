@@ -6,9 +6,11 @@ import re
 from collections.abc import Sequence
 from contextlib import suppress
 
+from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError, UsageError
 from synapse_git.landing.destinations import (
     chosen_base,
+    copied_branches,
     forge_address,
     forges,
     held_commits,
@@ -23,7 +25,7 @@ from synapse_git.landing.destinations.routing import Route, Router
 from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.invocation import Invocation
-from synapse_git.landing.model.outcome import Outcome, Status
+from synapse_git.landing.model.outcome import NotLanded, Outcome, Reason, Status
 from synapse_git.landing.model.steps import Steps, without_location
 from synapse_git.landing.stages import combine, remarks
 from synapse_git.landing.stages.combine import Method
@@ -96,12 +98,17 @@ class PullRequest:
         base = self._route.base
         return Branch(base.short, self._view.fetch(base), "", "", base.ref)
 
-    def is_pushed(self, branch: Branch) -> bool:
-        tip = self._route.target.tip
-        return bool(tip) and not branches.count(self._here, f"{tip}..{branch.commit}")
+    def why_only_by_name(self, branch: Branch) -> NotLanded | None:
+        target = self._route.target
+        command = f"synapse-git land --pr {texts.shell_operand(branch.name)}"
+        if target.tip and not branches.count(self._here, f"{target.tip}..{branch.commit}"):
+            return NotLanded(Reason.REMOTE, f"it has nothing to push. To update it anyway, name it: {command}")
+        if why := copied_branches.why_not_own(self._here, branch, self.main(), target):
+            return NotLanded(Reason.REMOTE, f"{why}. If it is yours to propose, name it: {command}")
+        return None
 
     def check_branch(self, branch: Branch) -> None:
-        pushed_commits.check_replaceable(self._here, branch, self.main(), self._route.target, self._env)
+        pushed_commits.check_replaceable(self._here, branch, self.main(), self._route, self._env)
 
     def method(self, branch: Branch, main: Branch, wanted: Method, notes: list[str]) -> Method | None:
         apart = branches.divergence(self._here, branch, main)
@@ -130,8 +137,11 @@ class PullRequest:
         messages = proposal.messages(self._here.common_dir, candidate.commit, *self._merged(branch, candidate.main))
         if branch.is_detached:
             target = target._replace(name=_new_name(messages[0], candidate.commit))
+        is_forced = pushed_commits.is_forced(self._here, candidate.commit, target)
         printed = pushing.push(self._invocation, candidate, target)
         outcome.status, outcome.commit, outcome.pushed_to = Status.PUSHED, candidate.commit, target.short
+        if is_forced:
+            outcome.notes.append(f"the push was forced: {repo_paths.show(target.short)} was at {target.tip}")
         with suppress(CheckoutError):  # it is pushed, whatever fails now
             outcome.notes += remarks.on_pushed(self._invocation, candidate, base.name, outcome)
         self._track(candidate, target, outcome)

@@ -14,7 +14,7 @@ from synapse_git.landing.model import branches, own_commits
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.outcome import NotLanded, Reason
 from synapse_git.merging import merged_branches
-from synapse_git.repo import git, remotes
+from synapse_git.repo import git, reflogs, remotes
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.remotes import RemoteBranch
 
@@ -208,7 +208,7 @@ class Router:
 
     @cached_property
     def _began_at_upstream(self) -> bool:
-        start = own_commits.start_of(self._common_dir, self._branch)
+        start = own_commits.created_from(reflogs.of(self._common_dir, self._branch.ref))
         return bool(start) and self._branch.upstream in (start, f"refs/remotes/{start}", f"refs/heads/{start}")
 
     def _open_bases(self, target: Target) -> list[RemoteBranch] | None:

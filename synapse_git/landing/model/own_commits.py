@@ -2,22 +2,17 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Collection, Sequence
-from typing import NamedTuple
+from itertools import takewhile
 
 from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Branch
-from synapse_git.repo import git
+from synapse_git.repo import reflogs
+from synapse_git.repo.reflogs import RefMove
 
 _COMMITS = ("commit", "cherry-pick", "revert", "am:")
 _CREATED = "branch: Created from "
 _JUMPS = ("reset:", "checkout:", "branch:")
-
-
-class _Entry(NamedTuple):
-    commit: str
-    message: str
 
 
 def having_any(common_dir: str, candidates: Collection[Branch]) -> set[str]:
@@ -27,37 +22,31 @@ def having_any(common_dir: str, candidates: Collection[Branch]) -> set[str]:
     # A branch that was created after its commits has them only in the reflog of its worktree.
     heads = branches.head_refs(common_dir)
     logged_in = {branch.name: {branch.ref, heads.get(branch.root, branch.ref)} for branch in candidates}
-    logs = _read(common_dir, set().union(*logged_in.values()))
+    logs = reflogs.read(common_dir, set().union(*logged_in.values()))
     return {name for name, refs in logged_in.items() if any(_leads_to_commit(logs[ref]) for ref in refs)}
 
 
 def made_on(common_dir: str, branch: Branch) -> set[str]:
     """The commits that were made on the branch, and not only reached by a reset or a pull. Raises: CheckoutError."""
     made = set()
-    for commit, message in _read(common_dir, [branch.ref])[branch.ref]:
+    for commit, _, message in reflogs.of(common_dir, branch.ref):
         is_rebased = "(finish)" in message and not message.endswith(commit)
         if is_rebased or message.startswith((*_COMMITS, "land: Merge")) or ": Merge made by " in message:
             made.add(commit)
     return made
 
 
-def start_of(common_dir: str, branch: Branch) -> str:
-    """What the branch was created from, as it was typed; '' if that is not known. Raises: CheckoutError."""
-    log = _read(common_dir, [branch.ref])[branch.ref]
+def created_from(log: Sequence[RefMove]) -> str:
+    """What the branch with this reflog was created from, as it was typed; '' if that is not known."""
     return log[-1].message.removeprefix(_CREATED) if log and log[-1].message.startswith(_CREATED) else ""
 
 
-def _read(common_dir: str, refs: Collection[str]) -> defaultdict[str, list[_Entry]]:
-    """By ref, newest first."""
-    options = ("--walk-reflogs", "--no-show-signature", "--ignore-missing", "-z", "--format=%H %gD %gs")
-    logs = defaultdict[str, list[_Entry]](list)
-    for line in git.output(common_dir, "log", *options, *refs, "--").split("\0")[:-1]:
-        commit, selector, message = line.split(" ", 2)
-        logs[selector.rpartition("@{")[0]].append(_Entry(commit, message))
-    return logs
+def before_first_commit(log: Sequence[RefMove]) -> list[RefMove]:
+    """The entries of a branch's reflog from before any commit was made on it, oldest first."""
+    return [*takewhile(lambda move: not move.message.startswith(_COMMITS), reversed(log))]
 
 
-def _leads_to_commit(log: Sequence[_Entry]) -> bool:
+def _leads_to_commit(log: Sequence[RefMove]) -> bool:
     """Walk back in time. After a reset or a switch, only the way by which that commit was reached earlier counts."""
     sought = ""
     for entry in log:

@@ -61,12 +61,6 @@ def check_finished(invocation: Invocation, branch: Branch, known: state.State) -
         raise NotLanded(Reason.UNCOMMITTED, detail, "Commit or remove that, then land again", paths=paths)
 
 
-def nothing_to_push(branch: Branch) -> NotLanded:
-    """Why ``--all --pr`` skips a branch that the remote has already. It may be a release, or a colleague's."""
-    command = f"synapse-git land --pr {texts.shell_operand(branch.name)}"
-    return NotLanded(Reason.REMOTE, f"it has nothing to push. To update it anyway, name it: {command}")
-
-
 def check_main(invocation: Invocation, main: Branch, paths: Sequence[str], people: Sequence[str]) -> None:
     """Raises NotLanded if changing ``paths`` on main would hurt somebody."""
     if main.root:

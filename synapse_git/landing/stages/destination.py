@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import NamedTuple, Protocol
 
 from synapse_git.landing.model.branches import Branch
-from synapse_git.landing.model.outcome import Outcome
+from synapse_git.landing.model.outcome import NotLanded, Outcome
 from synapse_git.landing.model.steps import Steps
 from synapse_git.landing.stages.combine import Method
 
@@ -55,8 +55,8 @@ class Destination(Protocol):
     def main(self) -> Branch:
         """The branch to combine with, such as ``main`` or ``origin/main``."""
 
-    def is_pushed(self, branch: Branch) -> bool:
-        """Would delivering it be a push without any new commit of its own?"""
+    def why_only_by_name(self, branch: Branch) -> NotLanded | None:
+        """Why ``--all`` skips the branch, which may be a release or a colleague's. None if it does not."""
 
     def check_branch(self, branch: Branch) -> None:
         """Refuse a branch that may not go there, before anything is changed."""

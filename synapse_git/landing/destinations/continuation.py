@@ -1,0 +1,85 @@
+"""Decide whether a branch continues the commit that was pushed from it. Importing this loads pygit2.
+
+Having been in the reflog is not enough: a branch that was reset for the next task has the last task's commits there.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from itertools import pairwise
+
+from synapse_git.landing.destinations import rewrites
+from synapse_git.landing.destinations.push_target import Target
+from synapse_git.landing.destinations.rewrites import BranchCommit, Rewrites
+from synapse_git.landing.model.branches import Branch
+from synapse_git.repo import git
+from synapse_git.repo.reflogs import RefMove
+
+_CHERRY_PICKS = ("cherry-pick", "commit (cherry-pick)")
+_REMOTES = "refs/remotes/"
+
+
+def moves_since(common_dir: str, log: Sequence[RefMove], pushed: str) -> list[RefMove]:
+    """The entries of ``log`` from the last one that contains ``pushed`` on, oldest first. Raises: CheckoutError.
+
+    Empty if the branch never had that commit.
+    """
+    if not log:
+        return []
+    tips = {move.commit for move in log}
+    containing = {pushed, *git.output(common_dir, "rev-list", "--ancestry-path", *tips, f"^{pushed}", "--").split()}
+    for index, move in enumerate(log):
+        if move.commit in containing:
+            return [*log[index::-1]]
+    return []
+
+
+def dropped_by_push(
+    common_dir: str, branch: Branch, main: Branch, target: Target, moves: Sequence[RefMove]
+) -> list[BranchCommit]:
+    """The commits whose work ``target`` would lose, oldest first. Raises: CheckoutError.
+
+    ``moves``: as `moves_since` gives them. Without any, only the content counts.
+    """
+    compare = Rewrites(common_dir, main.commit, _other_branches(common_dir, target))
+    dropped = compare.dropped(target.tip, branch.commit, by_copying=False)
+    if not dropped or branch.commit in _continuing(common_dir, compare, target.tip, moves):
+        return []
+    return compare.dropped(target.tip, branch.commit, by_copying=True) or dropped
+
+
+def _other_branches(common_dir: str, target: Target) -> list[str]:
+    """Arguments of ``git rev-list`` for the remote branches that this one may build on, as the lower one of a stack.
+
+    A branch that has all of the pushed one is a backup or builds on it, and gives no right to replace it.
+    """
+    listed = git.output(common_dir, "for-each-ref", "--format=%(refname)", f"--contains={target.tip}", _REMOTES)
+    patterns = [f"*/{target.name}", *(ref.removeprefix(_REMOTES) for ref in listed.split())]
+    return [*(f"--exclude={pattern}" for pattern in patterns), "--remotes"]
+
+
+def _continuing(common_dir: str, compare: Rewrites, pushed: str, moves: Sequence[RefMove]) -> set[str]:
+    """The tips among ``moves`` that continue ``pushed``.
+
+    One that does not is passed over. It may be half of a squash, or a mistake that a later reset has undone.
+    """
+    if not moves:
+        return set()
+    continuing = {pushed, moves[0].commit}
+    # `first` is the pushed commit or its latest rewrite, and `last` adds unpushed commits, which may be dropped.
+    first, last = pushed, moves[0].commit
+    for previous, move in pairwise(moves):
+        by_copying = rewrites.is_rebase(move.message) or move.message.startswith(_CHERRY_PICKS)
+        is_amend = move.message.startswith("commit (amend)") and previous.commit in continuing
+        if _contains_any(common_dir, move.commit, continuing):
+            last = move.commit
+        elif is_amend or any(not compare.dropped(old, move.commit, by_copying=by_copying) for old in {last, first}):
+            first = last = move.commit
+        else:
+            continue
+        continuing.add(move.commit)
+    return continuing
+
+
+def _contains_any(common_dir: str, tip: str, commits: set[str]) -> bool:
+    return not commits.issubset(git.output(common_dir, "rev-list", *commits, f"^{tip}", "--").split())

@@ -1,0 +1,49 @@
+"""Tell a branch that began here from a copy of a remote's branch or of a pull request, which may be anybody's."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+
+from synapse_git.base import repo_paths
+from synapse_git.landing.destinations.push_target import Target
+from synapse_git.landing.model import branches, own_commits
+from synapse_git.landing.model.branches import Branch
+from synapse_git.repo import git, reflogs, remotes
+from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.reflogs import RefMove
+
+_FETCHED = re.compile(r"fetch\b|.*\bFETCH_HEAD\b|.*\b(pull|pr|mr|merge-requests)/\d+\b")
+
+
+def why_not_own(here: Checkout, branch: Branch, main: Branch, target: Target) -> str:
+    """Why the branch may be a copy, '' if it began here. Raises: CheckoutError."""
+    if branch.is_detached:
+        return ""
+    log = reflogs.of(here.common_dir, branch.ref)
+    beginning = own_commits.before_first_commit(log)
+    for remote in remotes.names(here.common_dir):
+        namesake = remotes.RemoteBranch(remote, branch.name)
+        if _was_taken_from(here.common_dir, beginning, namesake):
+            return f"it began as a copy of {repo_paths.show(namesake.short)}"
+    tracked = remotes.setting(here.common_dir, f"branch.{branch.name}.merge")
+    if tracked.startswith(("refs/pull/", "refs/merge-requests/")):
+        return "it began as a copy of a pull request"
+    for move in beginning:
+        if _FETCHED.match(move.message) and branches.count(here, f"{main.commit}..{move.commit}"):
+            return "it began as a copy of a fetched branch or pull request"
+    if target.tip and not own_commits.created_from(log):
+        return f"it may be a copy of {repo_paths.show(target.short)}, since its reflog does not show that it began here"
+    return ""
+
+
+def _was_taken_from(common_dir: str, beginning: Sequence[RefMove], source: remotes.RemoteBranch) -> bool:
+    """Does an entry name ``source``, or is it at a commit that was fetched from there?"""
+    if any(move.message.endswith((f" {source.short}", f" {source.ref}")) for move in beginning):
+        return True
+    log = reflogs.of(common_dir, source.ref)
+    fetched = {move.commit for move in log if move.message != "update by push"}
+    # A clone writes no reflog for the refs that it fetches. Their first value is the one before the oldest entry.
+    oldest = f"{source.ref}@{{{len(log)}}}" if log else source.ref
+    fetched.update(git.output(common_dir, "rev-parse", "--quiet", "--verify", oldest, ok=(0, 1, 128)).split())
+    return any(move.commit in fetched for move in beginning)

@@ -1,0 +1,128 @@
+"""Check, file by file, whether a commit has the net change between two other commits.
+
+Git's merge cannot tell. It reports a conflict where lines were only added next to the change, as in a squash that also
+has further work. Importing this loads pygit2.
+"""
+
+from __future__ import annotations
+
+import os
+import stat
+from collections import Counter
+from collections.abc import Sequence
+from contextlib import closing, suppress
+from enum import IntEnum
+from typing import NamedTuple
+
+from synapse_git.history.recording.git_objects import GitObjects, TreeEntry
+from synapse_git.merging import hunks, main_log
+from synapse_git.merging.hunks import Hunk
+from synapse_git.merging.main_log import FileChange
+from synapse_git.repo import git
+
+# Larger files are compared only by their ids.
+_MAX_READ_BYTES = 16 << 20
+
+
+class Fate(IntEnum):
+    """What became of a change, best first. `REWORKED`: the same lines were changed in another way."""
+
+    KEPT = 0
+    REWORKED = 1
+    ABSENT = 2
+
+
+class MissingChange(NamedTuple):
+    """``names``: the paths that the file has in the three commits."""
+
+    names: frozenset[str]
+    fate: Fate
+
+
+def missing(common_dir: str, base: str, old: str, new: str) -> list[MissingChange]:
+    """The files in which ``new`` lacks some of the change from ``base`` to ``old``. Raises: CheckoutError."""
+    found = []
+    with closing(GitObjects(common_dir)) as objects:
+        comparison = _Comparison(common_dir, objects, base, old, new)
+        for change in main_log.diff(common_dir, base, old):
+            path = comparison.path_in_new(change)
+            fate = comparison.fate(change, path)
+            if fate is not Fate.KEPT:
+                found.append(MissingChange(frozenset({change.old_path, change.new_path, path}), fate))
+    return found
+
+
+class _Comparison:
+    def __init__(self, common_dir: str, objects: GitObjects, base: str, old: str, new: str) -> None:
+        self._objects = objects
+        self._base, self._old, self._new = base, old, new
+        renames = [change for change in main_log.diff(common_dir, base, new) if change.letter == "R"]
+        self._moved_files = {change.old_path: change.new_path for change in renames}
+        self._moved_folders = {os.path.dirname(change.old_path): os.path.dirname(change.new_path) for change in renames}
+
+    def path_in_new(self, change: FileChange) -> str:
+        """Only renames of the base's files count. A new file that merely looks like ours may be other work."""
+        if self._file(self._new, change.new_path):
+            return change.new_path
+        moved = self._moved_files.get(change.old_path)
+        if moved and not self._file(self._old, moved):
+            return moved
+        folder, name = os.path.split(change.new_path)
+        if change.letter == "A" and folder in self._moved_folders:
+            return os.path.join(self._moved_folders[folder], name)
+        return change.new_path
+
+    def fate(self, change: FileChange, path: str) -> Fate:
+        before = self._file(self._base, change.old_path)
+        ours = self._file(self._old, change.new_path)
+        theirs = self._file(self._new, path)
+        if ours == theirs:
+            return Fate.KEPT
+        if ours is None or theirs is None:
+            return Fate.ABSENT
+        changes_mode = before is not None and before.mode != ours.mode
+        if changes_mode and ours.mode != theirs.mode:
+            return Fate.ABSENT
+        return self._fate_of_content(before, ours, theirs)
+
+    def _fate_of_content(self, before: TreeEntry | None, ours: TreeEntry, theirs: TreeEntry) -> Fate:
+        base_id = before.id if before else ""
+        if ours.id in (base_id, theirs.id):
+            return Fate.KEPT
+        if theirs.id == base_id:
+            return Fate.ABSENT
+        base, old, new = map(self._text, (before, ours, theirs))
+        if base is None or old is None or new is None:
+            return Fate.REWORKED
+        others = hunks.between(base, new)
+        return max((_fate_of_hunk(hunk, others) for hunk in hunks.between(base, old)), default=Fate.KEPT)
+
+    def _file(self, commit: str, path: str) -> TreeEntry | None:
+        entry = self._objects.entry(commit, path)
+        return None if entry is None or stat.S_ISDIR(entry.mode) else entry
+
+    def _text(self, entry: TreeEntry | None) -> bytes | None:
+        """None for what has no lines to compare: a link, a submodule, or a binary, large or missing file."""
+        if entry is None:
+            return b""
+        with suppress(git.GitFailed):  # in a partial clone, an older Git exits at a missing object
+            content = self._objects.read(entry.id, _MAX_READ_BYTES) if stat.S_ISREG(entry.mode) else None
+            if content is not None and b"\0" not in content:
+                return content
+        return None
+
+
+def _fate_of_hunk(hunk: Hunk, others: Sequence[Hunk]) -> Fate:
+    """It is kept if the hunks at its place remove all that it removes, and add all that it adds."""
+    touching = [other for other in others if other.first <= hunk.after and hunk.first <= other.after]
+    if not touching:
+        return Fate.ABSENT
+    removed = {line for other in touching for line in range(other.first, other.after)}
+    if removed.issuperset(range(hunk.first, hunk.after)) and _added_lines([hunk]) <= _added_lines(touching):
+        return Fate.KEPT
+    return Fate.REWORKED
+
+
+def _added_lines(changed: Sequence[Hunk]) -> Counter[bytes]:
+    """Blank lines are left out, since two diffs may align them differently."""
+    return Counter(line.rstrip(b"\r\n") for hunk in changed for line in hunk.text if line.strip())

@@ -1,0 +1,162 @@
+"""`land --pr` forces a push only if the branch continues what was pushed, and `--all` leaves copies alone."""
+
+import pytest
+
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import OwnProcess
+
+CONTINUE = "git add -A; GIT_EDITOR=true git rebase --continue"
+RESOLVE = f"seq 20 | sed 's/^5$/both/' >long.txt; {CONTINUE}"
+
+
+def todo(edit):
+    return f"GIT_EDITOR=true GIT_SEQUENCE_EDITOR=\"sed -i.bak '{edit}'\" git rebase -i"
+
+
+@pytest.fixture
+def one(project, remote):
+    """A pushed worktree with the commits five, two and three. Main has since changed the line of the first."""
+    project.commit("seq 20 >long.txt")
+    project.sh("git push -q; git worktree add -q ../one -b one")
+    root = project.root.parent / "one"
+    commit = "git add -A; git commit -qm"
+    project.sh(f"seq 20 | sed 's/^5$/five/' >long.txt; {commit} five", root)
+    project.sh(f"echo 2 >two.txt; {commit} two; echo 3 >three.txt; {commit} three; git push -qu origin one", root)
+    return root
+
+
+def with_conflict(project, remote):
+    remote.colleague("seq 20 | sed 's/^5$/theirs/' >long.txt")
+    project.sh("git fetch -q")
+
+
+REWRITES = {
+    "amend": "echo other >three.txt; git commit -qa --amend -m other",
+    "squash": "git reset -q --soft main; git commit -qm all",
+    "squash with more lines": "git reset -q --soft main; echo 4 >>three.txt; git commit -qam all",
+    "fix, then squash": "echo x >two.txt; git commit -qam fix; git reset -q --soft main; git commit -qm all",
+    "split": "git reset -q main; for f in two three long; do git add $f.txt; git commit -qm part; done",
+    "reword and reorder": todo("2{h;d;};3{G;s/pick/reword/;}") + " main",
+    "undone mistake": "git commit -q --amend -m x; git reset -q --hard main; git reset -q --hard one@{1}",
+    "unpushed commit left out": "echo >x; git add x; git commit -qm x; git rebase -qf main one^; git switch -qC one",
+    "no reflog": "git reset -q --soft main; git commit -qm all; git reflog expire --expire=all --all",
+}
+WITH_CONFLICT = {
+    "rebase": f"git rebase origin/main || {{ {RESOLVE}; }}",
+    "rebase that squashes": f"{todo('2,3s/^pick/fixup/')} origin/main || {{ {RESOLVE}; }}",
+    "rebase, then squash": f"git rebase origin/main || {{ {RESOLVE}; }}; "
+    "git reset -q --soft origin/main; git commit -qm all",
+    "cherry-picks": "git reset -q --hard origin/main; git cherry-pick ..origin/one || "
+    + f"{{ {RESOLVE.replace('rebase', 'cherry-pick')}; }}",
+}
+
+
+@pytest.mark.parametrize("name", [*REWRITES, *WITH_CONFLICT])
+def test_a_rewrite_that_keeps_the_work_is_pushed_and_names_what_it_replaced(project, remote, one, name):
+    pushed = remote.branches()["one"]
+    if name in WITH_CONFLICT:
+        with_conflict(project, remote)
+    project.sh("export GIT_COMMITTER_DATE='2030-01-01 00:00'; " + (REWRITES | WITH_CONFLICT)[name], one)
+    found = remote.land("one")
+    assert found["status"] == "pushed", found
+    assert f"the push was forced: origin/one was at {pushed}" in found["notes"]
+
+
+NEXT_TASK = "git reset -q --hard main; echo 2 >next.txt; git add .; git commit -qm next"
+LOSSES = {
+    "next task": (NEXT_TASK, ["five", "two", "three"]),
+    "next task, amended": (f"{NEXT_TASK}; git commit -q --amend -m again", ["five", "two", "three"]),
+    "next task, with a backup": (f"git push -q origin one:backup; {NEXT_TASK}", ["five", "two", "three"]),
+    "next task without a reflog": (f"{NEXT_TASK}; git reflog expire --expire=all --all", ["five", "two", "three"]),
+    "reset": ("git reset -q --hard HEAD^", ["three"]),
+    "other content": ("git reset -q HEAD^; echo other >three.txt; git add .; git commit -qm other", ["three"]),
+    "left out": ("git rebase -q --onto HEAD~2 HEAD^", ["two"]),
+    "left out of a squash": (todo("2d;3s/^pick/fixup/") + " main", ["two"]),
+    "skipped": ("git rebase origin/main || git rebase --skip", ["five"]),
+    "skipped in a squash": (todo("3s/^pick/fixup/") + " origin/main || git rebase --skip", ["five"]),
+}
+
+
+@pytest.mark.parametrize("name", LOSSES)
+def test_a_push_that_would_drop_work_is_refused_and_names_it(project, remote, one, name):
+    script, dropped = LOSSES[name]
+    pushed = remote.branches()["one"]
+    if name.startswith("skipped"):
+        with_conflict(project, remote)
+    project.sh(script, one)
+    found = remote.land("one")
+    assert (found["reason"], remote.branches()["one"]) == ("remote", pushed)
+    assert found["detail"].split('"')[1::2] == dropped
+
+
+@pytest.mark.parametrize("rebase", ["git rebase -q", "git rebase -q --rebase-merges"])
+def test_what_was_written_in_a_merge_is_not_dropped(project, remote, one, rebase):
+    remote.colleague("echo >theirs.txt")
+    remote.colleague("git merge -q --no-commit origin/main; echo 2b >>two.txt", "one")
+    remote.colleague("echo >later.txt")
+    project.sh(f"git pull -q --ff-only; {rebase} origin/main", one)
+    assert '"colleague"' in remote.land("one")["detail"]
+
+
+def test_a_rebase_may_drop_a_merge_in_which_nothing_was_written(project, remote, one):
+    remote.colleague("echo 21 >>long.txt")
+    remote.colleague("git merge -q --no-edit origin/main", "one")
+    remote.colleague("git mv long.txt moved.txt")
+    project.sh("git pull -q --ff-only; git rebase -q origin/main", one)
+    assert remote.land("one")["status"] == "pushed"
+
+
+def test_a_branch_is_used_again_once_its_pull_request_is_merged(project, remote, one):
+    remote.colleague("git merge -q --squash origin/one")
+    project.sh("git fetch -q; " + NEXT_TASK.replace("main", "origin/main"), one)
+    assert remote.land("one")["status"] == "pushed"
+
+
+def test_both_printed_commands_work_and_an_agent_gets_only_the_safe_one(project, remote, one):
+    pushed = remote.branches()["one"]
+    project.sh(f"git config synapse.land.agents allow; {NEXT_TASK}", one)
+    project.box.done("synapse-git", "agents", "install", "claude", "--user")
+    agent = SimulatedAgent.started(project.box, one, route=OwnProcess, batches=False)
+    for_agent = agent.run("synapse-git land --pr", check=False).result.text
+    agent.exit()
+    assert "ask the user" in for_agent and "force" not in for_agent
+    keep, replace = (advice.partition(": ")[2] for advice in remote.land("one")["fix"].split("    "))
+    project.sh(keep.replace("NEW_NAME", "next"), env=remote.env)
+    assert (remote.branches()["one"], remote.branches()["next"]) == (pushed, project.at("next"))
+    project.sh(replace)
+    assert remote.branches()["one"] == project.at("one")
+
+
+COPIES = {
+    "tracking": "git fetch -q; git worktree add -q ../copy live",
+    "fetched into a branch": "git fetch -q origin live:live; git worktree add -q ../copy live",
+    "detached first": "git fetch -q; git worktree add -q --detach ../copy origin/live; git -C ../copy switch -qc live",
+    "reset to it": "git fetch -q; git worktree add -q ../copy -b live; git -C ../copy reset -q --hard origin/live",
+    "pull request": "git fetch -q origin pull/7/head:live; git worktree add -q ../copy live",
+    "FETCH_HEAD": "git fetch -q origin pull/7/head; git worktree add -q ../copy -b live FETCH_HEAD",
+}
+
+
+@pytest.mark.parametrize("name", COPIES)
+def test_all_skips_and_names_a_copy_and_takes_an_own_branch(project, remote, name):
+    remote.colleague("git switch -qc live; echo >live.txt; git add .; git commit -qm live; git push -qu origin live")
+    if "pull/" in COPIES[name]:
+        remote.sh("git update-ref refs/pull/7/head live; git branch -qD live")
+    remote.colleague("echo >unreleased.txt")
+    project.sh(f"{COPIES[name]}; cd ../copy; echo >hot.txt; git add .; git commit -qm hot")
+    project.sh("git push -qu origin own; git fetch -q; echo 2 >own.txt; git commit -qam more", project.branch("own"))
+    before = remote.branches()
+    for options in (["--dry-run"], []):
+        rows = project.land("--all", "--pr", "--json", *options, env=remote.env).json()["branches"]
+        (skipped,) = [row for row in rows if row["status"] == "skipped"]
+        assert skipped["branch"] == "live" and "began as a copy" in skipped["detail"]
+    assert remote.branches() == before | {"own": project.at("own")}
+
+
+def test_a_fetch_touches_no_ref_that_only_begins_with_the_same_name(project, remote, one):
+    project.sh("for name in one-old one-more main-old; do git push -q origin one:$name; done")
+    remote.sh("git branch -qD one one-old main-old; git branch -qf one-more main")
+    remote.colleague("echo >theirs.txt")
+    tracked = project.at("origin/one-old origin/one-more origin/main-old")
+    assert remote.land("one", "--merge")["status"] == "pushed"
+    assert project.at("origin/one-old origin/one-more origin/main-old") == tracked
