@@ -8,6 +8,7 @@ import time
 from collections.abc import Iterator, Sequence
 from datetime import datetime, timedelta
 from functools import partial
+from typing import Any
 
 import click
 
@@ -20,7 +21,7 @@ from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.history_access import Opened, OpenHistories, current_directory, history_at
 from synapse_git.cli.review.recover_listing import document_of, list_lost, list_versions, moment, versions_at, whence
 from synapse_git.history.recovery import databases
-from synapse_git.history.recovery.recover import Archive, Outcome, Progress, Recovered, UndoneAgain
+from synapse_git.history.recovery.recover import Archive, Failure, Outcome, Progress, Recovered, UndoneAgain, Way
 from synapse_git.history.storage import activity, legacy_versions, upkeep
 
 _TIMES = ("%H:%M", "%H:%M:%S", "%Y-%m-%dT%H:%M:%S", "%Y-%m-%d %H:%M:%S", "%Y-%m-%d %H:%M", "%Y-%m-%d")
@@ -40,6 +41,9 @@ _PROGRESS_EVERY = 200
 @click.option("--list", "only_list", is_flag=True, help="List the saved versions of PATH.")
 @click.option("--undo", metavar="ID", type=text, help="Reverse this undo, not the last loss. `undo` prints the ID.")
 @click.option("--force", is_flag=True, help="Replace the whole file, instead of merging the lost lines into it.")
+@click.option(
+    "--beside", is_flag=True, help="Write the saved version to PATH.recovered-N, and leave the file as it is."
+)
 @click.option("--forget", is_flag=True, help="Erase all copies of PATH, for example of a secret.")
 def recover(
     context: Context,
@@ -48,6 +52,7 @@ def recover(
     only_list: bool,
     undo: str | None,
     force: bool,
+    beside: bool,
     forget: bool,
 ) -> None:
     """Restore lost uncommitted work.
@@ -59,10 +64,12 @@ def recover(
     Copies are kept for 14 days, even of ignored files such as .env. They are stored outside the repository, so they
     survive its deletion.
     """
-    if forget and (not paths or at or only_list or force):
+    if forget and (not paths or at or only_list or force or beside):
         raise UsageError("--forget takes paths, and no other option: synapse-git recover --forget PATH")
     if undo is not None and (not undo or not paths or at or only_list or forget):
-        raise UsageError("--undo takes paths, and no other option than --force: synapse-git recover PATH --undo ID")
+        raise UsageError("--undo takes paths, and only --force or --beside: synapse-git recover PATH --undo ID")
+    if beside and (not paths or only_list or force):
+        raise UsageError("--beside takes paths, and neither --list nor --force: synapse-git recover PATH --beside")
     if at and not paths:
         raise UsageError("--at needs the file or directory to bring back: synapse-git recover PATH --at TIME")
     for given in paths:
@@ -74,7 +81,8 @@ def recover(
     elif only_list:
         list_versions(context, paths)
     else:
-        _bring_back(context, paths, _instant(at), undo or "", force=force)
+        way = Way.REPLACE if force else Way.BESIDE if beside else Way.MERGE
+        _bring_back(context, paths, _instant(at), undo or "", way)
 
 
 def _refuse_pattern(context: Context, given: str) -> None:
@@ -93,7 +101,7 @@ def _archive(opened: Opened) -> Archive:
     return opened.archive
 
 
-def _bring_back(context: Context, paths: Sequence[str], at: float, undo: str, *, force: bool) -> None:
+def _bring_back(context: Context, paths: Sequence[str], at: float, undo: str, way: Way) -> None:
     progress = partial(_show_progress, context)
     outcomes, problems, places = list[Outcome](), list[str](), list[Opened]()
     with OpenHistories(context) as histories:
@@ -108,30 +116,29 @@ def _bring_back(context: Context, paths: Sequence[str], at: float, undo: str, *,
             place = group[0]
             try:
                 if undo:
-                    outcomes.append(_reverse_undo(group, undo, progress, force=force))
+                    outcomes.append(_reverse_undo(group, undo, progress, way))
                 elif not _came_with_database(place, outcomes):
-                    outcomes.append(_archive(place).bring_back(place.root, place.path, at, progress, force=force))
+                    outcomes.append(_archive(place).bring_back(place.root, place.path, at, progress, way))
             except CheckoutError as error:
                 problems.append(str(error))
         recovered = [one for outcome in outcomes for one in outcome.recovered]
         if any(int(one.kept_at) == int(time.time()) for one in recovered):
             time.sleep(1 - time.time() % 1)  # people name a copy by its second, so no other may share it
-        if recovered:
+        if recovered and way is not Way.BESIDE:
             histories.record_changes()
             _record_activity(context, places, recovered)
         deleted = [(one, _still_deleted(one, recovered)) for one in places if not at and not undo]
     hints = [_restore_hint(place, files) for place, files in deleted if files]
     failed = [one for outcome in outcomes for one in outcome.failed]
-    problems += [f"{repo_paths.show(one.path)} was not restored: {why}" for one, why in failed]
+    problems += [f"{repo_paths.show(one.version.path)} was not restored: {one.why}" for one in failed]
     if len(problems) > _SHOWN:
         problems[_SHOWN:] = [f"and {len(problems) - _SHOWN} more were not restored"]
+    problems += _other_ways(context, failed, undo)
     if not recovered:
         raise CheckoutError("\n".join([*problems, *hints]))
     document = {
-        "recovered": [
-            document_of(one.version) | {"kept_at": one.kept_at, "merged": one.is_merged} for one in recovered
-        ],
-        "missing": [document_of(one) | {"why": why} for one, why in failed],
+        "recovered": [*map(_document, recovered)],
+        "missing": [_failure_document(context, one, undo) for one in failed],
         "deleted": repo_paths.paths_to_wire([path for _, files in deleted for path in files]),
     }
     earlier = sum(outcome.earlier for outcome in outcomes)
@@ -139,6 +146,35 @@ def _bring_back(context: Context, paths: Sequence[str], at: float, undo: str, *,
     if problems:
         output.message("\n".join(problems))
         raise click.exceptions.Exit(EXIT_CHECKOUT)
+
+
+def _document(one: Recovered) -> dict[str, Any]:
+    return document_of(one.version) | {
+        "kept_at": one.kept_at,
+        "merged": one.is_merged,
+        "renamed_from": repo_paths.to_wire(one.renamed_from) if one.renamed_from else None,
+        "beside": repo_paths.to_wire(one.beside) if one.beside else None,
+    }
+
+
+def _failure_document(context: Context, one: Failure, undo: str) -> dict[str, Any]:
+    return document_of(one.version) | {"why": ". ".join([one.why, *_other_ways(context, [one], undo)])}
+
+
+def _other_ways(context: Context, failed: Sequence[Failure], undo: str) -> list[str]:
+    """Advice for files that cannot be merged. Replacing one may revert others' work, so no agent is told to."""
+    paths = [one.version.full for one in failed if one.is_unmergeable]
+    if not paths:
+        return []
+    if len(paths) > _MAX_TYPED_PATHS:
+        paths = [os.path.commonpath(paths)]
+    command = f"synapse-git recover {' '.join(map(_typed, paths))}"
+    if undo:
+        command += f" --undo {texts.shell(undo)}"
+    ways = [f"To merge by hand, write the saved version beside the present one: {command} --beside"]
+    if not agent_names.by_agent(context.env):
+        ways.append(f"To back up the present one and replace all of it: {command} --force")
+    return ways
 
 
 def _show_progress(context: Context, done: int, total: int) -> None:
@@ -161,11 +197,11 @@ def _came_with_database(place: Opened, outcomes: Sequence[Outcome]) -> bool:
     return any((sidecar.root, sidecar.path) == (place.root, place.path) for sidecar in sidecars)
 
 
-def _reverse_undo(places: Sequence[Opened], undo: str, progress: Progress, *, force: bool) -> Outcome:
+def _reverse_undo(places: Sequence[Opened], undo: str, progress: Progress, way: Way) -> Outcome:
     """``places``: all in one worktree. Raises: CheckoutError."""
     root, paths = places[0].root, [place.path for place in places]
     try:
-        return _archive(places[0]).reverse_undo(root, paths, undo, progress, force=force)
+        return _archive(places[0]).reverse_undo(root, paths, undo, progress, way)
     except UndoneAgain as error:
         first = f"synapse-git recover {_typed(root)} --undo {texts.shell(error.undo)}"
         raise CheckoutError(
@@ -182,17 +218,24 @@ def _record_activity(context: Context, places: Sequence[Opened], recovered: Sequ
 
 def _still_deleted(place: Opened, recovered: Sequence[Recovered]) -> list[str]:
     """Without the files whose deletion is what was just brought back."""
-    meant = {one.version.path for one in recovered if one.root == place.root}
+    meant = {path for one in recovered if one.root == place.root for path in (one.version.path, one.renamed_from)}
     return [path for path in _archive(place).deleted_as_committed(place.root, place.path) if path not in meant]
 
 
 def _recovered_lines(recovered: Sequence[Recovered], earlier: int) -> Iterator[str]:
     for one in recovered[:_SHOWN]:
         version = one.version
+        if one.beside:
+            copy = f"{repo_paths.show(one.beside)} is {repo_paths.show(version.path)} as it was"
+            yield f"{copy} at {moment(version.copy.at)}{whence(one.root, version)}"
+            yield "  Git ignores it. Copy what you need, then delete it"
+            continue
         back = f"is back as it was at {moment(version.copy.at)}" if version.copy.mode else "is deleted again"
         if one.is_merged:
             back = "has its lost lines back, and keeps the later changes"
         yield f"{repo_paths.show(version.path)} {back}{whence(one.root, version)}"
+        if one.renamed_from:
+            yield f"  it was renamed from {repo_paths.show(one.renamed_from)}"
         for sidecar in one.sidecars:
             if sidecar.copy.size:
                 yield f"  with {repo_paths.show(sidecar.path)}"

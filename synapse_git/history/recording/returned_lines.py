@@ -114,7 +114,7 @@ class Returns:
             draft.returned += steps[0].entry.lost
         same_content = [one for one in self._earlier(draft.path) if _has_content(draft, one.entry.before)]
         for stored in (*steps, *same_content):
-            if stored.path == draft.path and (stored in steps or not stored.entry.undone):
+            if stored in steps or (stored.path == draft.path and not stored.entry.undone):
                 self.reduced[stored.id] = stored._replace(status=Status.CLOSED)
         return True
 

@@ -25,6 +25,8 @@ def put_back(store: Store, objects: GitObjects, loss: Loss) -> None:
         if databases.main_path(lost.path) or databases.has_sidecars(store, lost):
             raise CheckoutError(f"{name} is one of several files of a database")
         result = reversals.of(lost)
+        if result is not None and result.path != lost.path:
+            raise CheckoutError(f"{name} was renamed")
         if result is None:
             raise CheckoutError(f"the lost lines of {name} touch lines that were written when they were lost")
         results.append(result)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections import Counter
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -60,22 +60,26 @@ class Loss(NamedTuple):
         kept = self.kept
         uncopied = {one.path: one.entry.before for one in self.entries if one.path not in kept}
         if not uncopied:
-            return self._command(kept)
+            return self._advice()
         why = " or ".join(sorted(set(map(_why_uncopied, uncopied.values()))))
         if not kept:
             return f"No copy was kept: it was {why}"
         files = texts.few([*map(repo_paths.show, sorted(uncopied))], 5)
-        return f"No copy was kept of {files}: it was {why}. The rest has one. {self._command(kept)}"
+        return f"No copy was kept of {files}: it was {why}. The rest has one. {self._advice()}"
 
-    def _command(self, kept: Mapping[str, Copy]) -> str:
-        paths = sorted(kept)
+    def command(self) -> str:
+        """The `recover` for the files that have a copy."""
+        paths = sorted(self.kept)
         if len(paths) > _MAX_TYPED_PATHS:
             above = (one for one in repo_paths.upwards(paths[0]) if repo_paths.covers(one, paths[-1]))
             paths = [next(above)]
         typed = " ".join(texts.shell(f"{self.root}/{path}".rstrip("/")) for path in paths)
-        if all(copy.outdated for copy in kept.values()):
-            return f"Only an earlier copy was kept. Bring that back: synapse-git recover {typed}"
-        return f"Bring it back: synapse-git recover {typed}"
+        return f"synapse-git recover {typed}"
+
+    def _advice(self) -> str:
+        if all(copy.outdated for copy in self.kept.values()):
+            return f"Only an earlier copy was kept. Bring that back: {self.command()}"
+        return f"Bring it back: {self.command()}"
 
 
 def _why_uncopied(copy: Copy | None) -> str:

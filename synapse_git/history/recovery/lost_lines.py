@@ -59,18 +59,6 @@ def merge_base(
     return b"".join(line_matching.with_ends(base))
 
 
-def over_template(settings: bytes, template: bytes) -> bytes:
-    """The lost ``settings``, followed by the lines of ``template`` with a key that they do not set."""
-    lines = line_matching.split(settings)
-    keys = set(map(_key, lines))
-    lines += [line for line in line_matching.split(template) if _key(line) not in keys]
-    return b"".join(line_matching.with_ends(lines))
-
-
-def _key(line: bytes) -> bytes:
-    return line.partition(b"=")[0].strip().removeprefix(b"export ")
-
-
 def _is_revert(hunk: Hunk, reverts: Sequence[Hunk]) -> bool:
     """Does it only bring back lines that stood at its place earlier?"""
     return bool(hunk.new) and any(_touch(hunk, one) and _is_subsequence(hunk.new, one.new) for one in reverts)

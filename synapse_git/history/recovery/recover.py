@@ -6,6 +6,7 @@ import os
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
+from enum import Enum, auto
 from functools import partial
 from typing import NamedTuple
 
@@ -17,7 +18,7 @@ from synapse_git.history.recording.git_objects import GITLINK, GitObjects
 from synapse_git.history.recording.reading import Reading
 from synapse_git.history.recording.recorder import Cause, Recorder
 from synapse_git.history.recording.working_tree import WorkingTree
-from synapse_git.history.recovery import databases
+from synapse_git.history.recovery import beside, databases
 from synapse_git.history.recovery.reversal import Reversals
 from synapse_git.history.recovery.write_back import replacer_for, write_back
 from synapse_git.history.storage import legacy_versions, selection, versions
@@ -30,19 +31,39 @@ from synapse_git.repo import checkout, git, uncommitted
 # Removals by one writer that follow each other within this time are one loss.
 _SAME_LOSS_S = 30.0
 _SAME_MISHAP_S = 600.0
-_FORCE = "To back up and replace the current content, add --force"
-_OVERWRITTEN = f"the lost lines were overwritten with other content. {_FORCE}"
-_CHANGED_SINCE = f"it has changed since, and the two cannot be merged. {_FORCE}"
-_HAS_LATER_LOG = f"the log beside this database has later changes. {_FORCE}"
+_OVERWRITTEN = "the lost lines were overwritten with other content"
+_CHANGED_SINCE = "it has changed since, and the two cannot be merged"
+_HAS_LATER_LOG = "the log beside this database has later changes"
 
 Progress = Callable[[int, int], None]
 """Is told how many files are done, and of how many."""
+
+
+class Way(Enum):
+    """How a saved version comes back: merged into the file, in its place, or as a copy beside it."""
+
+    MERGE = auto()
+    REPLACE = auto()
+    BESIDE = auto()
+
+
+class Unmergeable(CheckoutError):
+    """The file has content that would go if the saved version came back."""
+
+
+class Failure(NamedTuple):
+    """``is_unmergeable``: `Way.REPLACE` or `Way.BESIDE` would work."""
+
+    version: Version
+    why: str
+    is_unmergeable: bool = False
 
 
 class Recovered(NamedTuple):
     """``version`` stands in the worktree at ``root`` again. ``kept_at``: when what stood there was copied, else 0.
 
     ``is_merged``: the file also has what came with the loss, or after it. ``sidecars``: those of a database.
+    ``renamed_from``: the path at which it was lost, if that is another. ``beside``: the copy's path, for `Way.BESIDE`.
     """
 
     version: Version
@@ -50,13 +71,15 @@ class Recovered(NamedTuple):
     kept_at: float
     is_merged: bool = False
     sidecars: Sequence[Version] = ()
+    renamed_from: str = ""
+    beside: str = ""
 
 
 class Outcome(NamedTuple):
-    """``failed``: the files that did not come back, each with the reason. ``earlier``: how many older losses remain."""
+    """``failed``: the files that did not come back. ``earlier``: how many older losses remain."""
 
     recovered: list[Recovered]
-    failed: list[tuple[Version, str]]
+    failed: list[Failure]
     earlier: int = 0
 
 
@@ -111,12 +134,14 @@ class Archive:
         found += [version for version, _ in self._earlier() if version.path == path]
         return sorted([one for one in found if one.root == root] or found, key=lambda one: -one.copy.at)
 
-    def bring_back(self, root: str, path: str, at: float, progress: Progress, *, force: bool = False) -> Outcome:
+    def bring_back(self, root: str, path: str, at: float, progress: Progress, way: Way) -> Outcome:
         """A file, or the last loss beneath a directory. With ``at`` (Unix seconds): as it was then.
 
-        What came with the loss or after it stays, unless ``at`` or ``force`` is given.
+        With ``at``, nothing is merged.
         """
         target = f"{root}/{os.fsdecode(repo_paths.to_bytes(path))}".rstrip("/")
+        if at and way is Way.BESIDE:
+            return self._write_beside(self._as_of(root, path, target, at), at)
         if at:
             return self._write_all(self._as_of(root, path, target, at), progress, at=at, force=True)
         lost = self.lost(lambda one: repo_paths.covers(target, one.full) or repo_paths.covers(path, one.path))
@@ -133,10 +158,10 @@ class Archive:
         if _swaps_file_and_directory(target, beneath):
             one_file = []
         last = one_file or _last_loss_with_content(beneath)
-        outcome = self._reverse(last, progress, force=force)
+        outcome = self._reverse(last, progress, way)
         return outcome._replace(earlier=0 if one_file else len(beneath) - len(last))
 
-    def reverse_undo(self, root: str, paths: Sequence[str], undo: str, progress: Progress, *, force: bool) -> Outcome:
+    def reverse_undo(self, root: str, paths: Sequence[str], undo: str, progress: Progress, way: Way) -> Outcome:
         """Bring back what the undo with this id took at or beneath ``paths``. Raises: UndoneAgain, CheckoutError."""
         undone = [one for one in versions.removed(self.store, generated=True) if one.root == root and one.was_undone]
         named = []
@@ -144,7 +169,7 @@ class Archive:
             if _undo_id(version) == undo and any(repo_paths.covers(path, version.path) for path in paths):
                 named.append(self._guarded(version))
         with self._reversals() as reversals:
-            if not force:
+            if way is Way.MERGE:
                 _check_order(named, undone, reversals)
             chosen = [version for version in named if not reversals.is_back(version)]
         if not chosen:
@@ -152,33 +177,42 @@ class Archive:
                 f"the undo {texts.said(undo)} is reversed already, or is not on record for these files. "
                 "See what was lost: synapse-git recover"
             )
-        return self._reverse(chosen, progress, force=force)
+        return self._reverse(chosen, progress, way)
 
-    def _reverse(self, lost: Sequence[Version], progress: Progress, *, force: bool) -> Outcome:
+    def _reverse(self, lost: Sequence[Version], progress: Progress, way: Way) -> Outcome:
+        if way is Way.BESIDE:
+            return self._write_beside(lost)
+        force = way is Way.REPLACE
         placed, replaced, failed = [], [], []
-        merged = set()
+        merged, earlier_paths = set(), {}
         with self._reversals() as reversals:
             for version in _without_sidecars(lost):
                 try:
-                    result = reversals.of(version)
+                    present = reversals.at_present_path(version)
+                    result = reversals.of(present)
                 except CheckoutError as error:
-                    failed.append((version, str(error)))
+                    failed.append(Failure(version, str(error)))
                     continue
+                if present.path != version.path:
+                    earlier_paths[present.full] = version.path
                 if result and result.copy.blob == version.copy.blob:
                     placed.append(result)
-                elif force and version.is_as_left():
-                    placed.append(version)
+                elif force and present.is_as_left():
+                    placed.append(present)
                 elif force:
-                    replaced.append(version)
+                    replaced.append(present)
                 elif result:
                     placed.append(result)
                     merged.add(result.full)
                 else:
-                    failed.append((version, _OVERWRITTEN if version.is_as_left() else _CHANGED_SINCE))
+                    failed.append(Failure(version, _why_unmergeable(version, present), is_unmergeable=True))
         with suppress(HistoryError):  # then the recovery is listed as a removal in its turn
             pending_recoveries.announce(self.store, [one for one in placed if one.stored and one.is_kept])
         outcome = self._write_all([*placed, *replaced], progress, force=force)
-        recovered = [one._replace(is_merged=one.version.full in merged) for one in outcome.recovered]
+        recovered = [
+            one._replace(is_merged=one.version.full in merged, renamed_from=earlier_paths.get(one.version.full, ""))
+            for one in outcome.recovered
+        ]
         return Outcome(recovered, [*outcome.failed, *failed])
 
     @contextmanager
@@ -235,21 +269,35 @@ class Archive:
                 try:
                     outcome.recovered.append(self._write(self._guarded(version), replacer, at, force=force))
                 except CheckoutError as error:
-                    outcome.failed.append((version, str(error)))
+                    outcome.failed.append(Failure(version, str(error), isinstance(error, Unmergeable)))
         return outcome
 
     def _write(self, version: Version, replacer: Replacer, at: float, *, force: bool) -> Recovered:
-        if not version.is_kept:
-            raise CheckoutError(f"no copy was kept of {_described(version)}")
+        _check_kept(version)
         database = databases.of(self.store, version, at)
         if database is None:
             databases.check_lone_sidecar(version)
             return Recovered(version, version.root, write_back(self.store, version.root, version, replacer))
         if database.has_later_log() and not force:
-            raise CheckoutError(_HAS_LATER_LOG)
+            raise Unmergeable(_HAS_LATER_LOG)
         database = database._replace(sidecars=[*map(self._guarded, database.sidecars)])
         kept_at = databases.write(self.store, database, replacer)
         return Recovered(database.main, version.root, kept_at, sidecars=database.sidecars)
+
+    def _write_beside(self, chosen: Sequence[Version], at: float = 0.0) -> Outcome:
+        outcome = Outcome([], [])
+        with self._reversals() as reversals:
+            for version in map(self._guarded, _without_sidecars(chosen)):
+                try:
+                    _check_kept(version)
+                    database = databases.of(self.store, version, at)
+                    sidecars = [*map(self._guarded, database.sidecars)] if database else []
+                    present = reversals.at_present_path(database.main if database else version)
+                    path = beside.write(self.store, present, sidecars)
+                    outcome.recovered.append(Recovered(present, version.root, 0.0, beside=path))
+                except CheckoutError as error:
+                    outcome.failed.append(Failure(version, str(error)))
+        return outcome
 
     def _why_nothing(self, root: str, path: str) -> str:
         name = repo_paths.show(path or root)
@@ -395,5 +443,13 @@ def _listing(path: str) -> str:
     return f"synapse-git recover --list {texts.shell_path(path or '.')}"
 
 
-def _described(version: Version) -> str:
-    return "this nested repository" if version.copy.mode == GITLINK else f"its {texts.size(version.copy.size)}"
+def _check_kept(version: Version) -> None:
+    if not version.is_kept:
+        what = "this nested repository" if version.copy.mode == GITLINK else f"its {texts.size(version.copy.size)}"
+        raise CheckoutError(f"no copy was kept of {what}")
+
+
+def _why_unmergeable(lost: Version, present: Version) -> str:
+    if present.path != lost.path:
+        return f"it was renamed to {repo_paths.show(present.path)}, into which the lost lines cannot be merged"
+    return _OVERWRITTEN if lost.is_as_left() else _CHANGED_SINCE

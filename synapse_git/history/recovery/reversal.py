@@ -14,7 +14,8 @@ from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history.recording.git_objects import GitObjects, TreeEntry
 from synapse_git.history.recording.reading import has_content
-from synapse_git.history.recovery import lost_lines
+from synapse_git.history.recovery import env_files, lost_lines
+from synapse_git.history.recovery.later_names import LaterNames
 from synapse_git.history.storage import replacing, selection
 from synapse_git.history.storage.blobs import blob_id
 from synapse_git.history.storage.replacing import Snapshot
@@ -32,11 +33,22 @@ class Reversals:
     def __init__(self, store: Store, objects: GitObjects | None) -> None:
         self._store = store
         self._objects = objects
+        self._later_names = LaterNames(store, objects) if objects else None
+
+    def at_present_path(self, lost: Version) -> Version:
+        """``lost`` under the name that its file has now. Raises: CheckoutError."""
+        has_content_to_place = stat.S_ISREG(lost.copy.mode) and lost.is_kept
+        path = self._later_names.of(lost) if self._later_names and has_content_to_place else ""
+        return lost._replace(path=path) if path else lost
 
     def of(self, lost: Version) -> Version | None:
-        """The file as it stands, with what the loss took. None if that cannot be placed. Raises: CheckoutError."""
+        """The file as it stands, with what the loss took. None if that cannot be placed. Raises: CheckoutError.
+
+        If the file was renamed, the result has the new path.
+        """
         if not lost.is_kept:  # writing it fails, and says why
             return lost
+        lost = self.at_present_path(lost)
         try:
             standing = replacing.snapshot(lost.full)
             now = files.read(lost.full, HISTORY_MAX_FILE_BYTES) if stat.S_ISREG(standing.mode) else None
@@ -57,10 +69,9 @@ class Reversals:
         """Does the file have all that the loss took, whatever else it has?"""
         if lost.stands_at(lost.full):
             return True
-        if lost.is_as_left():
-            return False
         with suppress(CheckoutError):
-            result = self.of(lost)
+            lost = self.at_present_path(lost)
+            result = None if lost.is_as_left() else self.of(lost)
             return result is not None and result.stands_at(lost.full)
         return False
 
@@ -70,8 +81,9 @@ class Reversals:
             raise CheckoutError("its copy is damaged or was erased")
         if b"\0" in before or b"\0" in now:
             return None
-        if self._is_env_template(lost, now):
-            return lost_lines.over_template(before, now)
+        if self._is_template(lost, now):
+            is_env_file = "env" in lost.path.rpartition("/")[2].split(".")
+            return env_files.over_template(before, now) if is_env_file else None
         base = self._merge_base(lost, before, now)
         content = lost_lines.merge(base, before, now)
         if content == now and (base == before or lost.is_as_left()):  # the lost edit was not found
@@ -110,10 +122,10 @@ class Reversals:
             if copy and copy.blob and copy.size <= HISTORY_MAX_FILE_BYTES:
                 yield self._store.blobs.get(copy.blob) or b""
 
-    def _is_env_template(self, lost: Version, now: bytes) -> bool:
-        """Is the file a copy of a committed one beside it, as after ``cp .env.example .env``?"""
+    def _is_template(self, lost: Version, now: bytes) -> bool:
+        """Is the ignored file a copy of a committed one beside it, as after ``cp .env.example .env``?"""
         directory, _, name = lost.path.rpartition("/")
-        if not (self._objects and lost.stored and lost.stored.entry.ignored and "env" in name.split(".")):
+        if not (self._objects and lost.stored and lost.stored.entry.ignored):
             return False
         siblings = self._objects.directory(refs.head(checkout.at(lost.root)), directory)
         return name not in siblings and any(has_content(sibling, now) for sibling in siblings.values())

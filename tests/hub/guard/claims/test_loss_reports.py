@@ -72,7 +72,7 @@ def test_the_hub_keeps_the_lines_that_came_with_the_loss(box, repo, pair):
     assert "It was put back at once" in other.heard() and lost(box) == {}
     other.run_script("echo something else >src/a.py")
     assert (repo / "src/a.py").read_text() == "something else\n"
-    assert "Bring it back" in other.heard()
+    assert "--beside" in other.heard()
 
 
 def test_stashed_work_is_lost_only_when_its_entry_is_dropped(box, repo, pair):

@@ -19,7 +19,7 @@ from synapse_hub.guard.rules.scene import Guard
 from synapse_hub.guard.sessions.notice_kinds import LinesLost
 
 _PUT_BACK = "It was put back at once"
-# The limits of the trial merges. For more files the command names a directory, which must not be forced.
+# The limits of the trial merges. For more files the command names a directory.
 _MAX_TRIED_FILES = 10
 _MAX_TRIED_BYTES = 200_000
 
@@ -87,17 +87,17 @@ def _text(store: Store, notice: LinesLost, loss: Loss) -> str:
 
 
 def _way_back(store: Store, common_dir: str, loss: Loss) -> str:
-    """The commands that bring it back, with ``--force`` for only those files that need it."""
+    """The commands that bring it back. Never with ``--force``, which would also revert what came with the loss."""
     blocked = _unmergeable(store, common_dir, loss)
     plain = loss._replace(entries=[stored for stored in loss.entries if stored.path not in blocked])
-    forced = loss._replace(entries=[stored for stored in loss.entries if stored.path in blocked])
+    by_hand = loss._replace(entries=[stored for stored in loss.entries if stored.path in blocked])
     ways = []
     if plain.entries:
         ways.append(plain.way_back())
-    if forced.entries:
+    if by_hand.entries:
         ways.append(
-            f"The lost lines cannot be merged into {forced.files()}, so --force replaces all that is there now, "
-            f"and keeps a copy of it. {forced.way_back()} --force"
+            f"The lost lines cannot be merged into {by_hand.files()}, so copy them by hand. "
+            f"Write the saved version beside it: {by_hand.command()} --beside"
         )
     return "\n".join(ways)
 

@@ -1,0 +1,54 @@
+"""Write a saved version beside the present file, for somebody to merge by hand."""
+
+from __future__ import annotations
+
+import os
+import stat
+from collections.abc import Sequence
+from contextlib import suppress
+from itertools import count
+
+from synapse_git.base import files, layout, repo_paths
+from synapse_git.base.errors import CheckoutError
+from synapse_git.history.recovery.write_back import write_back
+from synapse_git.history.storage.store import Store
+from synapse_git.history.storage.versions import Version
+
+# The history does not record such names either; see `selection.is_temporary`.
+_IGNORED = b"*.recovered-[0-9]*"
+
+
+def write(store: Store, version: Version, sidecars: Sequence[Version]) -> str:
+    """Write it as ``FILE.recovered-N``, and return that path. No other file is replaced. Raises: CheckoutError.
+
+    ``sidecars``: those of a database, which get names that fit the copy's.
+    """
+    if not (stat.S_ISREG(version.copy.mode) or stat.S_ISLNK(version.copy.mode)):
+        raise CheckoutError("what was lost is its deletion, so there is no content to write")
+    _ignore_copies(version.root)
+    copies = (version._replace(path=f"{version.path}.recovered-{number}", replaces="") for number in count(1))
+    copy = next(one for one in copies if not os.path.lexists(one.full) or (one.stands_at(one.full) and not sidecars))
+    if not os.path.lexists(copy.full):
+        write_back(store, copy.root, copy)
+    for sidecar in sidecars:
+        if sidecar.copy.size:
+            path = copy.path + sidecar.path.removeprefix(version.path)
+            write_back(store, copy.root, sidecar._replace(path=path, replaces=""))
+    return copy.path
+
+
+def _ignore_copies(root: str) -> None:
+    """The copy of an ignored file may hold secrets, and ``git add -A`` would stage it."""
+    if not os.path.lexists(f"{root}/.git"):
+        return
+    path = f"{layout.common_dir(layout.git_dir_of(root))}/info/exclude"
+    try:
+        with suppress(FileNotFoundError), open(path, "rb") as file:
+            if _IGNORED in file.read().splitlines():
+                return
+        files.make_folder(os.path.dirname(path))
+        with open(path, "ab") as appended:
+            appended.write(b"\n# synapse-git recover --beside\n" + _IGNORED + b"\n")
+    except OSError as error:
+        why = f"{repo_paths.show(path)} cannot be written ({error.strerror}), so Git would not ignore the copy"
+        raise CheckoutError(why) from error

@@ -1,0 +1,108 @@
+"""`recover` merges only what it understands, follows a rename, and offers the saved version beside the present one."""
+
+import sqlite3
+from contextlib import closing
+
+import pytest
+
+from synapse_git.history.recovery import env_files
+from tests.changes.recorded import Recorded, numbered
+from tests.simulated_agent.agent import SimulatedAgent
+
+
+@pytest.mark.parametrize(
+    ("settings", "template", "expected"),
+    [
+        (b"A=mine", b"A=x\nB=y\n", b"A=mine\nB=y\n"),
+        (b"\xef\xbb\xbfA = mine\r\n", b"export  A=x\r\n", b"\xef\xbb\xbfA = mine\r\n"),
+        (b'KEY="one\nB=two" # pem\n', b"KEY=\nB='x\ny'\n", b"KEY=\"one\nB=two\" # pem\nB='x\ny'\n"),
+        (b"A=it's\n", b"# the host\nA=x\n", b"A=it's\n# the host\n"),
+        (b"password: mine\n", b"password: x\n", None),
+        (b"A=mine\n", b"A=x\n[other]\nB=y\n", None),
+        (b"A=mine\n", b"B=x\\\nA=y\n", None),
+        (b'A="open\n', b"A=x\n", None),
+        (b"A=mine\n", b"source defaults.sh\n", None),
+    ],
+)
+def test_only_files_of_key_value_lines_are_merged_over_a_template(settings, template, expected):
+    assert env_files.over_template(settings, template) == expected
+
+
+@pytest.mark.parametrize("name", ["env.yaml", "config.yaml"])
+def test_settings_in_another_format_come_back_beside_the_template_and_stay_out_of_git(box, name):
+    template, mine = "host: localhost\nport: 80\nuser: a\npassword: changeme\n", "password: s3cret\nport: 80\nuser: a\n"
+    repo = Recorded(box, {"example.yaml": template, ".gitignore": f"/{name}\n"})
+    repo.write("you", name, mine)
+    (repo.root / name).chmod(0o600)
+    repo.run("ana", f"cp example.yaml {name}")
+    box.write(f"{name}.recovered-1", "in the way")
+    refused = box.synapse("recover", name)
+    assert (refused.code, repo.read(name)) == (4, template)
+    (offer,) = [line.partition(": ")[2] for line in refused.err.splitlines() if "--beside" in line]
+    for _ in range(2):
+        assert f"{name}.recovered-2 is {name} as it was" in box.done("sh", "-c", offer)
+    assert (repo.read(name), repo.read(f"{name}.recovered-2"), repo.status()) == (template, mine, [])
+    assert [row["path"] for row in box.synapse("recover", "--json").json()["lost"]] == [name]
+
+
+def test_a_database_comes_beside_the_present_one_with_its_log(box):
+    repo = Recorded(box, {".gitignore": "dev.db*\n"})
+    with closing(sqlite3.connect(repo.root / "dev.db", isolation_level=None)) as database:
+        database.executescript("PRAGMA journal_mode = WAL; CREATE TABLE t (n); INSERT INTO t VALUES (7)")
+        repo.record("you")
+        repo.run("ana", "rm dev.db*")
+    repo.synapse("recover", "dev.db", "--beside")
+    with closing(sqlite3.connect(repo.root / "dev.db.recovered-1")) as copy:
+        assert copy.execute("SELECT n FROM t").fetchall() == [(7,)]
+
+
+COMMIT = "git commit -qam step"
+REWRITE = "seq -f 'other %g' 200 >>new"
+RENAMES = {
+    "came with the loss": f"git mv old new; {COMMIT}",
+    "twice": f"git mv old between; {COMMIT}; git mv between new; {COMMIT}",
+    "hidden by later commits": f"git mv old new; {COMMIT}; {REWRITE}; {COMMIT}",
+}
+
+
+def with_branch(box, script):
+    repo = Recorded(box, {"old": numbered()})
+    repo.run("you", f"git switch -qc theirs; {script}; git switch -q -")
+    repo.edit("ana", "old", "line 5\n", "mine\n")
+    return repo
+
+
+@pytest.mark.parametrize("name", [*RENAMES, "not committed"])
+def test_lost_lines_follow_a_rename_and_keep_their_writer(box, name):
+    repo = with_branch(box, RENAMES.get(name, "true"))
+    repo.run("bob", "git reset -q --hard theirs")
+    if name == "not committed":
+        repo.run("bob", "mv old new")
+    present = repo.read("new")
+    assert "it was renamed from old" in repo.synapse("recover", "old")
+    assert repo.read("new") == present.replace("line 5\n", "mine\n") and not (repo.root / "old").exists()
+    assert "+mine" in repo.synapse("diff", "ana")
+    assert box.synapse("recover", "--json").json()["lost"] == []
+
+
+def test_a_renamed_file_that_cannot_be_merged_is_named(box):
+    repo = with_branch(box, f"git mv old new; sed -i.bak 's/^line 5$/theirs/' new; rm new.bak; {COMMIT}")
+    repo.run("bob", "git reset -q --hard theirs")
+    refused = box.synapse("recover", "old")
+    assert (refused.code, "renamed to new" in refused.err, repo.status()) == (4, True, [])
+    repo.synapse("recover", "old", "--beside")
+    assert "mine" in repo.read("new.recovered-1")
+
+
+def test_an_agent_is_never_handed_force(box):
+    box.cwd = box.init()
+    box.done("sh", "-ec", "synapse-git install; synapse-git agents install claude --user")
+    box.write("notes.txt", "call the bank\nbuy milk\n")
+    agent = SimulatedAgent.started(box)
+    agent.run_script("echo junk >notes.txt")
+    notice = agent.heard()
+    refusal = agent.run("synapse-git recover notes.txt", check=False).result.text
+    assert "--beside" in refusal and "--force" not in notice + refusal
+    agent.run(notice.rpartition("beside it: ")[2].strip())
+    assert (box.cwd / "notes.txt.recovered-1").read_text() == "call the bank\nbuy milk\n"
+    assert (box.cwd / "notes.txt").read_text() == "junk\n"
