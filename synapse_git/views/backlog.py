@@ -1,4 +1,4 @@
-"""The items of `needs_you` that a repository has on disk: finished and failed turns, losses and failed landings."""
+"""The items of `needs_you` that a repository has on disk: turns, losses, stashed work and failed landings."""
 
 from __future__ import annotations
 
@@ -75,13 +75,14 @@ def _of_history(env: Mapping[str, str], repository: str, reader: Reader, states:
         return
     # These take long to import, and a repository without a history does not need them.
     from synapse_git.history.storage.store import Store
-    from synapse_git.views import lost_commits, unseen_turns
+    from synapse_git.views import lost_commits, stashed_work, unseen_turns
 
     with closing(Store(folder)) as store:
         for loss in unseen_losses(env, store):
             yield _lost(repository, loss, reader)
         for commits in lost_commits.recent(store):
             yield lost_commits.item(repository, commits, reader)
+        yield from stashed_work.items(env, store, repository, reader)
         yield from _errors(repository, store)
         by_place = defaultdict[tuple[str, str], list["UnseenTurn"]](list)
         for unseen in unseen_turns.find(env, store, repository, states):

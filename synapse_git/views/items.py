@@ -18,6 +18,7 @@ class Kind(StrEnum):
     QUESTION = "question"
     ERROR = "error"
     LOSS = "loss"
+    STASHED = "stashed"
     STALLED_LANDING = "stalled_landing"
     FAILED_LANDING = "failed_landing"
     CONFLICT = "conflict"
@@ -75,8 +76,8 @@ class Item(NamedTuple):
 
     @property
     def advice_anywhere(self) -> str:
-        """``advice`` with a command that works in any directory. Those for a question or a loss do already."""
-        if self.kind in (Kind.QUESTION, Kind.LOSS):
+        """``advice`` with a command that works in any directory. Some kinds have such a command already."""
+        if self.kind in (Kind.QUESTION, Kind.LOSS, Kind.STASHED):
             return self.advice
         directory = self.repository.removesuffix("/.git")
         return self.advice.replace("synapse-git ", f"synapse-git -C {texts.shell(directory)} ", 1)

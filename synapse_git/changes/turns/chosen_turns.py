@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
+from itertools import islice, tee
 
 from msgspec.structs import replace
 
@@ -125,18 +126,15 @@ class TurnWork(Work):
 
     def _uncommitted_entries(self, path: str) -> list[Stored]:
         """Oldest first, since the file was last as in HEAD. The time in a stash does not count as that."""
-        entries: list[Stored] = []
-        for stored in self.store.entries_of(self.worktree, path):
-            if entries and entries[-1].entry.is_from_head and not stored.entry.stashed:
-                break
-            entries.append(stored)
-        return entries[::-1]
+        probed, entries = tee(self.store.entries_of(self.worktree, path))
+        count = file_versions.since_clean(stored.entry for stored in probed)
+        return [*islice(entries, count)][::-1]
 
     def _writer(self, stored: Stored | None) -> Writer:
         if stored is None or stored.entry.undone:
             return PERSON
         if not review.is_by(self.agent, stored.entry):
-            return stored.entry.writer
+            return stored.entry.author
         for turn in self._turns:
             if turn.start <= stored.entry.at < turn.end:
                 return self._of_turn(turn.number)
@@ -162,7 +160,7 @@ class TurnWork(Work):
         for change in changes:
             entry = change.stored.entry if change.stored else Entry(at=0.0)
             undoes = frozenset(self._of_turn(number) for agent, number in entry.undone_turns if agent == self.agent)
-            writes.append(Write(self._writer(change.stored), load(change.after), entry.places, undoes))
+            writes.append(Write(self._writer(change.stored), load(change.after), entry.places, undoes, entry.moved))
         return first, writes if first is None else file_versions.without_detours(first, writes)
 
     def _agrees(self, file: FileWork, lines: Sequence[Line], own: Writers) -> bool:

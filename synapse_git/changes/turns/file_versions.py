@@ -8,6 +8,7 @@ from functools import cached_property
 from typing import NamedTuple
 
 from synapse_git.changes.plumbing import index
+from synapse_git.changes.turns.put_aside import PutAside
 from synapse_git.changes.work import separation
 from synapse_git.changes.work.checkout_work import Blob
 from synapse_git.history.lines import line_matching, line_owners
@@ -16,7 +17,7 @@ from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, Writer, Writers
 from synapse_git.history.recording.git_objects import GITLINK, TreeEntry
 from synapse_git.history.recording.working_tree import WorkingTree, git_mode
-from synapse_git.history.storage.records import Copy, Place
+from synapse_git.history.storage.records import Copy, Entry, Move, Place
 from synapse_git.history.storage.store import Store, Stored
 from synapse_git.repo import refs
 
@@ -52,6 +53,10 @@ class Change(NamedTuple):
     before: Version
     after: Version
     stored: Stored | None = None
+
+    @property
+    def moved(self) -> Move:
+        return self.stored.entry.moved if self.stored else ""
 
 
 class FileVersions:
@@ -169,12 +174,16 @@ class FileVersions:
 
 
 class Write(NamedTuple):
-    """``result``: None if it was not kept. ``places``: see `Entry`. ``undoes``: for an undo, whose changes it took."""
+    """``result``: None if it was not kept. ``undoes``: for an undo, whose changes it took.
+
+    ``places``, ``moved``: see `Entry`.
+    """
 
     writer: Writer
     result: Blob | None
     places: Sequence[Place] = ()
     undoes: Writers = NOBODY
+    moved: Move = ""
 
 
 def without_detours(first: Blob, writes: Iterable[Write]) -> list[Write]:
@@ -185,16 +194,21 @@ def without_detours(first: Blob, writes: Iterable[Write]) -> list[Write]:
     """
     leading_to: dict[Blob, list[Write]] = {first: []}
     chain: list[Write] = []
-    follows_person = False
+    follows_person = is_stashed = False
     for write in writes:
-        earlier = leading_to.get(write.result) if write.result else None
-        is_typed = bool(write.writer.agents) and write.writer.how != "git"
-        is_redone = follows_person and is_typed and earlier != chain[: len(earlier or ())]
+        # While changes are in the stash, the file only looks as it did before they were made.
+        is_stashed = write.moved == "stash" or (is_stashed and write.moved != "pop" and not _is_typed(write))
+        earlier = leading_to.get(write.result) if write.result and not is_stashed else None
+        is_redone = follows_person and _is_typed(write) and earlier != chain[: len(earlier or ())]
         chain = [*chain, write] if earlier is None or is_redone else earlier
-        if write.result:
+        if write.result and not is_stashed:
             leading_to[write.result] = chain
         follows_person = not write.writer.agents
     return chain
+
+
+def _is_typed(write: Write) -> bool:
+    return bool(write.writer.agents) and write.writer.how != "git"
 
 
 def replayed(first: Blob, writes: Sequence[Write]) -> list[Line] | None:
@@ -205,6 +219,7 @@ def replayed(first: Blob, writes: Sequence[Write]) -> list[Line] | None:
     lines = line_owners.from_head(start)
     undone = NOBODY
     before: dict[Writer, list[Line]] = {}
+    put_aside = PutAside()
     for write in writes:
         if (texts := _text_of(write.result)) is None:
             return None
@@ -213,8 +228,29 @@ def replayed(first: Blob, writes: Sequence[Write]) -> list[Line] | None:
         rest = after_undo(lines, write.undoes, texts)
         if not rest and (earlier := [before[writer] for writer in before if writer in write.undoes]):
             rest = after_undo(earlier[0], undone, texts)  # it went back to the version before them
-        lines = rest or written(lines, write.writer, texts, write.places)
+        result = rest or written(lines, write.writer, texts, write.places)
+        lines = put_aside.follow(lines, result) if write.writer.how == "git" else result
     return lines
+
+
+def since_clean(newest_first: Iterable[Entry]) -> int:
+    """How many of a file's latest entries were made since it was last as in HEAD. Time in a stash does not count."""
+    count = waiting_pops = first_clean = 0
+    was_from_head = False
+    for entry in newest_first:
+        # Entries of earlier releases do not say how Git moved lines. There a pop directly follows its stash.
+        if was_from_head and not waiting_pops and not entry.stashed:
+            return count
+        count += 1
+        if entry.moved == "pop":
+            waiting_pops += 1
+        elif entry.moved == "stash":
+            waiting_pops = max(waiting_pops - 1, 0)
+        was_from_head = entry.is_from_head
+        if was_from_head and not first_clean:
+            first_clean = count
+    # A pop without a stash has come from another worktree, or from before the history.
+    return first_clean if waiting_pops and first_clean else count
 
 
 def after_undo(lines: Sequence[Line], undone: Writers, texts: Sequence[bytes]) -> list[Line] | None:

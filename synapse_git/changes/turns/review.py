@@ -15,12 +15,12 @@ from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.base.errors import UsageError
 from synapse_git.changes.plumbing import filters
 from synapse_git.changes.turns import file_versions
-from synapse_git.changes.turns.file_versions import MISSING, Change, FileVersions, Write
+from synapse_git.changes.turns.file_versions import MISSING, Change, FileVersions, Version, Write
 from synapse_git.changes.work import patches, separation
 from synapse_git.changes.work.checkout_work import Blob, is_called
 from synapse_git.changes.work.patches import FileStat, Sides
 from synapse_git.history.lines.writers import PERSON, Writer
-from synapse_git.history.recording.git_objects import GitObjects
+from synapse_git.history.recording.git_objects import GitObjects, TreeEntry
 from synapse_git.history.recording.working_tree import WorkingTree
 from synapse_git.history.storage import thinning, turns
 from synapse_git.history.storage.records import STASH_DROP, Entry
@@ -107,8 +107,8 @@ def no_turns(agent: str) -> UsageError:
 
 
 def is_by(agent: str, entry: Entry) -> bool:
-    """Is it the work of ``agent`` or its subagents, for certain? An undo is nobody's work."""
-    writer = entry.writer
+    """Is it the work of ``agent`` or its subagents, for certain? An undo, and what Git moved, is nobody's."""
+    writer = entry.author
     is_own = bool(writer.agents) and all(is_called(name, agent) for name in writer.agents)
     return is_own and writer.how != "git" and not entry.undone and entry.reason != STASH_DROP
 
@@ -175,7 +175,7 @@ class TurnReview:
             agent = writer or turn.agent
             for stored in self._store.entries_naming(agent, turn.start, turn.end):
                 root, entry = self._roots.get(stored.worktree), stored.entry
-                may_be_own = any(is_called(name, agent) for name in entry.writer.agents) and entry.writer.how != "git"
+                may_be_own = any(is_called(name, agent) for name in entry.writer.agents)
                 if root and may_be_own and not entry.undone and (wanted is None or wanted(root, stored.path)):
                     by_root[root][turn].append(stored)
         parts = defaultdict[Turn, list[TurnPart]](list)
@@ -202,7 +202,7 @@ class TurnReview:
         stats = patches.stats(self._tree, sides if counted else [{} for _ in sides])
         parts = {}
         for turn, changed, files in zip(entries, sides, stats, strict=True):
-            visible = [stored for stored in entries[turn] if not stored.entry.ignored]
+            visible = [stored for stored in entries[turn] if not stored.entry.ignored and not _is_gits(stored)]
             uncertain = {stored.path for stored in visible if not is_by(writer or turn.agent, stored.entry)}
             ignored = {stored.path for stored in entries[turn] if _is_ignored_work(stored.entry)}
             not_kept = [path for path, pair in pairs[turn].items() if pair is None]
@@ -220,15 +220,34 @@ class TurnReview:
 
 def _is_ignored_work(entry: Entry) -> bool:
     """Was an ignored file edited or removed, and not just written by a program that the agent ran?"""
-    return entry.ignored and not entry.is_disposable and (entry.removal or not entry.writer.is_guess)
+    is_edited = entry.removal or not entry.writer.is_guess
+    return entry.ignored and not entry.is_disposable and is_edited and entry.writer.how != "git"
+
+
+def _is_gits(stored: Stored) -> bool:
+    return stored.entry.author.how == "git"
 
 
 def _by_path(versions: FileVersions, agent: str, entries: Sequence[Stored]) -> dict[str, list[Change]]:
+    """The agent's changes, and those of Git that may put them aside or bring them back."""
     changes = defaultdict[str, list[Change]](list)
     for stored in entries:
-        if is_by(agent, stored.entry) and not stored.entry.ignored and not stored.entry.after.is_mount_point:
-            changes[stored.path].append(versions.change(stored))
+        if stored.entry.ignored or stored.entry.after.is_mount_point:
+            continue
+        if is_by(agent, stored.entry) or (_is_gits(stored) and stored.path in changes):
+            changes[stored.path].append(_own_part(versions.change(stored), stored.entry))
+    for of_file in changes.values():
+        while (last := of_file[-1].stored) and _is_gits(last) and last.entry.moved != "pop":
+            of_file.pop()
     return changes
+
+
+def _own_part(change: Change, entry: Entry) -> Change:
+    """Without what other commits brought into the file when a reset discarded its changes."""
+    if not entry.discarded_by_move:
+        return change
+    mode, _, blob = entry.base.partition(" ")
+    return change._replace(after=Version.of_git(change.after.path, TreeEntry(int(mode, 8), blob) if blob else None))
 
 
 def _convert(tree: WorkingTree, versions: FileVersions, changes: Sequence[Change]) -> None:
@@ -242,16 +261,22 @@ def _convert(tree: WorkingTree, versions: FileVersions, changes: Sequence[Change
         versions.check_out(version for change in mixed for version in change[:2] if version.path in converted)
 
 
-def _pair(versions: FileVersions, own: Sequence[Change]) -> tuple[Blob, Blob] | None:
-    """The file as the last of the agent's changes left it, first without them. None if that cannot be known."""
-    chain = versions.without_gaps(own)
+def _pair(versions: FileVersions, changes: Sequence[Change]) -> tuple[Blob, Blob] | None:
+    """The file as the last of ``changes`` left it, first without the agent's. None if that cannot be known."""
+    agent = Writer(("agent",))
+
+    def writer_of(stored: Stored | None) -> Writer:
+        if stored is None:
+            return PERSON
+        return Writer(how="git") if _is_gits(stored) else agent
+
+    chain = versions.without_gaps(changes)
     first, last = versions.load(chain[0].before), versions.load(chain[-1].after)
     if first is None or last is None:
         return None
-    if len(chain) == len(own):
+    if all(writer_of(change.stored) == agent for change in chain):
         return first, last
-    agent = Writer(("agent",))
-    writes = [Write(agent if change.stored else PERSON, versions.load(change.after)) for change in chain]
+    writes = [Write(writer_of(change.stored), versions.load(change.after), moved=change.moved) for change in chain]
     lines = file_versions.replayed(first, file_versions.without_detours(first, writes))
     if lines is None:
         return first, last

@@ -21,10 +21,10 @@ from synapse_git.changes.undo.steps import ONE_PIECE, Proposal, Span, Step
 from synapse_git.changes.work import separation
 from synapse_git.changes.work.checkout_work import Blob, Work, is_called, matches, names_of
 from synapse_git.history.lines import line_matching, line_owners
-from synapse_git.history.lines.line_matching import fingerprint
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, PERSON, Writer, Writers
 from synapse_git.history.storage import turns
+from synapse_git.history.storage.records import Entry
 from synapse_git.history.storage.store import Stored
 from synapse_git.history.storage.turns import Turn
 from synapse_git.repo import refs
@@ -63,7 +63,7 @@ class ChosenTurns:
             return next(during, entry.writer)
         if turn_review.is_by(self.agent, entry):
             return self._adopted.new_writer(stored) or entry.writer
-        return entry.writer
+        return entry.author
 
     def undone_by(self, stored: Stored | None) -> Writers:
         """The turns of this agent that the change has undone."""
@@ -129,7 +129,7 @@ def _first_entries(work: Work, chosen: ChosenTurns, request: Request, proposal: 
     firsts: dict[str, int] = {}
     left: dict[str, Left] = {}
     for stored in work.store.entries_naming(chosen.agent, chosen.start, chosen.end):
-        writer, path = stored.entry.writer, stored.path
+        writer, path = stored.entry.author, stored.path
         if stored.worktree != work.worktree or stored.entry.ignored or work.is_hidden(path):
             continue
         if chosen.includes(stored):
@@ -240,18 +240,10 @@ class _File:
         """From the first chosen one to the file as it is now; empty if none of the chosen ones can be uncommitted."""
         changes = self._changes
         if self._head_has_moved:  # what came before the file was last clean is committed or gone
-            start = max((at for at, change in enumerate(changes) if _is_from_clean(change)), default=0)
-            changes = changes[start + self._is_pop(start) :] if self._state else []
+            count = file_versions.since_clean(map(_as_entry, reversed(changes)))
+            changes = changes[len(changes) - count :] if self._state else []
             changes = [*dropwhile(lambda change: not self._chosen.includes(change.stored), changes)]
         return self._versions.without_gaps([*changes, Change(self._now, self._now)])[:-1]
-
-    def _is_pop(self, at: int) -> bool:
-        """Does that change only bring back what was stashed before? It may be the work of earlier turns."""
-        stashed = self._changes[at - 1].stored if at else None
-        if stashed is None or not stashed.entry.stashed:
-            return False
-        before, after = (Counter(map(fingerprint, self._lines(side).elements())) for side in self._changes[at][:2])
-        return any(hunk.is_in(after - before, before - after) for hunk in stashed.entry.stashed)
 
     def _propose(self, proposal: Proposal, changes: Sequence[Change], *, force: bool) -> None:
         path, chosen, load = self.path, self._chosen, self._versions.load
@@ -318,7 +310,7 @@ class _File:
     def _write(self, change: Change) -> Write:
         places = change.stored.entry.places if change.stored else ()
         writer, undoes = self._chosen.writer_of(change.stored), self._chosen.undone_by(change.stored)
-        return Write(writer, self._versions.load(change.after), places, undoes)
+        return Write(writer, self._versions.load(change.after), places, undoes, change.moved)
 
     def _later_renamers(self) -> Writers:
         """Who else has renamed the file after the turns did."""
@@ -436,9 +428,10 @@ class _File:
         return result
 
 
-def _is_from_clean(change: Change) -> bool:
+def _as_entry(change: Change) -> Entry:
+    """A rename continues the file, although its entry is that of a new one."""
     is_rename = change.before.path != change.after.path
-    return change.stored is not None and change.stored.entry.is_from_head and not is_rename
+    return Entry(at=0.0, late=True) if is_rename or change.stored is None else change.stored.entry
 
 
 def _others_mode(first: Blob, writes: Sequence[Write], others: Writers) -> int:

@@ -13,7 +13,7 @@ from synapse_git.changes.dividing.cuts import DOUBTS, Cut, Tie
 from synapse_git.changes.dividing.divide import divide
 from synapse_git.changes.plumbing import filters
 from synapse_git.changes.turns import review as turn_review
-from synapse_git.changes.undo import by_turn, by_writer, hidden_content, ignored_files, rewinds
+from synapse_git.changes.undo import by_turn, by_writer, hidden_content, ignored_files, others_lines, rewinds
 from synapse_git.changes.undo import newest as undo_newest
 from synapse_git.changes.undo import steps as undo_steps
 from synapse_git.changes.undo.by_turn import ChosenTurns
@@ -62,6 +62,8 @@ def plan(work: Work, request: Request) -> Plan:
         turns = ChosenTurns(work, request, first)
         strip: Strip = turns.strip
         proposal = by_turn.propose(work, turns, request, inherited=inherited)
+        if not request.force:
+            others_lines.check(work, request.writer, proposal)
         ignored = ignored_files.propose(work, turns, request.pathspecs, proposal)
     else:
         strip = by_writer.stripper(request, inherited=inherited)

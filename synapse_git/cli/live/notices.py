@@ -17,6 +17,7 @@ _NEEDS = {
     Kind.QUESTION: ("?", "bold yellow"),
     Kind.ERROR: ("✕", "red"),
     Kind.LOSS: ("✕", "red"),
+    Kind.STASHED: ("▲", "yellow"),
     Kind.STALLED_LANDING: ("?", "yellow"),
     Kind.FAILED_LANDING: ("✕", "red"),
     Kind.CONFLICT: ("◆", "yellow"),
@@ -70,7 +71,7 @@ def needs_you(needs: Sequence[ListedItem]) -> list[Text]:
             line.append(". Press a", "bold")
         elif item.kind == Kind.LOSS:
             line.append(". Press l", "bold")
-        elif item.kind == Kind.CONFLICT:
+        elif item.kind in (Kind.CONFLICT, Kind.STASHED):
             line.append(f". {item.advice}", "dim")
         elif item.detail:
             detail = texts.said(item.detail, most=None)

@@ -23,6 +23,7 @@ _CALLED = {
     Kind.FINISHED: "turn",
     Kind.ERROR: "error",
     Kind.LOSS: "loss report",
+    Kind.STASHED: "stash reminder",
     Kind.STALLED_LANDING: "stalled landing",
     Kind.FAILED_LANDING: "failed landing",
 }

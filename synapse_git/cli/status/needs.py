@@ -52,7 +52,7 @@ def lines(items: Sequence[Item], reader: Reader, width: int, here: Checkout | No
             item._replace(text=f"{names[item.repository]}: {item.text}", advice=item.advice_anywhere) for item in items
         ]
     elif directory == here.root:
-        items = [item._replace(advice=item.advice.replace(f" {directory}/", " ./")) for item in items]
+        items = [item._replace(advice=_from_inside(item.advice, directory)) for item in items]
     shown = [f"Needs {reader.name('you')}:"]
     for kind in Kind:
         of_kind = [item for item in items if item.kind is kind]
@@ -65,6 +65,11 @@ def lines(items: Sequence[Item], reader: Reader, width: int, here: Checkout | No
     if not reader.is_agent and (hint := _hint(items, everywhere=here is None)):
         shown.append(hint)
     return shown
+
+
+def _from_inside(advice: str, root: str) -> str:
+    """``advice`` for a reader who is at the top of that checkout."""
+    return advice.replace(f" {root}/", " ./").replace(f"cd {texts.shell(root)} && ", "")
 
 
 def _of_item(item: Item, width: int) -> list[str]:

@@ -11,8 +11,8 @@ from msgspec.structs import replace
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.lines import conflict_markers, line_owners
 from synapse_git.history.lines.line_matching import fingerprint
-from synapse_git.history.lines.line_owners import Undone
-from synapse_git.history.lines.writers import NOBODY, PERSON, Cause
+from synapse_git.history.lines.line_owners import FRESH, Line, Undone
+from synapse_git.history.lines.writers import NOBODY, PERSON, Cause, Writer
 from synapse_git.history.recording.git_objects import GITLINK
 from synapse_git.history.recording.reading import Reader, Reading
 from synapse_git.history.recording.renamed_files import Renames
@@ -32,6 +32,9 @@ class Draft:
     `Content.parts`; ``overwritten``: they were all that had been added. ``returned``: changes that it brings back.
     ``reverted``: for a recovery or an undo, all that it took out. ``undone`` has only what counts as a loss.
     ``unstashed``: it brings back what was stashed under an earlier name of the file.
+    ``popped``: it brings back what was stashed, under any name, or what its writers had lost.
+    ``stashed_unseen``: those of ``returned`` that the writer stashed in this turn, before they were recorded.
+    ``before_credit``: if the change was credited to Git, its writer and `typed_lines`.
     """
 
     reading: Reading
@@ -46,10 +49,18 @@ class Draft:
     reverted: list[Undone] = field(default_factory=list)
     old: Content = field(default_factory=Content)
     unstashed: bool = False
+    popped: bool = False
+    stashed_unseen: list[Undone] = field(default_factory=list)
+    before_credit: tuple[Writer, list[Line] | None] | None = None
 
     @property
     def path(self) -> str:
         return self.reading.path
+
+    def typed_lines(self) -> list[Line] | None:
+        """The lines of the file, of which only those are still marked fresh that are the writer's new work."""
+        returned = [hunk for hunk in self.returned if hunk not in self.stashed_unseen]
+        return file_owners.settle(self.owned, FRESH, returned).lines
 
 
 def draft(

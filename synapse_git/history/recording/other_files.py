@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import stat
+import time
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from functools import cached_property
@@ -16,6 +17,9 @@ from synapse_git.history.recording.drafts import recorded_content
 from synapse_git.history.recording.survival import divide
 from synapse_git.history.storage.records import Copy, FileState
 from synapse_git.history.storage.store import FileSet, Store
+
+CARRIED_WITHIN_S = 600.0
+"""Lines that leave one worktree and arrive in another within this time were carried there."""
 
 _MAX_TWINS = 5
 # Lines are looked for in the files of this many of the latest entries.
@@ -46,6 +50,8 @@ class OtherFiles:
                 continue
             if not twin or (twin.pending and not state.copy.fingerprint) or found.st_ctime_ns != twin.stamp.changed_ns:
                 continue
+            if name == path and _is_carried(state, twin, by):
+                continue  # `carried_lines` gives the copy to its writers, and needs the loss for that
             is_namesake = os.path.basename(path) in os.path.basename(name)
             if is_namesake or any(map(by.overlaps, twin.ownership.owners)):
                 return True
@@ -99,16 +105,6 @@ class OtherFiles:
         """Those of one of the `recent` files."""
         return self._lines_of(self.recent[path])
 
-    def not_in_other_worktrees(self, path: str, hunks: Sequence[Undone], by: Writer) -> list[Undone]:
-        """What is left of ``hunks`` without the lines that ``by`` has carried to the same file of another worktree."""
-        rest = list(hunks)
-        for other in self._store.worktrees():
-            if other.id != self._worktree:
-                added = self._added_lines(self._store.file(other.id, path))
-                copies = Counter(text for text, writers in added if any(map(by.overlaps, writers)))
-                rest = divide(rest, copies, Counter()).missing
-        return rest
-
     @cached_property
     def recent(self) -> dict[str, FileState]:
         """The files that were written last, and still differ from HEAD."""
@@ -130,3 +126,11 @@ class OtherFiles:
 
     def _lines_of(self, state: FileState) -> Sequence[Line]:
         return state.ownership.with_text(recorded_content(state, self._store.blobs).texts).lines or ()
+
+
+def _is_carried(original: FileState, twin: FileState, by: Writer) -> bool:
+    """Has an agent just copied others' work?"""
+    is_others = not any(map(by.overlaps, original.ownership.owners))
+    is_by_carrier = all(owner.agents == by.agents for owner in twin.ownership.owners)
+    is_recent = twin.copy.at > time.time() - CARRIED_WITHIN_S / 2  # with room for the rest of the call
+    return bool(by.agents) and is_others and is_by_carrier and is_recent and not original.ignored

@@ -1,7 +1,7 @@
 """Bring the history of one checkout up to date: find what changed, and store it.
 
 A file passes through `reading`, `shares`, `drafts`, `fingerprint_losses`, `file_renames`, `returned_lines`,
-`restored_by_git`, `copy_then_cut`, `file_snapshots` and `entries`, in that order.
+`restored_by_git`, `copy_then_cut`, `file_snapshots`, `entries` and `git_moves`, in that order.
 
 A command records by itself while no hub does, so two processes may read the same change. The first one stores it. The
 other finds the file's record replaced when it is about to store, and begins its pass again.
@@ -33,6 +33,7 @@ from synapse_git.history.recording.copy_then_cut import CopiedLines
 from synapse_git.history.recording.drafts import Draft, draft, recorded_content
 from synapse_git.history.recording.entries import Change, Entries
 from synapse_git.history.recording.file_snapshots import Copier
+from synapse_git.history.recording.git_moves import GitMoves
 from synapse_git.history.recording.git_objects import GITLINK
 from synapse_git.history.recording.merge_result import MergeResult
 from synapse_git.history.recording.other_files import OtherFiles
@@ -273,15 +274,21 @@ class Recorder:
         branch = texts.said(refs.branch(self.tree.git_dir), most=None) if survival and drafts else ""
         maker = Entries(self.store, self.id, branch, survival, others)
         changes = [maker.change(one, state) for one, state in zip(drafts, states, strict=True)]
+        moves = GitMoves(self.store.blobs, self.tree.objects, self._stashes, git_returns.head_path)
+        kept = {
+            one.path: moves.entries(one, change.entry)
+            for one, change in zip(drafts, changes, strict=True)
+            if change and entries.is_worth_keeping(one, change.entry)
+        }
         with self.store.transaction():
             if any(self._is_overtaken(one.reading) for one in drafts):
                 raise _Overtaken
             returning.save()
-            for one, state, change in zip(drafts, states, changes, strict=True):
+            for one, state in zip(drafts, states, strict=True):
                 self.store.put_file(self.id, one.path, state)
                 git_returns.note_committed(one, state)
-                if change and entries.is_worth_keeping(one, change.entry):
-                    self.store.put_entry(self.id, change.path, change.entry)
+                for entry in kept.get(one.path, ()):
+                    self.store.put_entry(self.id, one.path, entry)
             copied.save()
             committed_touch_ups.mark(self.store, self.id, drafts)
             self.store.synced(self.id, head)

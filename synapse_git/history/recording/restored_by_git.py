@@ -8,7 +8,6 @@ from __future__ import annotations
 import os
 from collections import Counter
 from functools import cached_property
-from itertools import takewhile
 
 from msgspec.structs import replace
 
@@ -23,18 +22,15 @@ from synapse_git.history.recording import committed_lines, returned_lines
 from synapse_git.history.recording.calls import Calls
 from synapse_git.history.recording.drafts import Draft
 from synapse_git.history.recording.git_objects import GITLINK, TreeEntry
+from synapse_git.history.recording.head_path import HeadPath
 from synapse_git.history.recording.reading import has_content
 from synapse_git.history.recording.stashes import Stash, Stashes
 from synapse_git.history.recording.working_tree import WorkingTree
-from synapse_git.history.storage import file_owners, makers
+from synapse_git.history.storage import file_owners, makers, turns
 from synapse_git.history.storage.file_owners import EXISTS, Content, Owned
 from synapse_git.history.storage.records import FileState
 from synapse_git.history.storage.store import Store
-from synapse_git.repo import refs
 
-_MAX_HEAD_MOVES = 200
-# How the reflog names the moves that add commits and leave the files up to date. An amend may drop changes.
-_ADVANCES = ("commit:", "commit (merge):", "merge ", "pull", "cherry-pick:", "revert:")
 _PERSONS: Writers = frozenset({PERSON})
 
 
@@ -47,6 +43,7 @@ class GitReturns:
         self._stashes = stashes
         self._old_head = old_head
         self._head = head
+        self.head_path = HeadPath(tree.git_dir, old_head)
 
     def follow(self, draft: Draft) -> None:
         """Call it after `Returns.follow`, which knows the owners of what was stashed while the history ran."""
@@ -81,7 +78,7 @@ class GitReturns:
         if not is_untouched:
             change = self._change(reading.base, previous)
             # An edit of lines that were just committed removes them too, but no reset has taken place.
-            if not change.is_in(added, removed) or self._has_only_advanced:
+            if not change.is_in(added, removed) or self.head_path.has_only_advanced:
                 return False
             added, removed = added & Counter(change.added), removed & Counter(change.removed)
         draft.returned += self._with_earlier_writers(draft, added, removed, is_whole=is_untouched)
@@ -125,28 +122,8 @@ class GitReturns:
         else:  # the commits have renamed the file
             has_new_lines = not file_owners.settle(draft.owned, FRESH, draft.returned).owners.isdisjoint(FRESH)
             is_carried = bool(reading.base) and self._old_head != self._head and not has_new_lines
-        if is_carried and not self._has_committed:
+        if is_carried and not self.head_path.has_commit:
             _credit_git(draft)
-
-    @property
-    def _has_committed(self) -> bool:
-        """Was a commit made here since the old HEAD? It may have changes that were never seen uncommitted."""
-        return self._moves is None or any(message.startswith("commit") for message in self._moves)
-
-    @property
-    def _has_only_advanced(self) -> bool:
-        if not self._moves:
-            return False
-        return all(message.startswith(_ADVANCES) for message in self._moves)
-
-    @cached_property
-    def _moves(self) -> list[str] | None:
-        """The reflog's messages since the old HEAD; None if it does not go back that far."""
-        log = refs.head_log(self._tree.git_dir, _MAX_HEAD_MOVES)
-        moves = [*takewhile(lambda move: move.commit != self._old_head, log)]
-        if len(moves) == len(log):
-            return None
-        return [move.message for move in moves]
 
     # ---- the stash ----
 
@@ -173,9 +150,15 @@ class GitReturns:
         agent = maker.agent if maker else ""
         owners = self._owners_now(frozenset({Writer((agent,))}), stash.seen, draft) if agent else _PERSONS
         draft.returned.append(_hunk(owners, Counter(change.added), Counter(change.removed), is_whole=False))
+        if agent and draft.cause.writer.may_be(agent) and self._is_of_this_turn(stash, agent):
+            draft.stashed_unseen.append(draft.returned[-1])
         if is_whole and draft.owned.whole and not any(map(_is_about_whole_file, draft.returned)):
             draft.returned.append(Undone(owners, removed=(EXISTS,)))
+        draft.popped = True
         _credit_git_for_others(draft)
+
+    def _is_of_this_turn(self, stash: Stash, agent: str) -> bool:
+        return any(start <= stash.seen for start in turns.starts(self._store, agent)[-1:])
 
     def _call_began(self, draft: Draft) -> float:
         calls = self._calls.open(lambda call: call.agent in draft.cause.writer.agents)
@@ -270,6 +253,7 @@ def _credit_git_for_others(draft: Draft) -> None:
 def _credit_git(draft: Draft) -> None:
     """Record the change as Git's, so that undoing the agent's turn leaves it. The agent keeps its own lines."""
     writer = draft.cause.writer
-    if writer.agents:
+    if writer.agents and writer.how != "git":
+        draft.before_credit = writer, draft.typed_lines()
         draft.owned, draft.returned = _settled(draft), []
         draft.cause = draft.cause._replace(writer=replace(writer, how="git"))

@@ -71,6 +71,7 @@ class Returns:
         self._tree = tree
         self._head = head
         self._recent: list[Stored] | None = None
+        self._put_aside: list[Stored] = []
 
     def follow(self, draft: Draft) -> None:
         """Give the lines that ``draft`` brings back to their earlier owners."""
@@ -112,6 +113,7 @@ class Returns:
             for stored in steps:
                 self._follow(draft, stored, added, removed)
             draft.returned += steps[0].entry.lost
+            draft.popped |= bool(steps[0].entry.victims)
         same_content = [one for one in self._earlier(draft.path) if _has_content(draft, one.entry.before)]
         for stored in (*steps, *same_content):
             if stored in steps or (stored.path == draft.path and not stored.entry.undone):
@@ -120,6 +122,9 @@ class Returns:
 
     def save(self) -> None:
         """An entry keeps its record when it is closed. One that is back in part stays open for the rest."""
+        for stored in self._put_aside:
+            entry = replace(stored.entry, moved="stash", discarded_by_move=False)
+            self._store.put_entry(stored.worktree, stored.path, entry, replaces=stored.id)
         for stored in self.reduced.values():
             if stored.status:
                 self._store.put_entry(stored.worktree, stored.path, stored.entry, replaces=stored.id)
@@ -150,6 +155,11 @@ class Returns:
             return
         if not (put_back or entry.stashed or entry.victims) or self._is_typed(draft, stored, back):
             return
+        is_repair = bool(entry.victims) and stored.path == draft.path and not draft.cause.exact
+        draft.popped |= bool(entry.stashed) or is_repair
+        # A pass may see the file between a stash and its pop, and the stash entry no longer.
+        if is_repair and entry.call and entry.call == draft.cause.call and not self.reduced[stored.id].status:
+            self._put_aside.append(stored)
         if put_back and entry.ownership and entry.base == draft.reading.base_key and not draft.cause.exact:
             # Equal lines of several writers, such as brackets, cannot be told apart by their text.
             draft.owned = entry.ownership.with_text(draft.new.texts)

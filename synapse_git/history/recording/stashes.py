@@ -55,6 +55,8 @@ class Stashes:
     def look(self) -> None:
         """Call it before each pass."""
         listed, now = self._tree.stashes()[:MAX_STASHES], time.time()
+        for name in self._dropped_at.keys() & listed:  # the same work, stashed again within a second
+            self._known.pop(name, None)
         self._dropped_at = {name: self._dropped_at.get(name, now) for name in self._known if name not in listed}
         recent = [name for name, at in self._dropped_at.items() if at > now - _DROPPED_KEPT_S]
         recent = [name for name in recent if read_commit(self._tree.objects, name)]  # unless Git has pruned it

@@ -120,21 +120,6 @@ def still_open(store: Store, loss: Loss) -> Loss:
     return loss._replace(entries=entries)
 
 
-def drop_if_carried_over(store: Store, one: Stored) -> bool:
-    """Close a loss whose lines have turned up in another worktree, as after a stash, a new worktree and a pop.
-
-    Each worktree is recorded in a pass of its own, so neither pass may have seen both halves.
-    """
-    entry = one.entry
-    if not entry.victims or entry.stashed:
-        return False
-    rest = OtherFiles(store, one.worktree).not_in_other_worktrees(one.path, entry.lost, entry.writer)
-    if any(hunk.size for hunk in rest):
-        return False
-    store.put_entry(one.worktree, one.path, replace(entry, lost=(), removal=False), replaces=one.id)
-    return True
-
-
 def follow_dropped_stashes(recorder: Recorder, dropped: Collection[str], cause: Cause) -> None:
     """Record as lost what survived only in the stash entries ``dropped``.
 

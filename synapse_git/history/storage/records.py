@@ -20,6 +20,10 @@ Place = tuple[int, int, int]
 """A change of a text: the first row and the end of the lines that go, 0-based, and how many take their place."""
 
 
+Move = Literal["", "stash", "pop", "head"]
+"""How Git moved lines: it put them aside, brought them back, or changed the file along with HEAD."""
+
+
 class Copy(msgspec.Struct, frozen=True, omit_defaults=True):
     """A file at one time. ``mode``: as `stat` has it, 0 if there was no file. ``at``: since when, in Unix seconds.
 
@@ -85,6 +89,8 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
     ``deliberate``: the removal is that of the person's lines, by an edit that quoted them. It is kept, but not listed.
     ``places``: for an undo that divided a text, where it changed it. Among equal lines a diff could only guess that.
     ``undone_turns``: for the undo of turns, the agent and the number of each.
+    ``moved``: Git only moved lines, so the change is in no turn.
+    ``discarded_by_move``: HEAD moved to other commits, and the writer's part is only that all of ``before`` is gone.
     """
 
     at: float
@@ -112,6 +118,13 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
     deliberate: bool = False
     places: tuple[Place, ...] = ()
     undone_turns: tuple[tuple[str, int], ...] = ()
+    moved: Move = ""
+    discarded_by_move: bool = False
+
+    @property
+    def author(self) -> Writer:
+        """``writer``, marked as Git's if Git only moved lines."""
+        return msgspec.structs.replace(self.writer, how="git") if self.moved else self.writer
 
     @property
     def is_disposable(self) -> bool:

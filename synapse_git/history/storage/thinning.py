@@ -63,6 +63,7 @@ def superfluous(entries: Iterable[Stored], turns: Mapping[str, Sequence[Turn]], 
 def _continues(successor: Stored, stored: Stored) -> bool:
     first, second = stored.entry, successor.entry
     is_simple = not (first.rebased or second.rebased or second.is_open) and first.at_head == second.at_head
+    is_simple = is_simple and not (first.moved or second.moved)
     return is_simple and first.writer == second.writer and not second.writer.seen and second.before == first.after
 
 

@@ -114,7 +114,7 @@ def test_a_pop_onto_other_work_and_before_an_edit_gives_only_the_stashed_lines_a
     begin_call(here)
     here.by("ana", "git stash pop -q; echo ana >>a")
     assert (here.of("", "a"), here.of("ana", "a")) == ("by hand\nsecond\nthird\ncommitted\n", f"{BASE}committed\nana\n")
-    assert here.driver.store.entries()[0].entry.writer.how == "git"
+    assert [stored.entry.writer.how for stored in here.driver.store.entries()[:2]] == ["sure", "git"]
 
 
 @pytest.mark.parametrize(

@@ -13,6 +13,7 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import MAX_NAMED_CONFLICTS
 from synapse_git.base.errors import SynapseError
 from synapse_git.history.attribution.file_writers import EDIT
+from synapse_git.history.recording import carried_lines
 from synapse_git.history.recording.rewinds import REWIND
 from synapse_git.history.recovery import automatic, losses
 from synapse_git.history.recovery.losses import Loss
@@ -86,7 +87,8 @@ class LossReports:
         }
         history.store.set_status(back, Status.OPEN)
         gone = (one for one in loss.entries if one.id not in back)
-        return [one for one in gone if not losses.drop_if_carried_over(history.store, one)]
+        worktrees = [one.recorder.id for one in history.checkouts()]
+        return [one for one in gone if not carried_lines.follow(history.store, one, worktrees)]
 
     def _report(self, history: RepositoryHistory, one: WatchedCheckout | None, loss: Loss) -> None:
         """Each notice is stored before its entries are marked, so that a crash in between loses none."""

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from synapse_git.base import repo_paths
 from synapse_git.history.attribution.file_writers import EDIT, Call
+from synapse_git.history.recording import carried_lines
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.calls.intent.call_scopes import Surroundings
@@ -164,6 +165,8 @@ def _record_and_close(
         else:
             roots = (history.checkout(here).root for here in places)
             history.sync({root: relative(root, named) for root in roots})
+            if len(worktrees := [watched.recorder.id for watched in history.checkouts()]) > 1:
+                carried_lines.follow_call(history.store, worktrees, call.agent, call.began)
         written = history.calls.written_by(call)
     finally:
         history.calls.close(call, follow_up)

@@ -1,0 +1,52 @@
+"""In a replay, a change that Git takes out and brings back, as by a stash and its pop, keeps its writer. Pure."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.writers import Writers
+
+
+class _LineChange(NamedTuple):
+    text: bytes
+    is_added: bool
+
+
+class PutAside:
+    """For one replay. It remembers the writers of what Git has taken out."""
+
+    def __init__(self) -> None:
+        self._writers = defaultdict[_LineChange, list[Writers]](list)
+
+    def follow(self, before: Sequence[Line], after: Sequence[Line]) -> list[Line]:
+        """Git has made ``after`` of ``before``. Returns ``after`` with the writers of the changes that are back."""
+        for change, writers in (_changes(before) - _changes(after)).elements():
+            self._writers[change].append(writers)
+        lines = [*map(self._with_writer, after)]
+        return [line for line in lines if not (line.added_by and _is_git(line.removed_by))]
+
+    def _with_writer(self, line: Line) -> Line:
+        is_added = not line.removed_by
+        waiting = self._writers.get(_LineChange(line.text, is_added))
+        if not waiting or not _is_git(line.removed_by or line.added_by):
+            return line
+        if is_added:
+            return line._replace(added_by=waiting.pop(0))
+        return line._replace(removed_by=waiting.pop(0))
+
+
+def _changes(lines: Sequence[Line]) -> Counter[tuple[_LineChange, Writers]]:
+    """The lines that anybody but Git has added or removed, each with those writers."""
+    changes = Counter[tuple[_LineChange, Writers]]()
+    for line in lines:
+        writers = line.removed_by or line.added_by
+        if writers and not _is_git(writers):
+            changes[_LineChange(line.text, not line.removed_by), writers] += 1
+    return changes
+
+
+def _is_git(writers: Writers) -> bool:
+    return bool(writers) and all(writer.how == "git" for writer in writers)

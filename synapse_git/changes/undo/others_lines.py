@@ -1,0 +1,39 @@
+"""The last check of a turn's undo: it may take out no line that `diff` shows as somebody else's.
+
+A turn is replayed from entries, and `diff` reads the line owners. Where the two disagree, the owners decide.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+
+from synapse_git.changes.undo.request import Left
+from synapse_git.changes.undo.steps import Proposal
+from synapse_git.changes.work.checkout_work import Work, names_of
+from synapse_git.history.lines import line_matching
+from synapse_git.history.lines.line_matching import fingerprint, is_significant
+from synapse_git.history.lines.line_owners import Line
+
+
+def check(work: Work, agent: str, proposal: Proposal) -> None:
+    """Add an obstacle for each file that would lose such a line. One that goes back to another file is not lost."""
+    remaining = Counter[bytes]()
+    for step in proposal.steps.values():
+        content = step.target.content if step.target else None
+        remaining.update(map(fingerprint, line_matching.split(content or b"")))
+    refused = {obstacle.path for obstacle in proposal.obstacles}
+    for path in sorted(proposal.steps.keys() - refused):
+        file = work.file(path)
+        lines = file.owned.lines if file and not file.is_filtered else None
+        present = [line for line in lines or () if not line.removed_by]
+        for number, line in enumerate(present, 1):
+            if _is_others(line, agent) and not remaining[fingerprint(line.text)]:
+                proposal.obstacles.append(Left(path, "shared", names_of(line.added_by), number))
+                break
+
+
+def _is_others(line: Line, agent: str) -> bool:
+    """A line that the agent has touched up goes back to another text, and so is not looked for."""
+    if not line.added_by or line.touch_up or not is_significant(line.text):
+        return False
+    return not any(owner.may_be(agent) or owner.how == "git" for owner in line.added_by)

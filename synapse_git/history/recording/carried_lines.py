@@ -1,0 +1,105 @@
+"""Lines that are carried to the same file of another worktree keep their writers, and are not lost.
+
+``git stash && git -C ../other stash pop`` leaves no stash entry to look at. Each worktree is recorded in a pass of its
+own, in any order, so the two halves are matched afterwards.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Collection, Sequence
+
+from msgspec.structs import replace
+
+from synapse_git.history.lines.line_owners import FRESH, Line, Undone
+from synapse_git.history.lines.writers import Writer
+from synapse_git.history.recording import git_moves
+from synapse_git.history.recording.drafts import recorded_content
+from synapse_git.history.recording.other_files import CARRIED_WITHIN_S
+from synapse_git.history.recording.survival import divide
+from synapse_git.history.storage import file_owners
+from synapse_git.history.storage.file_owners import Ownership
+from synapse_git.history.storage.records import Entry
+from synapse_git.history.storage.store import Store, Stored
+
+_SAME_COMMAND_S = 5.0
+_MAX_ARRIVALS = 10
+(_FRESH_WRITER,) = FRESH
+
+
+def follow_call(store: Store, worktrees: Collection[int], agent: str, began: float) -> None:
+    """Match what ``agent`` has written since that Unix time. Raises: HistoryError."""
+    paths = {stored.path for stored in store.entries_naming(agent, began, time.time())}
+    for worktree in worktrees if paths else ():
+        for stored in store.unstashed_removals(worktree, after=began - CARRIED_WITHIN_S, limit=-1):
+            if stored.path in paths and stored.entry.writer.may_be(agent):
+                follow(store, stored, worktrees)
+
+
+def follow(store: Store, departure: Stored, worktrees: Collection[int]) -> bool:
+    """If all that ``departure`` took has arrived in one of ``worktrees``, close it. Raises: HistoryError."""
+    entry = departure.entry
+    if not any(hunk.size for hunk in entry.lost) or entry.stashed or entry.undone:
+        return False
+    with store.transaction():
+        for worktree in set(worktrees) - {departure.worktree}:
+            latest = store.latest_entries_of(worktree, departure.path, _MAX_ARRIVALS)
+            arrivals = [stored for stored in reversed(latest) if _may_be_one_move(entry, stored.entry)]
+            if arrivals and _hand_over(store, entry.lost, arrivals, latest[0]):
+                closed = replace(entry, lost=(), removal=False, moved="stash", discarded_by_move=False)
+                store.put_entry(departure.worktree, departure.path, closed, replaces=departure.id)
+                return True
+    return False
+
+
+def _may_be_one_move(departure: Entry, arrival: Entry) -> bool:
+    apart_s = abs(departure.at - arrival.at)
+    if not departure.writer.overlaps(arrival.writer):
+        # What a call has written in a worktree that it has just made may count as the person's.
+        return not arrival.writer.agents and arrival.is_from_head and apart_s < _SAME_COMMAND_S
+    if departure.victims:
+        return apart_s < CARRIED_WITHIN_S
+    # An agent may well write its own line in two worktrees, and then discard one of them.
+    return bool(departure.call) and departure.call == arrival.call
+
+
+def _hand_over(store: Store, lost: Sequence[Undone], arrivals: Sequence[Stored], latest: Stored) -> bool:
+    """Give the copies of ``lost`` to their writers. Does nothing and returns False unless all are there.
+
+    ``arrivals``: the changes of the file that may have brought them, oldest first. ``latest``: its last change.
+    """
+    state = store.file(latest.worktree, latest.path)
+    if state is None:
+        return False
+    content, ownership = recorded_content(state, store.blobs), state.ownership
+    pops = []
+    for arrival in arrivals:
+        carrier = arrival.entry.writer
+        owned = _as_fresh(ownership, carrier).with_text(content.texts)
+        found, lost = divide(lost, *file_owners.fresh_change(owned, content))
+        if not found:
+            continue
+        ownership = Ownership.of(file_owners.settle(owned, frozenset({carrier}), found))
+        # Otherwise the carrier's remaining lines may be from other changes.
+        is_only_change = arrival == latest and arrival.entry.is_from_head
+        pops.append((arrival, file_owners.settle(owned, FRESH, found).lines if is_only_change else None))
+    if any(hunk.size for hunk in lost):
+        return False
+    store.put_file(latest.worktree, latest.path, replace(state, ownership=ownership))
+    for arrival, lines in pops:
+        _mark_as_pop(store, arrival, lines)
+    return True
+
+
+def _as_fresh(ownership: Ownership, carrier: Writer) -> Ownership:
+    return ownership.relabelled(lambda owner: _FRESH_WRITER if owner.agents == carrier.agents else owner)
+
+
+def _mark_as_pop(store: Store, arrival: Stored, lines: Sequence[Line] | None) -> None:
+    """``lines``: see `git_moves.with_typed_part`."""
+    moved = replace(arrival.entry, moved="pop")
+    first, *typed = git_moves.with_typed_part(store.blobs, moved, arrival.entry.writer, lines)
+    store.put_entry(arrival.worktree, arrival.path, first, replaces=arrival.id)
+    store.set_status([arrival.id], arrival.status)
+    for entry in typed:
+        store.put_entry(arrival.worktree, arrival.path, entry)

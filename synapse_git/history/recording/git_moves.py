@@ -1,0 +1,126 @@
+"""Mark the entries in which Git only moved lines, so that they are in no turn.
+
+One call may both run Git and write, as ``git stash pop && sed -i …`` does. Its change is stored as two entries.
+"""
+
+from __future__ import annotations
+
+import stat
+from collections.abc import Sequence
+
+from msgspec.structs import replace
+
+from synapse_git.history.lines import conflict_markers, line_owners
+from synapse_git.history.lines.line_matching import is_significant, with_ends
+from synapse_git.history.lines.line_owners import FRESH, Line, Undone
+from synapse_git.history.lines.writers import Writer
+from synapse_git.history.recording.drafts import Draft
+from synapse_git.history.recording.git_objects import GitObjects
+from synapse_git.history.recording.head_path import HeadPath
+from synapse_git.history.recording.reading import has_content
+from synapse_git.history.recording.rewinds import REWIND
+from synapse_git.history.recording.stashes import Stashes
+from synapse_git.history.storage.blobs import Blobs
+from synapse_git.history.storage.records import Copy, Entry, Move
+
+
+class GitMoves:
+    """For one pass over a worktree. Methods may raise `CheckoutError`."""
+
+    def __init__(self, blobs: Blobs, objects: GitObjects, stashes: Stashes, head_path: HeadPath) -> None:
+        self._blobs = blobs
+        self._objects = objects
+        self._stashes = stashes
+        self._head_path = head_path
+
+    def entries(self, draft: Draft, entry: Entry) -> list[Entry]:
+        """What to store for ``entry``, oldest first."""
+        move = self._move(draft, entry)
+        if not move:
+            return [entry]
+        moved = replace(entry, moved=move)
+        if not entry.writer.agents:
+            return [moved]
+        if not entry.victims and (committed := self._first_committed(draft, entry)):
+            rest = Entry(entry.at, entry.writer, entry.call, entry.reason, entry.branch, after=entry.after)
+            return [committed] if entry.clean else [committed, replace(rest, at_head=entry.at_head, moved=move)]
+        if move != "pop" and _has_work(entry.lost) and (entry.victims or not _was_in_conflict(entry)):
+            is_reset = entry.clean and not entry.stashed and not self._head_path.has_commit
+            return [replace(entry, discarded_by_move=is_reset)]
+        if entry.clean:
+            return [moved]
+        writer, lines = draft.before_credit or (entry.writer, draft.typed_lines())
+        return with_typed_part(self._blobs, moved, writer, lines)
+
+    def _move(self, draft: Draft, entry: Entry) -> Move:
+        if not draft.changed or entry.ignored or draft.cause.reason == REWIND:
+            return ""
+        if draft.popped and not (draft.cause.restores and entry.victims):
+            return "pop"
+        if draft.cause.restores:
+            return ""
+        if entry.stashed and not draft.cause.exact and self._is_new_stash(entry):
+            return "stash"
+        if not entry.writer.agents or draft.cause.exact:
+            return ""
+        is_aborted = entry.clean and entry.was_by_git
+        if draft.before_credit or is_aborted or (entry.rebased and self._head_path.has_other_commits):
+            return "head"
+        return ""
+
+    def _is_new_stash(self, entry: Entry) -> bool:
+        """Lines that are discarded after ``git stash apply`` also survive in the stash, but in an older entry."""
+        known = (stash for stash in self._stashes.recent() if stash.commit.id == entry.stash)
+        stash = next(known, None)
+        return stash is None or entry.before is None or stash.seen >= entry.before.at
+
+    def _first_committed(self, draft: Draft, entry: Entry) -> Entry | None:
+        """The entry for what the call wrote and committed before HEAD moved on, as when it resolved a conflict."""
+        went_in_whole = entry.clean or _was_in_conflict(entry)
+        if not (entry.rebased and went_in_whole and entry.before and self._head_path.last_own_commit) or entry.stashed:
+            return None
+        version = self._objects.entry(self._head_path.last_own_commit, draft.path)
+        if version is None or draft.old.texts is None or has_content(version, b"".join(draft.old.texts)):
+            return None
+        writer = draft.before_credit[0] if draft.before_credit else entry.writer
+        return replace(entry, writer=writer, after=Copy(version.mode, at=entry.at), clean=True, at_head=version.key)
+
+
+def with_typed_part(blobs: Blobs, moved: Entry, writer: Writer, lines: Sequence[Line] | None) -> list[Entry]:
+    """``moved``, and after it an entry of ``writer`` for the changes that are still marked fresh in ``lines``.
+
+    In doubt all of it counts as Git's: then an undo takes out too little, and never somebody else's line.
+    """
+    if lines is None or not _has_typed_change(lines) or not stat.S_ISREG(moved.after.mode) or moved.after.outdated:
+        return [moved]
+    now = b"".join(line_owners.current(lines))
+    kept = [line.text for line in lines if line.added_by != FRESH and line.removed_by in (frozenset(), FRESH)]
+    between = b"".join(with_ends(kept))
+    on_disk = blobs.get(moved.after.blob) if moved.after.blob else None
+    if on_disk == now.replace(b"\n", b"\r\n"):
+        between = between.replace(b"\n", b"\r\n")
+    elif on_disk != now:  # a filter
+        return [moved]
+    try:
+        copy = replace(moved.after, size=len(between), blob=blobs.put(between))
+    except OSError:
+        return [moved]
+    typed = Entry(moved.at, writer, moved.call, moved.reason, moved.branch, copy, moved.after, at_head=moved.at_head)
+    owners = line_owners.owners(lines) - FRESH
+    return [replace(moved, after=copy), replace(typed, owners=owners)]
+
+
+def _has_typed_change(lines: Sequence[Line]) -> bool:
+    """Git's diff may place blank lines and brackets otherwise than ours, and a pop may leave conflict markers."""
+    added, removed = line_owners.fresh_change(lines)
+    if not conflict_markers.scaffolding(line_owners.current(lines)).isdisjoint(added):
+        return False
+    return any(map(is_significant, (added - removed) + (removed - added)))
+
+
+def _has_work(hunks: Sequence[Undone]) -> bool:
+    return any(hunk.size and any(owner.how != "git" for owner in hunk.owners) for hunk in hunks)
+
+
+def _was_in_conflict(entry: Entry) -> bool:
+    return any(owner.how == "git" for owner in entry.owners)

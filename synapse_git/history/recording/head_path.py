@@ -1,0 +1,54 @@
+"""How HEAD got from one commit to another, by its reflog."""
+
+from __future__ import annotations
+
+from functools import cached_property
+from itertools import takewhile
+
+from synapse_git.repo import refs
+
+_MAX_MOVES = 200
+# How the reflog names the moves that add commits and leave the files up to date. An amend may drop changes.
+_ADVANCES = ("commit:", "commit (merge):", "merge ", "pull", "cherry-pick:", "revert:")
+
+
+class HeadPath:
+    """The moves since HEAD was last at ``old_head``. They are read at first use. Properties raise `CheckoutError`."""
+
+    def __init__(self, git_dir: str, old_head: str) -> None:
+        self._git_dir = git_dir
+        self._old_head = old_head
+
+    @property
+    def has_commit(self) -> bool:
+        """May a commit have been made here? It may have changes that were never seen uncommitted."""
+        return self._moves is None or any(move.message.startswith("commit") for move in self._moves)
+
+    @property
+    def has_only_advanced(self) -> bool:
+        if not self._moves:
+            return False
+        return all(move.message.startswith(_ADVANCES) for move in self._moves)
+
+    @property
+    def has_other_commits(self) -> bool:
+        """Has HEAD gone to a commit that was not made of the checkout's files, as by a pull or a switch?"""
+        return not all(map(_commits_the_files, self._moves or ()))
+
+    @property
+    def last_own_commit(self) -> str:
+        """The last commit that was made of the checkout's files before any other move, '' for none."""
+        own = [*takewhile(_commits_the_files, self._moves or ())]
+        return own[-1].commit if own else ""
+
+    @cached_property
+    def _moves(self) -> list[refs.LogEntry] | None:
+        """Oldest first. None if the reflog does not go back that far."""
+        log = refs.head_log(self._git_dir, _MAX_MOVES)
+        moves = [*takewhile(lambda move: move.commit != self._old_head, log)]
+        return None if len(moves) == len(log) else moves[::-1]
+
+
+def _commits_the_files(move: refs.LogEntry) -> bool:
+    action = move.message.partition(":")[0]
+    return action.startswith("commit") or action.endswith("(continue)")

@@ -1,0 +1,83 @@
+"""The person's work that an agent has put into the stash, and had not brought back when its turn ended."""
+
+from __future__ import annotations
+
+import os
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import closing
+
+from synapse_git.agents import agent_names
+from synapse_git.base import repo_paths, texts
+from synapse_git.history.recording.git_objects import GitObjects
+from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.storage import turn_ends, turns
+from synapse_git.history.storage.records import Entry
+from synapse_git.history.storage.store import Store, Stored
+from synapse_git.landing.model import uncommitted_files
+from synapse_git.repo import checkout, refs
+from synapse_git.views import marks
+from synapse_git.views.items import Item, Kind
+from synapse_git.views.reader import Reader
+
+
+def items(env: Mapping[str, str], store: Store, repository: str, reader: Reader) -> Iterator[Item]:
+    """One for each stash entry. Raises: CheckoutError."""
+    holding = store.stashes_with_work()
+    for worktree in store.worktrees() if holding else ():
+        by_stash = defaultdict[str, list[Stored]](list)
+        for stored in store.stashed_removals(worktree.id) if worktree.id in holding else ():
+            if _is_persons(stored.entry):
+                by_stash[stored.entry.stash].append(stored)
+        root = worktree.root if os.path.lexists(f"{worktree.root}/.git") else ""
+        for stash, entries in by_stash.items():
+            last = max((stored.entry for stored in entries), key=lambda entry: entry.at)
+            if _has_turn_ended(env, store, last) and (advice := _way_back(repository, root, stash, last.branch)):
+                files = texts.few([*map(repo_paths.show, sorted({stored.path for stored in entries}))], 5)
+                text = f"{reader.name(last.writer.name)} left {reader.work_of([''])} in {files} in the stash"
+                key = marks.key("stash", repository, stash)
+                item = Item(Kind.STASHED, key, last.at, repository, root, text, advice, last.writer.agents)
+                yield item._replace(marks={key: last.at})
+
+
+def _is_persons(entry: Entry) -> bool:
+    """Has an agent stashed lines of the person? After ``git stash apply`` and a discard, they were there before."""
+    owners = (owner for hunk in entry.stashed if hunk.size for owner in hunk.owners)
+    return entry.moved == "stash" and bool(entry.writer.agents) and any(not owner.agents for owner in owners)
+
+
+def _has_turn_ended(env: Mapping[str, str], store: Store, entry: Entry) -> bool:
+    agent = entry.writer.agents[0].partition(agent_names.SUBAGENT)[0]
+    if not agent_names.at_work([agent], env) or any(start > entry.at for start in turns.starts(store, agent)):
+        return True
+    return any(end.agent == agent and end.at > entry.at for end in turn_ends.read(store))
+
+
+def _way_back(repository: str, root: str, stash: str, branch: str) -> str:
+    """Advice that ends with the command. '' if the entry is gone. ``root``: '' if the worktree was removed."""
+    listed = refs.stash(repository)
+    operation = uncommitted_files.operation(root) if root else ""
+    enter = f"cd {texts.shell(root)} && " if root else ""
+    end = "git bisect reset" if operation == "bisect" else f"git {operation} --abort"
+    if stash not in listed:
+        if not operation or stash not in _with_autostashes(repository, root):
+            return ""
+        return f"It comes back when the {operation} ends, by git {operation} --continue or by: {enter}{end}"
+    pop = _pop(listed, stash)
+    if operation == "bisect":
+        return f"Bring it back: {enter}{end} && {pop}"
+    if operation:
+        return f"First end the {operation}, by git {operation} --continue or {end}. Then: {enter}{pop}"
+    if root and branch and branch != refs.branch(checkout.at(root)):
+        return f"It was on the branch {texts.said(branch)}. Bring it back: {enter}{pop}"
+    return f"Bring it back: {enter}{pop}"
+
+
+def _pop(listed: Sequence[str], stash: str) -> str:
+    position = listed.index(stash)
+    return f"git stash pop {texts.shell(f'stash@{{{position}}}')}" if position else "git stash pop"
+
+
+def _with_autostashes(repository: str, root: str) -> list[str]:
+    with closing(GitObjects(repository)) as objects:
+        return WorkingTree(root, checkout.at(root), objects).stashes()

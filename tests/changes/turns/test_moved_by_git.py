@@ -1,0 +1,238 @@
+"""Lines that Git only moved keep their writer and are in no turn, in one clone with the person's uncommitted notes.
+
+Each line that somebody writes has a mark, so the test knows whose it is without any diff.
+"""
+
+import random
+import re
+from contextlib import closing
+
+import pytest
+from msgspec.structs import replace
+
+from synapse_git.history.lines.writers import Writer
+from synapse_git.history.storage import location
+from synapse_git.history.storage.store import Store
+from tests.faults.scale import variants
+from tests.simulated_agent.agent import SimulatedAgent
+
+MARK = re.compile(r"^([-+])(MINE|NOTES|UPSTREAM\w*|FEATURE|AGENT\w*|<{7}|={7}|>{7})", re.MULTILINE)
+CONTINUE = "git add long; GIT_EDITOR=true git rebase --continue"
+
+
+def put(line, mark, path="long"):
+    return f"sed -i.bak 's/^line {line}\\([^0-9]*\\)$/{mark}\\1/' {path}; rm {path}.bak"
+
+
+class Clone:
+    """On the branch feat, behind main. The person has the line MINE in `long`, and an untracked file."""
+
+    def __init__(self, box, upstream="", line_end=""):
+        self.box, self.root = box, box.cwd
+        self.sh(f"seq -f 'line %g{line_end}' 90 >long; git add .; git commit -qm long")
+        self.sh(f"git switch -qc feat; {put(30, 'FEATURE')}; git commit -qam feat; git switch -q main")
+        self.sh(f"{put(3, 'UPSTREAM')}; {upstream or 'true'}; git commit -qam upstream; git switch -q feat")
+        self.sh(f"{put(15, 'MINE')}; echo NOTES >notes")
+        self.agent = SimulatedAgent.started(box)
+
+    def sh(self, script):
+        return self.box.done("sh", "-ec", script)
+
+    def turn(self, *commands):
+        self.agent.event("UserPromptSubmit", prompt="a chore")
+        for command in commands:
+            assert self.agent.run(command, yes=True, check=False).result is not None, command
+        self.agent.event("Stop")
+
+    def shown(self, *arguments, **given):
+        """The marks that a `diff` adds and removes."""
+        return sorted(sign + mark for sign, mark in MARK.findall(self.box.synapse("diff", *arguments, **given).out))
+
+    def in_turn(self, number=1):
+        return self.shown(self.agent.name, "--turn", str(number))
+
+    def needs(self, kind):
+        items = self.box.synapse("status", "--json").json()["needs_you"]
+        return [item for item in items if item["kind"] == kind]
+
+
+CHORES = {
+    "autostash": ["git rebase -q --autostash main"],
+    "autostash of a merge": ["git merge -q --no-edit --autostash main"],
+    "autostash, then a squash": ["git rebase -q --autostash main; git reset -q --soft main; git commit -qm all"],
+    "stash and pop": ["git stash -qu", "git rebase -q main", "git stash pop -q"],
+    "stash and pop in one call": ["git stash -qu; git rebase -q main; git stash pop -q"],
+    "apply and drop": ["git stash -qu", "git switch -q main", "git stash apply -q", "git stash drop -q"],
+    "there and back": ["git stash -q; git switch -q main", "git switch -q feat; git stash pop -q"],
+}
+
+
+@pytest.mark.parametrize("edits", ["before", "after", "in the same call"])
+@pytest.mark.parametrize("name", CHORES)
+def test_a_turn_has_only_the_agents_lines_and_its_undo_takes_only_those(box, repo, name, edits):
+    clone, edit = Clone(box), put(60, "AGENT")
+    *first, last = CHORES[name]
+    commands = {
+        "before": [edit, *first, last],
+        "after": [*first, last, edit],
+        "in the same call": [*first, f"{last}; {edit}"],
+    }
+    clone.turn(*commands[edits])
+    assert (clone.in_turn(), clone.shown("you")) == (["+AGENT"], ["+MINE", "+NOTES"])
+    before = (repo / "long").read_text()
+    box.done("synapse-git", "undo", "--last")
+    assert ((repo / "long").read_text(), (repo / "notes").read_text()) == (
+        before.replace("AGENT", "line 60"),
+        "NOTES\n",
+    )
+
+
+def test_a_pop_and_an_edit_in_one_call_are_told_apart_where_git_converts_line_ends(box, repo):
+    box.write(".gitattributes", "long text eol=crlf\n")
+    clone = Clone(box, line_end="\r")
+    clone.turn("git stash -q", f"git rebase -q main; git stash pop -q; {put(60, 'AGENT')}")
+    before = (repo / "long").read_bytes()
+    box.done("synapse-git", "undo", "--last")
+    assert (clone.in_turn(), (repo / "long").read_bytes()) == (["+AGENT"], before.replace(b"AGENT", b"line 60"))
+
+
+RESOLVE = "sed -i.bak '/^[<=>]\\{7\\}/d; /^FEATURE/d; s/^UPSTREAM2/AGENT/' long; rm long.bak"
+RESOLUTION = ["+AGENT", "-<<<<<<<", "-=======", "->>>>>>>", "-FEATURE", "-UPSTREAM2"]
+
+
+@pytest.mark.parametrize(
+    ("then", "expected"),
+    [([RESOLVE, CONTINUE], RESOLUTION), ([f"{RESOLVE}; {CONTINUE}"], RESOLUTION), (["git rebase --abort"], [])],
+)
+def test_of_a_rebase_with_an_autostash_and_a_conflict_a_turn_has_only_the_resolution(box, repo, then, expected):
+    clone = Clone(box, upstream=put(30, "UPSTREAM2"))
+    clone.turn("git rebase -q --autostash main", *then)
+    assert (clone.in_turn(), clone.shown("you")) == (expected, ["+MINE", "+NOTES"])
+    before = (repo / "long").read_text()
+    box.synapse("undo", "--last")
+    assert (repo / "long").read_text() == before
+
+
+def test_the_markers_of_a_pop_that_conflicts_are_in_no_turn(box, repo):
+    clone = Clone(box, upstream=put(15, "UPSTREAM2"))
+    clone.turn("git stash -q", "git rebase -q main", "git stash pop -q")
+    assert clone.in_turn() == [] and "+MINE" in clone.shown("you")
+
+
+def test_a_reset_to_other_commits_shows_only_what_it_discarded(box, repo):
+    clone = Clone(box)
+    clone.turn("git reset -q --hard main")
+    assert clone.in_turn() == ["-MINE"]
+
+
+def test_what_is_discarded_after_an_apply_is_in_the_turn(box, repo):
+    clone = Clone(box)
+    clone.turn("git stash -q", "git stash apply -q")
+    clone.turn("git checkout -q long")
+    assert (clone.in_turn(1), clone.in_turn(2)) == ([], ["-MINE"])
+
+
+ADD = "git worktree add -q ../there -b there"
+CARRIED = {
+    "one call": [f"git stash -qu; {ADD}; git -C ../there stash pop -q"],
+    "own calls": ["git stash -qu", ADD, "git -C ../there stash pop -q"],
+    "a patch": [ADD, "git diff | git -C ../there apply; mv notes ../there; git checkout -q long"],
+    "copied first": [ADD, "cp long notes ../there", "git checkout -q long; rm notes"],
+    "removed first": [
+        "git diff >../patch; git checkout -q long",
+        ADD,
+        "cd ../there; git apply ../patch; mv ../repo/notes .",
+    ],
+}
+
+
+@pytest.mark.parametrize("name", CARRIED)
+def test_lines_that_are_carried_to_another_worktree_stay_the_persons(box, repo, name):
+    clone = Clone(box)
+    *first, last = CARRIED[name]
+    clone.turn(*first, f"{last}; {put(60, 'AGENT', '../there/long')}")
+    there = repo.parent / "there"
+    assert (clone.in_turn(), clone.shown("you", cwd=there)) == (["+AGENT"], ["+MINE", "+NOTES"])
+    assert clone.needs("loss") == clone.needs("stashed") == []
+
+
+def test_lines_that_an_agent_recovers_are_in_no_turn(box, repo):
+    clone = Clone(box)
+    clone.turn("git checkout -q long")
+    clone.turn("synapse-git recover long")
+    clone.turn("git checkout -q long", "synapse-git recover long")
+    assert [clone.in_turn(number) for number in (1, 2, 3)] == [["-MINE"], [], []]
+
+
+def test_an_undo_takes_no_line_that_diff_shows_as_the_persons_whatever_the_entries_say(box, repo):
+    """Earlier releases have recorded a pop as the agent's change."""
+    clone = Clone(box)
+    clone.turn("git stash -q")
+    clone.turn("git stash pop -q")
+    with closing(Store(location.folder(box.env, f"{repo}/.git"))) as store:
+        pop = store.entries()[0]
+        as_recorded_then = replace(pop.entry, moved="", writer=Writer((clone.agent.name,)))
+        store.put_entry(pop.worktree, pop.path, as_recorded_then, replaces=pop.id)
+    refused = box.synapse("undo", "--last")
+    assert (refused.code, "also by you" in refused.text, "MINE" in (repo / "long").read_text()) == (1, True, True)
+
+
+LEFT = {
+    "stash": ["git stash -q"],
+    "under a later entry": ["git stash -q", "echo x >>src/a.py; git stash -q"],
+    "autostash in a stopped rebase": ["git rebase -q --autostash main"],
+    "autostash in a stopped merge": ["git merge -q --autostash main"],
+    "bisect": ["git stash -q", "git bisect start feat feat~2"],
+}
+
+
+@pytest.mark.parametrize("name", LEFT)
+def test_work_that_a_turn_leaves_in_the_stash_needs_the_person_until_it_is_back(box, repo, name):
+    clone = Clone(box, upstream=put(30, "UPSTREAM2"))
+    clone.agent.event("UserPromptSubmit", prompt="a chore")
+    for command in LEFT[name]:
+        clone.agent.run(command, yes=True, check=False)
+    assert clone.needs("stashed") == []
+    clone.agent.event("Stop")
+    (item,) = clone.needs("stashed")
+    assert item["text"] == f"{clone.agent.name} left your work in long in the stash"
+    box.done("sh", "-ec", item["advice"].rpartition(": ")[2], cwd=box.home)
+    assert (clone.needs("stashed"), clone.shown("you")) == ([], ["+MINE", "+NOTES"])
+
+
+@pytest.mark.parametrize("seed", variants([*range(60)], short=[*range(3)]))
+def test_random_turns_of_stashes_switches_and_edits_have_exactly_their_own_marks(box, repo, seed):
+    chance, clone = random.Random(seed), Clone(box)
+    free, written = chance.sample(range(36, 90, 4), 12), []
+    for _ in range(3):
+        commands, marks = [], []
+        for _ in range(chance.randint(1, 3)):
+            move = f"git switch -q {chance.choice(['main', 'feat'])}"
+            steps = chance.choice(
+                [
+                    ["git stash -qu", move, "git stash pop -q"],
+                    ["git stash -q", move, "git stash apply -q", "git stash drop -q"],
+                    ["git rebase -q --autostash main"],
+                    [],
+                ]
+            )
+            if not steps or chance.random() < 0.5:
+                line = free.pop()
+                marks.append(f"AGENT{line}")
+                steps.insert(chance.choice([0, len(steps)]), put(line, marks[-1]))
+            for step in steps:
+                if commands and chance.random() < 0.4:
+                    commands[-1] += f"; {step}"
+                else:
+                    commands.append(step)
+        clone.turn(*commands)
+        written.append((marks, commands))
+    assert clone.shown("you") == ["+MINE", "+NOTES"], written
+    for number, (marks, _) in enumerate(written, 1):
+        assert clone.in_turn(number) == sorted(f"+{mark}" for mark in marks), (number, written)
+    for number in chance.sample([1, 2, 3], 3):
+        expected = (repo / "long").read_text()
+        for mark in written[number - 1][0]:
+            expected = expected.replace(mark, mark.replace("AGENT", "line "))
+        ended = box.synapse("undo", clone.agent.name, "--turn", str(number))
+        assert (repo / "long").read_text() == expected, (number, written, ended.text)
