@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 
 from synapse_git.base import files, repo_paths
+from synapse_git.history.storage import own_directories
 from synapse_hub.watch.root_inode import inode
 
 # watchfiles polls its own queue this often.
@@ -36,6 +37,7 @@ class MarkerEvents:
         self.problem = ""
         self._root = os.path.realpath(root)
         self._markers = os.path.realpath(scratch)
+        self._own_directories = own_directories.beneath(root, os.environ)
         self._wake = wake
         self._news = threading.Condition()
         self._closed = threading.Event()
@@ -111,7 +113,8 @@ class MarkerEvents:
                 self._closed.wait(_RETRY_S)
 
     def _receive(self, batch: set[str]) -> None:
-        paths = set(inside(self._root, batch))
+        reported = inside(self._root, batch)
+        paths = {path for path in reported if self._own_directories.isdisjoint(repo_paths.upwards(path))}
         rules_changed = any(os.path.basename(path) == ".gitignore" for path in paths)
         with self._news:
             if len(paths) > _BURST or rules_changed or "" in paths:

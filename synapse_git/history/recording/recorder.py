@@ -99,7 +99,9 @@ class Recorder:
         ignored = None
         if paths is None:
             differing, ignored = self.tree.scan()
+            self._forget_own_files()
             paths = {*differing, *ignored, *named, *self.store.paths(self.id)}
+        paths = {path for path in paths if not self.tree.is_own(path)}
         if not paths and head == self.head:
             return []
         return self._retrying(partial(self._record, paths, ignored, head, cause_of, named))
@@ -126,6 +128,14 @@ class Recorder:
         """Copy as many of these files as one pass may. Raises: CheckoutError."""
         if self.tree.exists() and refs.head(self.tree.git_dir) == self.head:
             self._retrying(partial(self._record, due, None, self.head, cause_of, ()))
+
+    def _forget_own_files(self) -> None:
+        """Releases up to 0.6.4 have recorded them."""
+        for directory in self.tree.own_directories:
+            if paths := self.store.paths_beneath(self.id, directory):
+                with self.store.transaction():
+                    for path in paths:
+                        self.store.put_file(self.id, path, None)
 
     def _retrying(self, one_pass: Callable[[], Iterator[list[Change]]]) -> list[Change]:
         """``one_pass`` yields the changes of each transaction. Those stay stored if a later one is overtaken."""

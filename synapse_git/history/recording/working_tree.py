@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 
 from synapse_git.base import files, repo_paths
 from synapse_git.history.recording.git_objects import GitObjects
+from synapse_git.history.storage import own_directories
 from synapse_git.history.storage.blobs import Blobs
 from synapse_git.repo import checkout, git, git_config, refs, uncommitted
 
@@ -38,6 +39,7 @@ class WorkingTree:
         self.git_dir = git_dir
         self.common_dir = checkout.shared(git_dir)
         self.objects = objects
+        self.own_directories = own_directories.beneath(root, os.environ)
         self._selection: tuple[object, Selection] | None = None
         self._default_ignore_file = ""
         self._hidden: tuple[object, frozenset[str]] | None = None
@@ -48,6 +50,10 @@ class WorkingTree:
 
     def full(self, path: str) -> str:
         return f"{self.root}/{os.fsdecode(repo_paths.to_bytes(path))}"
+
+    def is_own(self, path: str) -> bool:
+        """Is it in one of `own_directories`?"""
+        return bool(self.own_directories) and not self.own_directories.isdisjoint(repo_paths.upwards(path))
 
     def is_beyond_link(self, path: str) -> bool:
         """Has a link taken the place of one of its directories? What `full` leads to is then another file."""
@@ -90,6 +96,8 @@ class WorkingTree:
         differing, ignored, directories = set(self._present_hidden()), set[str](), list[str]()
         for entry in uncommitted.ask(self.root, [*_STATUS, "--ignored=matching"]).split(b"\0")[:-1]:
             path = repo_paths.from_bytes(entry[3:])
+            if self.is_own(path.rstrip("/")):
+                continue
             if not entry.startswith(b"!!"):
                 differing.add(path.rstrip("/"))
             elif path.endswith("/"):
@@ -204,6 +212,8 @@ class WorkingTree:
                 doubtful = []
                 continue
             directory = waiting.popleft()
+            if self.is_own(directory):
+                continue
             if directory and directory not in cleared:
                 in_rebuilt = any(repo_paths.covers(one, directory) for one in rebuilt)
                 if in_rebuilt or selection.looks_rebuildable(self.root, directory):
@@ -214,17 +224,21 @@ class WorkingTree:
                 waiting.extend(path for path, is_directory in self.listing(directory) if is_directory)
 
     def listing(self, directory: str) -> list[tuple[str, bool]]:
-        """The paths in a directory, each with whether it is a directory itself. Empty if it cannot be read."""
+        """The paths in a directory, each with whether it is a directory itself. Empty if it cannot be read.
+
+        `own_directories` are left out.
+        """
         prefix = directory and directory + "/"
         try:
             with os.scandir(os.fsencode(self.full(directory))) as entries:
-                return [
+                found = [
                     (prefix + repo_paths.from_bytes(entry.name), entry.is_dir(follow_symlinks=False))
                     for entry in entries
                     if entry.name != b".git"
                 ]
         except OSError:
             return []
+        return [(path, is_directory) for path, is_directory in found if path not in self.own_directories]
 
     def submodules(self) -> list[str]:
         """The paths that ``.gitmodules`` names, of submodules that are checked out."""
