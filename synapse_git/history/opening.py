@@ -33,7 +33,8 @@ def bring_up_to_date(caller: Caller, archive: Archive, root: str, say: Callable[
     """Does a hub record the repository? If none does, the changes are recorded here."""
     with suppress(HubUnreachable, Refused, CheckoutError):
         # For any worktree that it records, the hub syncs the whole repository, a new worktree included.
-        for one in dict.fromkeys([root, *(one.root for one in archive.store.worktrees())]):
+        present = (one.root for one in archive.store.worktrees() if os.path.lexists(one.root))
+        for one in dict.fromkeys([root, *present]):
             answer = hub_client.ask_running(caller.hub, f"/v2/history?root={quote(os.fsencode(one))}")
             if answer is None:
                 break

@@ -23,13 +23,14 @@ from synapse_git.views.reader import Reader
 
 def items(env: Mapping[str, str], store: Store, repository: str, reader: Reader) -> Iterator[Item]:
     """One for each stash entry. Raises: CheckoutError."""
-    holding = store.stashes_with_work()
-    for worktree in store.worktrees() if holding else ():
+    for worktree in store.stashes_with_work():
         by_stash = defaultdict[str, list[Stored]](list)
-        for stored in store.stashed_removals(worktree.id) if worktree.id in holding else ():
+        for stored in store.stashed_removals(worktree):
             if _is_persons(stored.entry):
                 by_stash[stored.entry.stash].append(stored)
-        root = worktree.root if os.path.lexists(f"{worktree.root}/.git") else ""
+        root = store.root_of(worktree)
+        if not os.path.lexists(f"{root}/.git"):
+            root = ""
         for stash, entries in by_stash.items():
             last = max((stored.entry for stored in entries), key=lambda entry: entry.at)
             if _has_turn_ended(env, store, last) and (advice := _way_back(repository, root, stash, last.branch)):
@@ -48,7 +49,8 @@ def _is_persons(entry: Entry) -> bool:
 
 def _has_turn_ended(env: Mapping[str, str], store: Store, entry: Entry) -> bool:
     agent = entry.writer.agents[0].partition(agent_names.SUBAGENT)[0]
-    if not agent_names.at_work([agent], env) or any(start > entry.at for start in turns.starts(store, agent)):
+    turn = turns.newest(store, agent)
+    if not agent_names.at_work([agent], env) or (turn and turn.start > entry.at):
         return True
     return any(end.agent == agent and end.at > entry.at for end in turn_ends.read(store))
 

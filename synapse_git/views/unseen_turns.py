@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 import os
 from collections.abc import Callable, Mapping, Sequence
-from functools import cached_property
+from functools import cache, cached_property
 from typing import NamedTuple
 
 from synapse_git.agents import agent_names
@@ -59,22 +59,35 @@ def find(env: Mapping[str, str], store: Store, common_dir: str, branches: Branch
     return found
 
 
+def close_those_of_removed_worktrees(env: Mapping[str, str], store: Store, common_dir: str) -> None:
+    """No prompt answers them any more, so `find` would check each until it expires. Raises: CheckoutError."""
+    removed = [end for end in turn_ends.read(store) if not os.path.lexists(end.root + b"/.git") and not end.error]
+    if not removed:
+        return
+    still_open = {(unseen.turn.agent, unseen.turn.number) for unseen in find(env, store, common_dir)}
+    for agent in agent_names.at_work({end.agent for end in removed if not end.at}, env):
+        if running := turns.newest(store, agent):
+            still_open.add((agent, running.number))
+    turn_ends.delete(store, [end for end in removed if (end.agent, end.number) not in still_open])
+
+
 class _Repository:
     def __init__(self, store: Store, common_dir: str, branches: Branches) -> None:
         self._store = store
         self._common_dir = common_dir
         self._read_branches = branches
-        self._roots = {worktree.id: worktree.root for worktree in store.worktrees()}
+        self._root_of = cache(store.root_of)
+        self._commit_times = cache(self._read_commit_times)
 
     def unseen(self, end: TurnEnd, key: str, seen_at: float) -> UnseenTurn | None:
-        turn = next((turn for turn in turns.of(self._store, end.agent) if turn.number == end.number), None)
+        turn = turns.numbered(self._store, end.agent, end.number)
         if turn is None:  # it has expired
             return None
         entries = turn_review.entries_of(self._store, end.agent, turn.start, turn.end)
-        changes = [stored for stored in entries if not stored.entry.ignored and stored.worktree in self._roots]
+        changes = [stored for stored in entries if not stored.entry.ignored and self._root_of(stored.worktree)]
         if not changes or changes[-1].entry.at <= seen_at or (turn.agent, turn.number) in self._undone:
             return None
-        at, root = max(end.at, changes[-1].entry.at), self._roots[changes[-1].worktree]
+        at, root = max(end.at, changes[-1].entry.at), self._root_of(changes[-1].worktree)
         if not self._has_uncommitted(end.agent, changes) and not self._has_open_commits(turn, changes[-1], at):
             return None
         paths = frozenset(stored.path for stored in changes)
@@ -88,20 +101,22 @@ class _Repository:
         return False
 
     def _exists(self, worktree: int) -> bool:
-        return os.path.lexists(f"{self._roots[worktree]}/.git")
+        return os.path.lexists(f"{self._root_of(worktree)}/.git")
 
     def _has_open_commits(self, turn: Turn, last: Stored, ended_at: float) -> bool:
         """Has the agent committed the turn itself, with no landing or merge by the person since?"""
-        facts = self._store.facts_of_author(turn.agent)
-        times = [json.loads(raw).get("at", 0.0) for kind, _, raw in facts if kind == "commit"]
-        if not any(turn.start <= at < turn.end for at in times):
+        if not any(turn.start <= at < turn.end for at in self._commit_times(turn.agent)):
             return False
         for result in reversed(results.read(self._common_dir)):
-            is_own_branch = result.branch in (last.entry.branch, self._roots[last.worktree])
+            is_own_branch = result.branch in (last.entry.branch, self._root_of(last.worktree))
             if is_own_branch and not result.failure and result.at > last.entry.at:
                 return result.at <= ended_at  # then the agent has landed it
-        branch = self._branches.get(self._roots[last.worktree])
+        branch = self._branches.get(self._root_of(last.worktree))
         return branch is not None and (branch.is_main or bool(branch.ahead))
+
+    def _read_commit_times(self, agent: str) -> list[float]:
+        facts = self._store.facts_of_author(agent)
+        return [json.loads(raw).get("at", 0.0) for kind, _, raw in facts if kind == "commit"]
 
     @cached_property
     def _branches(self) -> Mapping[str, BranchState]:

@@ -37,6 +37,7 @@ MEASURES = (
     "turns",
     "view",
     "idle",
+    "removed_worktrees",
 )
 
 

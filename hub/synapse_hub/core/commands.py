@@ -14,6 +14,7 @@ from synapse_hub.core.events import (
     OwnershipEvent,
     ReportSettled,
     WorkLost,
+    WorktreeRegistered,
 )
 
 # Filled in by the hub, which knows who is asking. A client that sends it is refused.
@@ -177,6 +178,12 @@ class RecordOverride(Command, frozen=True, kw_only=True):
     action: str = "commit"
     reason_text: str
     spooled_at: UncheckedNumber = None
+
+
+class ForgetWorktrees(Command, frozen=True, kw_only=True):
+    """Git no longer lists the worktrees that were registered as ``entries``."""
+
+    entries: tuple[WorktreeRegistered, ...]
 
 
 class RegisterWorktree(Command, frozen=True, kw_only=True):

@@ -83,6 +83,13 @@ def _decide_register(state: State, command: RegisterWorktree, now: float) -> Dec
     return Decided([] if same else [event], {"worktree": command.worktree})
 
 
+def _decide_forget(state: State, command: commands.ForgetWorktrees, now: float) -> Decided:
+    """One that was registered anew or claimed in meanwhile stays."""
+    unchanged = (entry for entry in command.entries if state.worktrees.get(entry.worktree) == entry)
+    unclaimed = (entry for entry in unchanged if ("", entry.worktree) not in state.trees)
+    return Decided([replace(entry, at=now, layers=(), gone=True) for entry in unclaimed], {})
+
+
 def _decide_record(state: State, command: RecordEvent, now: float) -> Decided:
     event = replace(command.event, at=now)
     known = state.denied_lately(event) if isinstance(event, Evidence) else apply(state, event).team == state.team
@@ -109,6 +116,7 @@ _DECISIONS: dict[type[Command], Callable[[State, Any, float], Outcome]] = {
     commands.EndFinished: automatic_claims.decide_end_finished,
     commands.RecordOverride: verdict.decide_override,
     commands.RegisterWorktree: _decide_register,
+    commands.ForgetWorktrees: _decide_forget,
     commands.SendMessage: message_decisions.decide_send,
     commands.Acknowledge: message_decisions.decide_acknowledge,
     commands.AddNote: message_decisions.decide_note,

@@ -189,7 +189,10 @@ class WorkLost(Evidence, frozen=True, tag="work_lost"):
 
 
 class WorktreeRegistered(Event, frozen=True, tag="worktree_registered"):
-    """What a client says about a checkout: shown, never granted from."""
+    """What a client says about a checkout: shown, never granted from.
+
+    ``gone``: it leaves the register. That is no kind of its own, so that a standby on an earlier release can read it.
+    """
 
     worktree: str
     root: WirePath
@@ -198,6 +201,7 @@ class WorktreeRegistered(Event, frozen=True, tag="worktree_registered"):
     branch: str
     agent: str
     layers: tuple[str, ...]
+    gone: bool = False
 
 
 class NameBound(Event, frozen=True, tag="name_bound"):

@@ -146,6 +146,8 @@ def _change(state: State, event: events.Event) -> State:  # noqa: C901 - one cas
             return replace(state, board=withdrawn(state.board, event))
         case _ if isinstance(event, events.NameEvent):
             return replace(state, names=state.names.after(event))
+        case events.WorktreeRegistered(gone=True):
+            return replace(state, worktrees=state.worktrees.delete(event.worktree))
         case events.WorktreeRegistered():
             return replace(state, worktrees=state.worktrees.set(event.worktree, event))
         case events.IncarnationStarted():

@@ -66,6 +66,7 @@ from synapse_hub.guard.work.authorship import Authorship
 from synapse_hub.guard.work.checkouts import Checkouts
 from synapse_hub.guard.work.work_owners import WorkOwners
 from synapse_hub.service.conflict_watch import ConflictWatch
+from synapse_hub.service.removed_worktrees import RemovedWorktrees
 from synapse_hub.service.services import Services
 from synapse_hub.threads import in_thread
 from synapse_hub.watch.histories import Histories
@@ -110,6 +111,7 @@ class Hooks:
         self.after_undo = AfterUndo(sessions, work, claim_ends)
         self.after_split = AfterSplit(sessions, self.after_undo)
         self._claimed_worktrees = ClaimedWorktrees(services, checkouts, after_commit)
+        self._removed_worktrees = RemovedWorktrees(services)
         self._claim_upkeep = ClaimUpkeep(services, event_loop)
         self._after_adoption = AfterAdoption(sessions, work, claims, claim_ends, presence)
         self._guard = guard = Guard(services, checkouts, sessions, work, authorship, presence, claims)
@@ -158,6 +160,7 @@ class Hooks:
         self._claim_upkeep.run()
         self._sessions.tend()
         self.histories.tend()
+        self._removed_worktrees.tend()
         threading.Thread(target=self._claimed_worktrees.poll, daemon=True).start()
 
     def sync_history(self, root: str) -> bool:

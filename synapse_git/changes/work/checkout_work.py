@@ -310,7 +310,7 @@ class Work:
 
     def submodules_with(self, chosen: Chosen) -> list[str]:
         """The paths of the submodules in which the chosen writers have changes."""
-        roots = {one.root: one.id for one in self.store.worktrees()}
+        roots = {one.root: one.id for one in self.store.worktrees_with_files()}
         found = []
         for path in self.tree.submodules():
             inner = (number for root, number in roots.items() if repo_paths.covers(self.tree.full(path), root))

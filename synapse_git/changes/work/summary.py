@@ -95,7 +95,7 @@ def patch(store: Store, root: str, writer: str) -> bytes:
 @contextmanager
 def _opened(store: Store, root: str) -> Iterator[Work | None]:
     """None if the checkout was never recorded."""
-    known = next((one for one in store.worktrees() if one.root == root), None)
+    known = store.worktree_at(root)
     git_dir = checkout.at(root)
     with closing(GitObjects(checkout.shared(git_dir))) as objects:
         yield Work(store, known.id, WorkingTree(root, git_dir, objects)) if known else None

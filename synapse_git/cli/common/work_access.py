@@ -287,7 +287,7 @@ def open_work(context: Context, *, up_to_date: bool = True) -> Iterator[Work]:
 
 
 def _work_at(store: Store, root: str, git_dir: str, objects: GitObjects) -> Work:
-    known = next((one for one in store.worktrees() if one.root == root), None)
+    known = store.worktree_at(root)
     return Work(store, (known or store.worktree(root)).id, WorkingTree(root, git_dir, objects))
 
 

@@ -146,6 +146,13 @@ def files(paths: Sequence[repo_paths.WirePath], worktree: str, total: int = 0) -
     return texts.few([*map(repo_paths.show, spelled)], 5, total) if spelled else "everything"
 
 
+def _registered(event: Event) -> str:
+    root = repo_paths.show(repo_paths.from_wire(event["root"]))
+    if event.get("gone"):
+        return f"worktree {root} is gone"
+    return f"worktree {root} is checked by {', '.join(event['layers']) or 'nothing'}"
+
+
 def _owners(event: Event) -> str:
     owners = dict.fromkeys(
         holder["owner"] + ("" if holder["task_id"].startswith(UNNAMED) else f" ({texts.task(holder['task_id'])})")
@@ -181,10 +188,7 @@ WORDS: dict[str, Callable[[Event], str]] = {
     "note_added": lambda e: f'{e["agent"]} noted on task {e["task_id"] or "none"}: "{repo_paths.show(e["text"])}"',
     "resource_offered": lambda e: f"{e['agent']} offers {e['name']} until {texts.moment(e['expires_at'])}",
     "resource_withdrawn": lambda e: f"{e['agent']} no longer offers {e['name']}",
-    "worktree_registered": lambda e: (
-        f"worktree {repo_paths.show(repo_paths.from_wire(e['root']))} "
-        f"is checked by {', '.join(e['layers']) or 'nothing'}"
-    ),
+    "worktree_registered": _registered,
     "name_bound": lambda e: f"the name {e['agent']} belongs to a session",
     "name_disconnected": lambda e: f"the session of {e['agent']} disconnected",
     "name_released": lambda e: f"the session of {e['agent']} ended",

@@ -65,7 +65,7 @@ class Narrator:
             return self._ended(event)
         if is_unnamed and event["kind"] in ("lease_extended", "task_updated", "checkpoint_saved"):
             return None
-        if event["kind"] == "worktree_registered" and event["layers"] and not self._verbose:
+        if event["kind"] == "worktree_registered" and (event["layers"] or event.get("gone")) and not self._verbose:
             return None
         text = lines.in_words(event, self._reader)
         if text and event["kind"] in ("claim_denial", "guard_denial"):

@@ -13,7 +13,8 @@ from synapse_git.cli.common import output
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.log.lines import Event
 from synapse_git.cli.log.narrator import Line, Narrator
-from synapse_git.repo import guard_settings
+from synapse_git.repo import checkout_ids, guard_settings
+from synapse_git.repo.checkout import Checkout
 from synapse_git.views.reader import Reader
 
 if TYPE_CHECKING:
@@ -44,11 +45,17 @@ class Story:
         namespace = (event.get("claim") or event).get("namespace", "")
         repositories = self._repositories_of(namespace) if namespace else set()
         here = self._here
-        if here and repositories and here.outer.common_dir not in repositories and namespace != here.namespace():
+        if here and self._is_of_other_repositories(here, namespace, repositories):
             return None
         if (line := self._narrator.tell(event)) and repositories:
             line.place = self._place(min(repositories))
         return line
+
+    def _is_of_other_repositories(self, here: Checkout, namespace: str, repositories: set[str]) -> bool:
+        if here.outer.common_dir in repositories or not (repositories or namespace.startswith("local:")):
+            return False
+        # The hub has forgotten a deleted repository, but its namespace still tells that it was another one.
+        return namespace not in (here.namespace(), f"local:{checkout_ids.lookup(here.outer.common_dir, 'repository')}")
 
     def new_happenings(self) -> list[Line]:
         """What the journal does not have, since the last call."""

@@ -66,7 +66,7 @@ def _add_history(warnings: Warnings, here: Checkout, env: Mapping[str, str], rea
     try:
         with closing(Store(folder)) as store:
             lost = backlog.unseen_losses(env, store)
-            pending = [store.files(one.id, FileSet.PENDING_NOT_IGNORED) for one in store.worktrees()]
+            pending = [store.files(one.id, FileSet.PENDING_NOT_IGNORED) for one in store.worktrees_with_files()]
     except HistoryError as error:
         warnings.other.append(str(error))
         return

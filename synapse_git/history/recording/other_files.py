@@ -39,13 +39,12 @@ class OtherFiles:
 
         Any other file with the same content is a coincidence, and nobody would look for the lost one there.
         """
-        roots = {one.id: one.root for one in self._store.worktrees()}
         for number, name in self._with_same_content(state.copy):
             if (number, name) == (self._worktree, path):
                 continue
             twin = self._store.file(number, name)
             try:
-                found = os.lstat(os.fsencode(roots[number]) + b"/" + repo_paths.to_bytes(name))
+                found = os.lstat(os.fsencode(self._store.root_of(number)) + b"/" + repo_paths.to_bytes(name))
             except OSError:
                 continue
             if not twin or (twin.pending and not state.copy.fingerprint) or found.st_ctime_ns != twin.stamp.changed_ns:

@@ -158,7 +158,8 @@ class GitReturns:
         _credit_git_for_others(draft)
 
     def _is_of_this_turn(self, stash: Stash, agent: str) -> bool:
-        return any(start <= stash.seen for start in turns.starts(self._store, agent)[-1:])
+        turn = turns.newest(self._store, agent)
+        return turn is not None and turn.start <= stash.seen
 
     def _call_began(self, draft: Draft) -> float:
         calls = self._calls.open(lambda call: call.agent in draft.cause.writer.agents)

@@ -21,7 +21,7 @@ def earlier_writer(recorder: Recorder, reading: Reading, synced_at: float) -> Wr
         return None
     tree, store = recorder.tree, recorder.store
     directories = [above for above in repo_paths.upwards(reading.path.rpartition("/")[0]) if above]
-    checkouts = {worktree.root: worktree.id for worktree in store.worktrees()}
+    checkouts = {worktree.root: worktree.id for worktree in store.worktrees_with_files()}
     for directory in directories:
         inner = checkouts.get(tree.full(directory))
         state = store.file(inner, reading.path.removeprefix(f"{directory}/")) if inner else None

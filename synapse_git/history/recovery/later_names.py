@@ -87,11 +87,9 @@ class LaterNames:
         return similar[0] if len(similar) == 1 else ""
 
     def _read_new_files(self, root: str) -> dict[str, FileState]:
-        for worktree in self._store.worktrees():
-            if worktree.root == root:
-                states = self._store.files(worktree.id, FileSet.NOT_IGNORED)
-                return {path: state for path, state in states.items() if not state.base}
-        return {}
+        worktree = self._store.worktree_at(root)
+        states = self._store.files(worktree.id, FileSet.NOT_IGNORED) if worktree else {}
+        return {path: state for path, state in states.items() if not state.base}
 
     def _read_lines(self, state: FileState) -> Sequence[bytes]:
         return recorded_content(state, self._store.blobs).texts or ()

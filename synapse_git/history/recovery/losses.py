@@ -88,14 +88,15 @@ def _why_uncopied(copy: Copy | None) -> str:
 
 def grouped(store: Store, entries: Iterable[Stored]) -> list[Loss]:
     """Newest first, if ``entries`` are."""
-    roots = {one.id: one.root for one in store.worktrees()}
     groups: dict[tuple[int, Writer, tuple[str, ...], str], list[Stored]] = {}
     for one in entries:
         victims = tuple(names(one.entry.victims or one.entry.displaced))
         writer = replace(one.entry.writer, seen=0.0, how="probably" if one.entry.writer.is_guess else "sure")
         kind = "lost" if one.entry.victims else "stashed"
         groups.setdefault((one.worktree, writer, victims, kind), []).append(one)
-    return [Loss(roots[worktree], writer, victims, some) for (worktree, writer, victims, _), some in groups.items()]
+    return [
+        Loss(store.root_of(worktree), writer, victims, some) for (worktree, writer, victims, _), some in groups.items()
+    ]
 
 
 def recent(store: Store) -> list[Loss]:

@@ -104,7 +104,10 @@ class Archive:
             return
         calls = Calls(self.store)
         calls.expire()
+        changed = self.store.worktrees_with_files()
         for one in self.store.worktrees():
+            if one not in changed and not os.path.lexists(one.root):
+                continue
             git_dir = checkout.at(one.root)
             with closing(GitObjects(checkout.shared(git_dir))) as objects:
                 tree = WorkingTree(one.root, git_dir, objects)

@@ -1,6 +1,7 @@
 """How the turns ended that the person has not answered yet. Functions may raise `HistoryError`.
 
-A turn gets such a fact when it begins, and loses it at the next prompt. Turns of earlier releases have none.
+A turn gets such a fact when it begins, and loses it at the next prompt, or once its worktree is removed and
+nothing of it is left to review. Turns of earlier releases have none.
 """
 
 from __future__ import annotations
@@ -47,7 +48,9 @@ def read(store: Store) -> list[TurnEnd]:
 def begin(store: Store, agent: str) -> None:
     """The agent's last recorded turn has just begun. Its prompt answers the turns that had ended."""
     with store.transaction():
-        turn = turns.of(store, agent)[-1]
+        turn = turns.newest(store, agent)
+        if turn is None:
+            return
         for earlier in _of(store, agent):
             # A later session may have the same name. A prompt to it says nothing about work in another checkout.
             if earlier.at and (earlier.session == turn.session or earlier.root == turn.root):
@@ -72,6 +75,12 @@ def resume(store: Store, agent: str) -> None:
     for end in _of(store, agent)[-1:]:
         if end.error:
             _put(store, replace(end, error=""))
+
+
+def delete(store: Store, ends: Iterable[TurnEnd]) -> None:
+    with store.transaction():
+        for end in ends:
+            store.put_fact(_KIND, _key(end), None)
 
 
 def forget_answers(store: Store, agent: str) -> None:

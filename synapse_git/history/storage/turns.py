@@ -50,7 +50,7 @@ _STARTS = msgspec.json.Decoder(list[float])
 def record(store: Store, agent: str, at: float, *, prompt: str = "", session: str = "", root: bytes = b"") -> None:
     """A turn of ``agent`` began at the Unix time ``at``."""
     with store.transaction():
-        last = _last(store, agent)
+        last = newest(store, agent)
         if last is None or last.start != at:
             number = last.number + 1 if last else 1
             turn = Turn(agent, number, at, prompt=prompt, session=session, root=root, format=FORMAT)
@@ -60,7 +60,7 @@ def record(store: Store, agent: str, at: float, *, prompt: str = "", session: st
 def forget_prompts(store: Store, agent: str) -> None:
     """Erase those of ``agent``, unless its last turn has none: then that was done before."""
     with store.transaction():
-        if (last := _last(store, agent)) and last.prompt:
+        if (last := newest(store, agent)) and last.prompt:
             for turn in _decoded(store, store.facts_with_prefix(_KIND, f"{agent}{SUBAGENT}")):
                 store.change_fact(_KIND, _key(turn), msgspec.msgpack.encode(replace(turn, prompt="")))
 
@@ -70,6 +70,20 @@ def of(store: Store, agent: str) -> list[Turn]:
     session = agent.partition(SUBAGENT)[0]
     recorded = _decoded(store, store.facts_with_prefix(_KIND, f"{session}{SUBAGENT}"))
     return _with_ends(_joined(_earlier(store, session, store.fact(_EARLIER_KIND, session)), recorded))
+
+
+def newest(store: Store, agent: str) -> Turn | None:
+    """The last one `of` the agent, without reading the others."""
+    session = agent.partition(SUBAGENT)[0]
+    turns = _decoded(store, store.facts_with_prefix(_KIND, f"{session}{SUBAGENT}", last=1))
+    turns = turns or _earlier(store, session, store.fact(_EARLIER_KIND, session))
+    return turns[-1] if turns else None
+
+
+def numbered(store: Store, agent: str, number: int) -> Turn | None:
+    """One `of` the agent, without reading the others. None for a turn of release 0.3.0."""
+    own, following = (store.fact(_KIND, _key(Turn(agent, one, 0.0))) for one in (number, number + 1))
+    return _with_ends(_decoded(store, filter(None, (own, following))))[0] if own else None
 
 
 def by_agent(store: Store) -> dict[str, list[Turn]]:
@@ -102,12 +116,6 @@ def _by_agent_without_ends(store: Store) -> dict[str, list[Turn]]:
 
 def _key(turn: Turn) -> str:
     return f"{turn.agent}{SUBAGENT}{turn.number:09}"
-
-
-def _last(store: Store, agent: str) -> Turn | None:
-    turns = _decoded(store, store.facts_with_prefix(_KIND, f"{agent}{SUBAGENT}", last=1))
-    turns = turns or _earlier(store, agent, store.fact(_EARLIER_KIND, agent))
-    return turns[-1] if turns else None
 
 
 def _decoded(store: Store, values: Iterable[bytes]) -> list[Turn]:

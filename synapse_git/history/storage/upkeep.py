@@ -38,8 +38,9 @@ class Forgotten(NamedTuple):
 
 def owners(store: Store) -> Writers:
     """Everybody who has uncommitted work that Git does not ignore, or lines in the stash."""
-    states = (state for one in store.worktrees() for state in store.files(one.id, FileSet.NOT_IGNORED).values())
-    entries = (stored for worktree in store.worktrees() for stored in store.stashed_removals(worktree.id))
+    changed = store.worktrees_with_files()
+    states = (state for one in changed for state in store.files(one.id, FileSet.NOT_IGNORED).values())
+    entries = (stored for worktree in store.stashes_with_work() for stored in store.stashed_removals(worktree))
     stashed = (hunk for stored in entries for hunk in stored.entry.stashed)
     return NOBODY.union(*(state.ownership.owners for state in states), *(hunk.owners for hunk in stashed))
 
@@ -151,13 +152,13 @@ def _drop_oldest_versions(store: Store) -> bool:
 
 
 def _states(store: Store) -> Iterator[tuple[int, str, FileState]]:
-    for worktree in store.worktrees():
+    for worktree in store.worktrees_with_files():
         for path, state in store.files(worktree.id).items():
             yield worktree.id, path, state
 
 
 def _drop_removed_worktrees(store: Store) -> None:
-    """Those of which everything has expired. Every call reads the list of worktrees."""
+    """Those of which everything has expired."""
     for worktree in store.worktrees():
         if not os.path.lexists(worktree.root):
             store.delete_worktree_if_unused(worktree.id)

@@ -141,13 +141,13 @@ class WorkOwners:
 
 def _has_a_copy(recorder: Recorder, path: str, state: FileState, doomed: Collection[str]) -> bool:
     """A copy has the file's name in its own, so that its owner would find it."""
-    roots = {one.id: one.root for one in recorder.store.worktrees()}
     for number, other in recorder.store.files_with_content(state.copy.blob):
         twin = recorder.store.file(number, other)
         if (number == recorder.id and other in doomed) or os.path.basename(path) not in os.path.basename(other):
             continue
         with suppress(OSError):
-            if twin and not twin.pending and os.lstat(f"{roots[number]}/{other}").st_ctime_ns == twin.stamp.changed_ns:
+            full = f"{recorder.store.root_of(number)}/{other}"
+            if twin and not twin.pending and os.lstat(full).st_ctime_ns == twin.stamp.changed_ns:
                 return True
     return False
 

@@ -21,21 +21,31 @@ class Worktree(NamedTuple):
 
 class WorktreeQueries(Connection):
     def worktrees(self) -> list[Worktree]:
-        rows = self._execute("SELECT id, root, tree, head, synced_at FROM worktrees")
-        return [Worktree(number, os.fsdecode(root), *rest) for number, root, *rest in rows]
+        """Removed ones too, for as long as anything of them is kept. There may be thousands."""
+        return self._worktrees_where("1")
+
+    def worktrees_with_files(self) -> list[Worktree]:
+        """Those in which a file differs from HEAD, as last recorded."""
+        return self._worktrees_where("id IN (SELECT DISTINCT worktree FROM files)")
+
+    def worktree_at(self, root: str) -> Worktree | None:
+        return next(iter(self._worktrees_where("root = ?", os.fsencode(root))), None)
+
+    def root_of(self, worktree: int) -> str:
+        """Empty for an unknown id."""
+        return next((one.root for one in self._worktrees_where("id = ?", worktree)), "")
 
     def worktree(self, root: str, tree: str = "") -> Worktree:
         """The worktree at ``root``, added if it is new. One that was moved is recognised by ``tree``."""
-        for one in self.worktrees():
-            if one.root == root and tree in ("", one.tree):
-                return one
+        if (found := self.worktree_at(root)) and tree in ("", found.tree):
+            return found
         with self.transaction():
-            known = self.worktrees()
-            moved = (one for one in known if tree and one.tree == tree and not os.path.lexists(f"{one.root}/.git"))
-            found = next((one for one in known if one.root == root), None) or next(moved, None)
+            same_id = self._worktrees_where("tree = ?", tree) if tree else []
+            moved = (one for one in same_id if not os.path.lexists(f"{one.root}/.git"))
+            found = self.worktree_at(root) or next(moved, None)
             if found is None:
                 self._execute("INSERT INTO worktrees (root, tree) VALUES (?, ?)", os.fsencode(root), tree)
-                return next(one for one in self.worktrees() if one.root == root)
+                return self._worktrees_where("root = ?", os.fsencode(root))[0]
             found = found._replace(root=root, tree=tree or found.tree)
             self._execute(
                 "UPDATE worktrees SET root = ?, tree = ? WHERE id = ?", os.fsencode(root), found.tree, found.id
@@ -48,3 +58,7 @@ class WorktreeQueries(Connection):
     def move_worktree(self, worktree: int, root: str) -> None:
         """Does nothing if another worktree has that root."""
         self._execute("UPDATE OR IGNORE worktrees SET root = ? WHERE id = ?", os.fsencode(root), worktree)
+
+    def _worktrees_where(self, where: str, *values: object) -> list[Worktree]:
+        rows = self._execute(f"SELECT id, root, tree, head, synced_at FROM worktrees WHERE {where}", *values)  # noqa: S608
+        return [Worktree(number, os.fsdecode(root), *rest) for number, root, *rest in rows]

@@ -1,0 +1,117 @@
+"""Take the worktrees out of the register that Git no longer lists. Their edit history stays until it expires."""
+
+from __future__ import annotations
+
+import logging
+import os
+import threading
+import time
+from collections import Counter, defaultdict
+from collections.abc import Collection, Sequence
+from contextlib import closing, suppress
+
+from synapse_git.base import files, repo_paths
+from synapse_git.base.constants import HISTORY_RETENTION_SECONDS
+from synapse_git.base.errors import CheckoutError
+from synapse_git.history.storage import location
+from synapse_git.history.storage.store import Store
+from synapse_git.repo import checkout, checkout_ids
+from synapse_git.views import unseen_turns
+from synapse_hub.core.commands import ForgetWorktrees
+from synapse_hub.core.events import WorktreeRegistered
+from synapse_hub.service.services import Services
+from synapse_hub.threads import in_thread
+
+_EVERY_S = 4.0
+_MAX_PER_COMMAND = 500
+
+log = logging.getLogger("synapse_hub")
+
+
+class RemovedWorktrees:
+    def __init__(self, services: Services) -> None:
+        self._services = services
+        self._sweeping = threading.Lock()
+        self._due = 0.0
+        # What the last sweep found to be removed; None before the first.
+        self._noticed: set[str] | None = None
+        # By repository: the ids that Git lists, and the stamp of its directories then.
+        self._listed: dict[str, tuple[object, set[str]]] = {}
+
+    def tend(self) -> None:
+        """Periodic housekeeping. Returns at once, also while a disk hangs."""
+        if time.monotonic() >= self._due and not self._services.hub.behind and self._sweeping.acquire(blocking=False):
+            self._due = time.monotonic() + _EVERY_S
+            in_thread(self._sweep_and_log)
+
+    def _sweep_and_log(self) -> None:
+        try:
+            self._sweep()
+        except Exception:
+            log.exception("removed worktrees were not forgotten")
+        finally:
+            self._sweeping.release()
+
+    def _sweep(self) -> None:
+        """A worktree goes at the second sweep that misses it, so that the losses of its removal are reported first."""
+        by_repository = defaultdict[str, list[WorktreeRegistered]](list)
+        for entry in self._services.hub.state.worktrees.values():
+            if entry.repository:
+                by_repository[entry.repository].append(entry)
+        removed = [
+            entry for repository, entries in by_repository.items() for entry in self._removed(repository, entries)
+        ]
+        self._listed = {repository: known for repository, known in self._listed.items() if repository in by_repository}
+        noticed, self._noticed = self._noticed, {entry.worktree for entry in removed}
+        claimed = self._services.claims.worktrees() if removed else set()
+        due = [one for one in removed if one.worktree not in claimed and (noticed is None or one.worktree in noticed)]
+        for start in range(0, len(due), _MAX_PER_COMMAND):
+            self._services.hub.transact(ForgetWorktrees(entries=tuple(due[start : start + _MAX_PER_COMMAND])))
+        for repository in {entry.repository for entry in due}:
+            self._close_turns(repository)
+
+    def _close_turns(self, repository: str) -> None:
+        folder = location.folder(os.environ, repository)
+        if location.exists(folder) and os.path.isdir(repository):
+            with suppress(CheckoutError), closing(Store(folder)) as store:
+                unseen_turns.close_those_of_removed_worktrees(os.environ, store, repository)
+
+    def _removed(self, repository: str, entries: Sequence[WorktreeRegistered]) -> list[WorktreeRegistered]:
+        # A new worktree at the path of an old one has another id.
+        sharing = Counter(map(_root, entries))
+        doubtful = [one for one in entries if sharing[_root(one)] > 1 or not os.path.lexists(f"{_root(one)}/.git")]
+        if not doubtful:
+            return []
+        if not os.path.isdir(repository):
+            return self._of_missing_repository(repository, doubtful)
+        try:
+            listed = self._ids(repository)
+        except (CheckoutError, OSError):
+            return []
+        removed = [entry for entry in doubtful if entry.worktree not in listed]
+        if len(removed) == len(entries):
+            # `status --all` and `log --all` find a repository only through the register, so one entry stays.
+            removed.remove(max(removed, key=lambda entry: entry.at))
+        return removed
+
+    def _of_missing_repository(
+        self, repository: str, entries: Collection[WorktreeRegistered]
+    ) -> list[WorktreeRegistered]:
+        """If what was beside it is missing too, its disk may only be unmounted."""
+        with suppress(OSError):
+            if os.listdir(os.path.dirname(repository.removesuffix("/.git"))):
+                return [*entries]
+        return [entry for entry in entries if entry.at < self._services.hub.now() - HISTORY_RETENTION_SECONDS]
+
+    def _ids(self, repository: str) -> set[str]:
+        git_dirs = checkout.every(repository)
+        stamp = [files.stamp(f"{git_dir}/{checkout_ids.FOLDER}") for git_dir in git_dirs]
+        known = self._listed.get(repository)
+        if known is None or known[0] != stamp:
+            known = stamp, {f"wt:{checkout_ids.lookup(git_dir, 'worktree')}" for git_dir in git_dirs}
+            self._listed[repository] = known
+        return known[1]
+
+
+def _root(entry: WorktreeRegistered) -> str:
+    return os.fsdecode(repo_paths.to_bytes(repo_paths.from_wire(entry.root)))
