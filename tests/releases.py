@@ -43,6 +43,7 @@ RELEASES = (
     "1e83b54",
     "285ddff",
     "9c4c3e9",
+    "118ffdd",
 )
 """The commit of every release, oldest first. Add one when it is published."""
 

@@ -58,7 +58,8 @@ def test_a_turn_that_still_needs_review_stays_on_the_list_when_its_first_worktre
     box.done("git", "worktree", "add", "-q", "--detach", "../start")
     agent = SimulatedAgent.started(box, repo.parent / "start")
     agent.event("UserPromptSubmit", prompt="work elsewhere")
-    agent.write(str(repo / "here.txt"))
+    agent.cwd = repo
+    agent.write("here.txt")
     agent.event("Stop")
     box.done("git", "worktree", "remove", "../start")
     with store_of(box.env, repo) as store:
