@@ -234,7 +234,12 @@ class _File:
     def _is_partly_committed(self) -> bool:
         if any(rename.is_committed and self._chosen.includes(rename.stored) for rename in self._lineage.renames):
             return True
-        return self._head_has_moved and not self._is_uncommitted and self._is_in(self._head, since=self._head_then)
+        if not self._head_has_moved or self._is_uncommitted:
+            return False
+        # A resolution may only remove lines of the conflict, which HEAD never had.
+        first = self._own_changes(self._changes)[0]
+        is_resolution = first.stored is not None and first.stored.entry.was_by_git
+        return self._is_in(self._head, since=first.before if is_resolution else self._head_then)
 
     def _uncommitted_changes(self) -> list[Change]:
         """From the first chosen one to the file as it is now; empty if none of the chosen ones can be uncommitted."""

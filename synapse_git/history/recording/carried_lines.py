@@ -19,7 +19,7 @@ from synapse_git.history.recording.other_files import CARRIED_WITHIN_S
 from synapse_git.history.recording.survival import divide
 from synapse_git.history.storage import file_owners
 from synapse_git.history.storage.file_owners import Ownership
-from synapse_git.history.storage.records import Entry
+from synapse_git.history.storage.records import Entry, FileState
 from synapse_git.history.storage.store import Store, Stored
 
 _SAME_COMMAND_S = 5.0
@@ -43,34 +43,37 @@ def follow(store: Store, departure: Stored, worktrees: Collection[int]) -> bool:
         return False
     with store.transaction():
         for worktree in set(worktrees) - {departure.worktree}:
+            state = store.file(worktree, departure.path)
+            if state is None:
+                continue
             latest = store.latest_entries_of(worktree, departure.path, _MAX_ARRIVALS)
-            arrivals = [stored for stored in reversed(latest) if _may_be_one_move(entry, stored.entry)]
-            if arrivals and _hand_over(store, entry.lost, arrivals, latest[0]):
+            arrivals = [stored for stored in reversed(latest) if _may_be_one_move(entry, stored.entry, state.since)]
+            if arrivals and _hand_over(store, state, entry.lost, arrivals, latest[0]):
                 closed = replace(entry, lost=(), removal=False, moved="stash", discarded_by_move=False)
                 store.put_entry(departure.worktree, departure.path, closed, replaces=departure.id)
                 return True
     return False
 
 
-def _may_be_one_move(departure: Entry, arrival: Entry) -> bool:
-    apart_s = abs(departure.at - arrival.at)
+def _may_be_one_move(departure: Entry, arrival: Entry, changed_since: float) -> bool:
+    """``changed_since``: when the other file was written. A new worktree is recorded only some time after that."""
     if not departure.writer.overlaps(arrival.writer):
         # What a call has written in a worktree that it has just made may count as the person's.
-        return not arrival.writer.agents and arrival.is_from_head and apart_s < _SAME_COMMAND_S
+        is_same_moment = abs(departure.at - changed_since) < _SAME_COMMAND_S
+        return not arrival.writer.agents and arrival.is_from_head and is_same_moment
     if departure.victims:
-        return apart_s < CARRIED_WITHIN_S
+        return abs(departure.at - arrival.at) < CARRIED_WITHIN_S
     # An agent may well write its own line in two worktrees, and then discard one of them.
     return bool(departure.call) and departure.call == arrival.call
 
 
-def _hand_over(store: Store, lost: Sequence[Undone], arrivals: Sequence[Stored], latest: Stored) -> bool:
+def _hand_over(
+    store: Store, state: FileState, lost: Sequence[Undone], arrivals: Sequence[Stored], latest: Stored
+) -> bool:
     """Give the copies of ``lost`` to their writers. Does nothing and returns False unless all are there.
 
     ``arrivals``: the changes of the file that may have brought them, oldest first. ``latest``: its last change.
     """
-    state = store.file(latest.worktree, latest.path)
-    if state is None:
-        return False
     content, ownership = recorded_content(state, store.blobs), state.ownership
     pops = []
     for arrival in arrivals:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from functools import cached_property
-from itertools import takewhile
+from itertools import pairwise, takewhile
 
 from synapse_git.repo import refs
 
@@ -31,6 +31,12 @@ class HeadPath:
         return all(move.message.startswith(_ADVANCES) for move in self._moves)
 
     @property
+    def has_only_switched(self) -> bool:
+        """Has a switch brought the files up to date, with no reset that may have left changes behind?"""
+        others = [move for move in self._moves or () if not move.message.startswith(_ADVANCES)]
+        return bool(others) and all(move.message.startswith("checkout: moving from") for move in others)
+
+    @property
     def has_other_commits(self) -> bool:
         """Has HEAD gone to a commit that was not made of the checkout's files, as by a pull or a switch?"""
         return not all(map(_commits_the_files, self._moves or ()))
@@ -46,7 +52,10 @@ class HeadPath:
         """Oldest first. None if the reflog does not go back that far."""
         log = refs.head_log(self._git_dir, _MAX_MOVES)
         moves = [*takewhile(lambda move: move.commit != self._old_head, log)]
-        return None if len(moves) == len(log) else moves[::-1]
+        if len(moves) == len(log):
+            return None
+        # `git stash` and `git switch -c` write an entry although HEAD stays at its commit.
+        return [move for move, earlier in pairwise(log[: len(moves) + 1]) if move.commit != earlier.commit][::-1]
 
 
 def _commits_the_files(move: refs.LogEntry) -> bool:

@@ -71,7 +71,8 @@ class GitReturns:
         if self._old_head in ("", self._head) or not self._has_old_head:
             return False
         previous = self._tree.objects.entry(self._old_head, draft.path)
-        if previous == reading.base:
+        # After a switch, a fix may well make the file what the last branch had.
+        if previous == reading.base or (not reading.old and self.head_path.has_only_switched):
             return False
         is_untouched = not draft.changed or (not reading.old and _is_version(draft, previous))
         added, removed = _fresh(draft)

@@ -97,20 +97,26 @@ def test_a_pop_and_an_edit_in_one_call_are_told_apart_where_git_converts_line_en
 
 
 RESOLVE = "sed -i.bak '/^[<=>]\\{7\\}/d; /^FEATURE/d; s/^UPSTREAM2/AGENT/' long; rm long.bak"
+KEEP_BOTH = "sed -i.bak '/^[<=>]\\{7\\}/d' long; rm long.bak"
 RESOLUTION = ["+AGENT", "-<<<<<<<", "-=======", "->>>>>>>", "-FEATURE", "-UPSTREAM2"]
 
 
 @pytest.mark.parametrize(
     ("then", "expected"),
-    [([RESOLVE, CONTINUE], RESOLUTION), ([f"{RESOLVE}; {CONTINUE}"], RESOLUTION), (["git rebase --abort"], [])],
+    [
+        ([RESOLVE, CONTINUE], RESOLUTION),
+        ([f"{RESOLVE}; {CONTINUE}"], RESOLUTION),
+        ([KEEP_BOTH, CONTINUE], RESOLUTION[1:4]),
+        (["git rebase --abort"], []),
+    ],
 )
 def test_of_a_rebase_with_an_autostash_and_a_conflict_a_turn_has_only_the_resolution(box, repo, then, expected):
     clone = Clone(box, upstream=put(30, "UPSTREAM2"))
     clone.turn("git rebase -q --autostash main", *then)
     assert (clone.in_turn(), clone.shown("you")) == (expected, ["+MINE", "+NOTES"])
     before = (repo / "long").read_text()
-    box.synapse("undo", "--last")
-    assert (repo / "long").read_text() == before
+    said = box.synapse("undo", "--last").text
+    assert (repo / "long").read_text() == before and ("is committed" in said) == bool(expected)
 
 
 def test_the_markers_of_a_pop_that_conflicts_are_in_no_turn(box, repo):
@@ -123,6 +129,12 @@ def test_a_reset_to_other_commits_shows_only_what_it_discarded(box, repo):
     clone = Clone(box)
     clone.turn("git reset -q --hard main")
     assert clone.in_turn() == ["-MINE"]
+
+
+def test_an_edit_after_a_switch_is_the_agents_also_if_the_last_branch_had_that_text(box, repo):
+    clone = Clone(box)
+    clone.turn("git stash -q", f"git switch -q main; git checkout -q main^ long; {put(30, 'FEATURE')}")
+    assert clone.in_turn() == clone.shown(clone.agent.name) == ["+FEATURE", "-UPSTREAM"]
 
 
 def test_what_is_discarded_after_an_apply_is_in_the_turn(box, repo):
