@@ -116,6 +116,8 @@ class Lander:
                     if method:
                         combined = self._combine(branch, main, method, own_steps, outcome)
                     outcome.notes += submodules.follow(self._here, own_steps, branch.root, branch.commit)
+                if method:
+                    combine.check_deletions(self._here, branch, main, combined)
                 if combined == main.commit:
                     outcome.status = Status.ALREADY
                     return

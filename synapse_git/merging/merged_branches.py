@@ -65,6 +65,22 @@ def is_merged(root: str, tip: str, targets: Iterable[str]) -> bool:
     return False
 
 
+def moved_deletions(common_dir: str, tip: str, main: str) -> dict[str, str]:
+    """The files that the unmerged commits of ``tip`` delete, each with the path to which ``main`` has moved it.
+
+    Raises: CheckoutError.
+    """
+    from synapse_git.merging import main_log
+
+    part = merged_part(common_dir, tip, main)
+    deletions = [change for change in main_log.diff(common_dir, part.last, tip) if change.letter == "D"]
+    if not deletions:
+        return {}
+    log = main_log.MainLog(common_dir, part.base, tip, main)
+    added = {change.new_path for change in main_log.diff(common_dir, tip, main) if change.letter in ("A", "R")}
+    return {change.old_path: name for change in deletions for name in log.names(change)[1:] if name in added}
+
+
 def main_tips(root: str) -> list[str]:
     """Where a branch is likely to have been merged: the main branches, here and on remotes. Raises: CheckoutError."""
     patterns = [f"refs/{place}/{name}" for place in ("heads", "remotes/*") for name in _MAIN_BRANCHES]

@@ -145,12 +145,16 @@ def test_a_file_that_main_has_moved_is_neither_deleted_nor_reverted(box, seed):
         assert merged_branches.merged_part(f"{root}/.git", ids[tip], ids[main]).last == ids[last], history.events[:step]
 
 
-def test_a_deletion_conflicts_with_main_s_move_of_that_file(project, remote):
+@pytest.mark.parametrize("later", ["true", "seq 100 130 >lib/debug.py"])
+def test_a_deletion_conflicts_with_main_s_move_of_that_file(project, remote, later):
     project.commit("seq 30 >src/debug.py")
     project.sh("git push -q")
     project.branch("one", "git rm -q src/debug.py; git commit -qm remove; echo >one.txt")
     remote.colleague("git mv src lib")
+    remote.colleague(later)
+    before = project.at("one")
     assert (remote.land("one")["reason"], [*remote.branches()]) == ("conflict", ["main"])
+    assert project.at("one") == before
 
 
 def test_what_an_earlier_release_has_cached_is_not_believed(project):

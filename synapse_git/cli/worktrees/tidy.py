@@ -46,7 +46,8 @@ def tidy(context: Context, dry_run: bool) -> None:
             steps = Steps(context.env, lock)
             set_aside.remove_expired(here.common_dir)
         found = tidying.find(here)
-        for planned in tidying.judge(here, found, partial(people_in, invocation)):
+        judged = tidying.judge(here, found, partial(people_in, invocation))
+        for planned in tidying.foreseen([*judged]) if dry_run else judged:
             verdict = removal.carry_out(here, steps, planned) if steps else planned
             verdicts.append(verdict)
             if not context.json:
@@ -93,7 +94,8 @@ def _line(verdict: Verdict, *, dry_run: bool) -> str:
         return f"kept {branch.shown}: {verdict.kept}"
     root = texts.said(branch.root, most=None)
     if verdict.why_branch_stays:
-        return f"removed the worktree {root} of {branch.shown}; {verdict.why_branch_stays}"
+        verb = "would remove" if dry_run else "removed"
+        return f"{verb} the worktree {root} of {branch.shown}; {verdict.why_branch_stays}"
     worktree = "" if branch.is_detached else f" and its worktree {root}"
     if dry_run:
         return f"would remove {branch.shown}{worktree}"
@@ -107,6 +109,6 @@ def _document(verdict: Verdict, *, dry_run: bool) -> dict[str, Any]:
         "worktree": repo_paths.to_wire(verdict.branch.root),
         "commit": verdict.branch.commit,
         "status": "kept" if verdict.kept else status,
-        "detail": verdict.kept or None,
+        "detail": verdict.kept or verdict.why_branch_stays or None,
         "set_aside": verdict.set_aside and verdict.set_aside.document(),
     }

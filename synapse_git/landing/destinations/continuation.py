@@ -69,16 +69,23 @@ def _continuing(common_dir: str, compare: Rewrites, pushed: str, moves: Sequence
     # `first` is the pushed commit or its latest rewrite, and `last` adds unpushed commits, which may be dropped.
     first, last = pushed, moves[0].commit
     for previous, move in pairwise(moves):
-        by_copying = rewrites.is_rebase(move.message) or move.message.startswith(_CHERRY_PICKS)
         is_amend = move.message.startswith("commit (amend)") and previous.commit in continuing
         if _contains_any(common_dir, move.commit, continuing):
             last = move.commit
-        elif is_amend or any(not compare.dropped(old, move.commit, by_copying=by_copying) for old in {last, first}):
+        elif is_amend or _keeps_work(common_dir, compare, previous, move, first, last):
             first = last = move.commit
         else:
             continue
         continuing.add(move.commit)
     return continuing
+
+
+def _keeps_work(common_dir: str, compare: Rewrites, previous: RefMove, move: RefMove, first: str, last: str) -> bool:
+    rebased_from = previous.commit if rewrites.is_rebase(move.message) else ""
+    by_copying = bool(rebased_from) or move.message.startswith(_CHERRY_PICKS)
+    # A reset to an ancestor rewrites nothing, so the later commits cannot stand in for the pushed ones.
+    tips = {first} if _contains_any(common_dir, last, {move.commit}) else {first, last}
+    return any(not compare.dropped(old, move.commit, by_copying=by_copying, rebased_from=rebased_from) for old in tips)
 
 
 def _contains_any(common_dir: str, tip: str, commits: set[str]) -> bool:

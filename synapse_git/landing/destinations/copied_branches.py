@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from synapse_git.base import repo_paths
+from synapse_git.landing.destinations import pushed_commits
 from synapse_git.landing.destinations.push_target import Target
 from synapse_git.landing.model import branches, own_commits
 from synapse_git.landing.model.branches import Branch
@@ -16,12 +17,14 @@ from synapse_git.repo.reflogs import RefMove
 _FETCHED = re.compile(r"fetch\b|.*\bFETCH_HEAD\b|.*\b(pull|pr|mr|merge-requests)/\d+\b")
 
 
-def why_not_own(here: Checkout, branch: Branch, main: Branch, target: Target) -> str:
-    """Why the branch may be a copy, '' if it began here. Raises: CheckoutError."""
+def why_not_own(here: Checkout, branch: Branch, main: Branch, target: Target, env: Mapping[str, str]) -> str:
+    """Why the branch may be a copy, '' if it began here. ``env``: the user's. Raises: CheckoutError."""
     if branch.is_detached:
         return ""
     log = reflogs.of(here.common_dir, branch.ref)
     beginning = own_commits.before_first_commit(log)
+    if own_commits.created_from(log) == "HEAD":
+        beginning += own_commits.start_of_head(here.common_dir, branch)
     for remote in remotes.names(here.common_dir):
         namesake = remotes.RemoteBranch(remote, branch.name)
         if _was_taken_from(here.common_dir, beginning, namesake):
@@ -30,7 +33,10 @@ def why_not_own(here: Checkout, branch: Branch, main: Branch, target: Target) ->
     if tracked.startswith(("refs/pull/", "refs/merge-requests/")):
         return "it began as a copy of a pull request"
     for move in beginning:
-        if _FETCHED.match(move.message) and branches.count(here, f"{main.commit}..{move.commit}"):
+        unmerged = f"{main.commit}..{move.commit}"
+        is_fetched = bool(_FETCHED.match(move.message)) and bool(branches.count(here, unmerged))
+        # A colleague's commits that are on a remote branch are the lower part of a stack.
+        if is_fetched or pushed_commits.by_others(here, env, unmerged, "--not", "--remotes"):
             return "it began as a copy of a fetched branch or pull request"
     if target.tip and not own_commits.created_from(log):
         return f"it may be a copy of {repo_paths.show(target.short)}, since its reflog does not show that it began here"

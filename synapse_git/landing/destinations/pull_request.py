@@ -103,7 +103,7 @@ class PullRequest:
         command = f"synapse-git land --pr {texts.shell_operand(branch.name)}"
         if target.tip and not branches.count(self._here, f"{target.tip}..{branch.commit}"):
             return NotLanded(Reason.REMOTE, f"it has nothing to push. To update it anyway, name it: {command}")
-        if why := copied_branches.why_not_own(self._here, branch, self.main(), target):
+        if why := copied_branches.why_not_own(self._here, branch, self.main(), target, self._env):
             return NotLanded(Reason.REMOTE, f"{why}. If it is yours to propose, name it: {command}")
         return None
 

@@ -39,22 +39,24 @@ def check_replaceable(here: Checkout, branch: Branch, main: Branch, route: Route
 
     log = reflogs.of(here.common_dir, branch.ref)[:_MAX_REFLOG_ENTRIES]
     moves = continuation.moves_since(here.common_dir, log, target.tip)
-    never_had_it = not moves and own_commits.created_from(log)
     lacking = ("--cherry-pick", "--right-only", f"{branch.commit}...{target.tip}", f"^{main.commit}")
-    if never_had_it or by_others(here, env, *lacking):
-        raise _lacks_commits(here, branch, main, target, rewrites.listed(here.common_dir, *lacking))
+    # Without the pushed tip in a whole reflog, the remote branch has moved on by itself, or is an earlier namesake.
+    never_had_it = not moves and bool(own_commits.created_from(log))
+    is_namesake = never_had_it and merged_branches.has_changes_of(here.common_dir, main.commit, target.tip)
+    if is_namesake:
+        detail = f"{_shown(target)} is an earlier branch of that name, which is merged"
+        fix = f"Rename yours, then land again: git branch -m {texts.shell(branch.name)} NEW_NAME"
+        raise NotLanded(Reason.REMOTE, detail, fix)
+    if by_others(here, env, *lacking, with_merges=never_had_it):
+        raise _lacks_commits(here, branch, target, rewrites.listed(here.common_dir, *lacking))
     if dropped := continuation.dropped_by_push(here.common_dir, branch, main, target, moves):
+        if never_had_it:
+            raise _lacks_commits(here, branch, target, dropped)
         detail = f"a push would remove {texts.count(len(dropped), 'commit')} from {_shown(target)}: {_named(dropped)}"
         raise NotLanded(Reason.REMOTE, detail, f"{_keeping(here, branch, route)}    {_replacing(branch, target, env)}")
 
 
-def _lacks_commits(
-    here: Checkout, branch: Branch, main: Branch, target: Target, commits: Sequence[BranchCommit]
-) -> NotLanded:
-    if merged_branches.has_changes_of(here.common_dir, main.commit, target.tip):
-        detail = f"{_shown(target)} is an earlier branch of that name, which is merged"
-        fix = f"Rename yours, then land again: git branch -m {texts.shell(branch.name)} NEW_NAME"
-        return NotLanded(Reason.REMOTE, detail, fix)
+def _lacks_commits(here: Checkout, branch: Branch, target: Target, commits: Sequence[BranchCommit]) -> NotLanded:
     revision = texts.shell_operand(target.short) if target.is_tracked else target.tip
     command = combine.in_its_worktree(here, branch, f"git merge {revision}")
     detail = f"{_shown(target)} has commits that it lacks, and a push would overwrite them"
@@ -90,9 +92,12 @@ def _named(commits: Sequence[BranchCommit]) -> str:
     return texts.few(names, _MAX_NAMED_COMMITS)
 
 
-def by_others(here: Checkout, env: Mapping[str, str], *revisions: str) -> bool:
-    """Has anybody but the user committed one of these, merges apart? ``env``: the user's. Raises: CheckoutError."""
-    listed = git.output(here.common_dir, "rev-list", "--no-merges", "--no-commit-header", "--format=%ce", *revisions)
+def by_others(here: Checkout, env: Mapping[str, str], *revisions: str, with_merges: bool = False) -> bool:
+    """Has anybody but the user committed one of these? ``env``: the user's. Raises: CheckoutError."""
+    options = ["--no-commit-header", "--format=%ce"]
+    if not with_merges:
+        options.append("--no-merges")
+    listed = git.output(here.common_dir, "rev-list", *options, *revisions)
     if not listed:
         return False
     identity = git.run(["-C", here.root, "var", "GIT_COMMITTER_IDENT"], env, ok=(0, 128))

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import re
-from collections import Counter
 from collections.abc import Sequence
+from contextlib import suppress
 from itertools import pairwise
 from typing import NamedTuple
 
 from synapse_git.landing.model import branches
-from synapse_git.merging import merged_branches, net_change
+from synapse_git.merging import merged_branches, net_change, trial_merge
 from synapse_git.merging.net_change import Fate, MissingChange
 from synapse_git.repo import git, reflogs
 
@@ -22,15 +22,20 @@ class BranchCommit(NamedTuple):
     """``authored``: the author's address and date. ``paths``: of a merge, those that differ from every parent."""
 
     id: str
-    is_merge: bool
+    parents: tuple[str, ...]
     author: str
     authored: str
     subject: str
     paths: frozenset[str]
 
+    @property
+    def is_merge(self) -> bool:
+        return len(self.parents) > 1
+
 
 def is_rebase(reflog_message: str) -> bool:
-    return bool(_FINISH.match(reflog_message))
+    """The second message is that of a branch which ``--update-refs`` has taken along."""
+    return bool(_FINISH.match(reflog_message)) or reflog_message == "rewritten during rebase"
 
 
 def listed(common_dir: str, *revisions: str) -> list[BranchCommit]:
@@ -44,7 +49,7 @@ def listed(common_dir: str, *revisions: str) -> list[BranchCommit]:
         ids, author, authored, subject = header.split("\n", 3)
         commit, *parents = ids.split()
         paths = frozenset(field.removeprefix("\n") for field in fields if field)
-        commits.append(BranchCommit(commit, len(parents) > 1, author, authored, subject, paths))
+        commits.append(BranchCommit(commit, tuple(parents), author, authored, subject, paths))
     return commits
 
 
@@ -59,40 +64,58 @@ class Rewrites:
         self._main = main
         self._others = others
 
-    def dropped(self, old: str, new: str, *, by_copying: bool) -> list[BranchCommit]:
+    def dropped(self, old: str, new: str, *, by_copying: bool, rebased_from: str = "") -> list[BranchCommit]:
         """The unmerged commits of ``old`` whose work ``new`` lacks, oldest first.
 
         ``by_copying``: a rebase or a cherry-pick made ``new``. Then a commit is kept if it has a copy, whose content
         differs where a conflict was resolved. Otherwise only the content counts.
+        ``rebased_from``: the tip that the rebase began with, which may have more commits than ``old``.
         """
         merged = merged_branches.merged_part(self._common_dir, old, self._main).last or self._main
         span = (old, "--not", new, self._main, merged, *self._others)
         commits = listed(self._common_dir, *span)
-        suspects = self._without_copy(commits, old, new) if by_copying else commits
+        suspects = self._without_copy(commits, old, new, is_whole=old == rebased_from) if by_copying else commits
+        copied = [commit for commit in commits if commit not in suspects]
+        suspects = [commit for commit in suspects if not self._is_automatic_merge(commit)]
         if not suspects:
             return []
         starts = self._starts(span)
         if not starts:
             return suspects
         missing = min((net_change.missing(self._common_dir, start, old, new) for start in starts), key=len)
-        copied = [commit for commit in commits if commit not in suspects]
-        were_squashed = by_copying and self._replayed_all(old, new, merged)
+        were_squashed = bool(rebased_from) and self._replayed_all(rebased_from, new, merged)
         dropped = set[BranchCommit]()
         for change in missing:
             dropped.update(_blamed(change, suspects, copied, were_squashed=were_squashed))
         return [commit for commit in suspects if commit in dropped]
 
-    def _without_copy(self, commits: Sequence[BranchCommit], old: str, new: str) -> list[BranchCommit]:
-        """A merge has no copy: ``--rebase-merges`` merges anew, and loses what was written in it."""
-        made = listed(self._common_dir, "--no-merges", new, "--not", old, self._main)
-        copies = Counter((commit.authored, commit.subject) for commit in made)
-        left = []
-        for commit in commits:
-            if not commit.is_merge and copies[commit.authored, commit.subject]:
-                copies[commit.authored, commit.subject] -= 1
-            else:
-                left.append(commit)
+    def _without_copy(
+        self, commits: Sequence[BranchCommit], old: str, new: str, *, is_whole: bool
+    ) -> list[BranchCommit]:
+        """A merge has no copy: ``--rebase-merges`` merges anew, and loses what was written in it.
+
+        ``is_whole``: ``commits`` are all that was rebased, so a copy with another subject can only be one of them.
+        """
+        copies = listed(self._common_dir, "--no-merges", new, "--not", old, self._main)
+        left = [*commits]
+        for is_copy in (_is_copy, _is_reworded_copy) if is_whole else (_is_copy,):
+            for copy in [*copies]:
+                originals = [commit for commit in left if not commit.is_merge and is_copy(copy, commit)]
+                if len(originals) == 1 or (originals and is_copy is _is_copy):
+                    left.remove(originals[0])
+                    copies.remove(copy)
         return left
+
+    def _is_automatic_merge(self, commit: BranchCommit) -> bool:
+        """Is it a merge in which nothing was written? In doubt it is not."""
+        if len(commit.parents) != 2:
+            return False
+        with suppress(git.GitFailed), trial_merge.opened(self._common_dir, self._common_dir, {}) as merger:
+            base = git.output(self._common_dir, "merge-base", *commit.parents)
+            names = [f"{name}^{{tree}}" for name in (commit.id, base, *commit.parents)]
+            result, *trees = git.output(self._common_dir, "rev-parse", *names).split()
+            return merger.merge_plainly(*trees) == result
+        return False
 
     def _starts(self, span: Sequence[str]) -> list[str]:
         """The newest commits on which those of ``span`` build. There are several if main was merged in."""
@@ -116,6 +139,15 @@ class Rewrites:
                 span = (old, "--not", steps[0].commit, self._main, merged, "--")
                 return applied >= int(git.output(self._common_dir, "rev-list", "--count", "--no-merges", *span))
         return False
+
+
+def _is_copy(copy: BranchCommit, original: BranchCommit) -> bool:
+    return (copy.authored, copy.subject) == (original.authored, original.subject)
+
+
+def _is_reworded_copy(copy: BranchCommit, original: BranchCommit) -> bool:
+    """A script makes several commits in one second, so the date is not enough."""
+    return copy.authored == original.authored and not copy.paths.isdisjoint(original.paths)
 
 
 def _rebase_to(log: Sequence[reflogs.RefMove], new: str) -> list[reflogs.RefMove]:

@@ -46,6 +46,18 @@ def before_first_commit(log: Sequence[RefMove]) -> list[RefMove]:
     return [*takewhile(lambda move: not move.message.startswith(_COMMITS), reversed(log))]
 
 
+def start_of_head(common_dir: str, branch: Branch) -> list[RefMove]:
+    """For a branch that was created from HEAD: the move of its worktree's HEAD before the commits that led there.
+
+    Empty if the reflog does not show it. Raises: CheckoutError.
+    """
+    head = branches.head_refs(common_dir).get(branch.root)
+    log = reflogs.of(common_dir, head) if head else []
+    switches = [at for at, move in enumerate(log) if move.message.startswith("checkout:")]
+    created_at = max((at for at in switches if log[at].message.endswith(f" to {branch.name}")), default=len(log))
+    return [move for move in log[created_at + 1 :] if not move.message.startswith(_COMMITS)][:1]
+
+
 def _leads_to_commit(log: Sequence[RefMove]) -> bool:
     """Walk back in time. After a reset or a switch, only the way by which that commit was reached earlier counts."""
     sought = ""

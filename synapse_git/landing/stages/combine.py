@@ -119,6 +119,22 @@ def combine(here: Checkout, steps: Steps, branch: Branch, main: Branch, method: 
     return Combined(commit, sorted(expected))
 
 
+def check_deletions(here: Checkout, branch: Branch, main: Branch, combined: str) -> None:
+    """Raises NotLanded if a file that the branch deletes is still in ``combined``, under main's new name for it.
+
+    Git reports that conflict only while the file is similar enough to see the rename.
+    """
+    moved = merged_branches.moved_deletions(here.common_dir, branch.commit, main.commit)
+    changes = branches.changes(here, main.commit, combined) if moved else {}
+    if left := {old: new for old, new in moved.items() if changes.get(new) != "D"}:
+        pairs = [f"{repo_paths.show(old)} (now {repo_paths.show(new)})" for old, new in left.items()]
+        detail = f"it deletes what {main.shown} has moved and changed: {texts.few(pairs)}"
+        fix = (
+            f"Rebase it, delete that again if it should still go, then land again: {rebase_command(here, branch, main)}"
+        )
+        raise NotLanded(Reason.CONFLICT, detail, fix, paths=sorted(left.values()))
+
+
 def _run_git(here: Checkout, steps: Steps, branch: Branch, main: Branch, method: Method) -> str:
     """Returns the branch's new commit. Raises: NotLanded."""
     given = {"base": main.commit, "tip": branch.commit, "ref": "" if branch.is_detached else branch.ref}

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator, Sequence
+from itertools import pairwise
 
 from synapse_git.landing.model.branches import Branch
 from synapse_git.repo import checkout, git
@@ -21,8 +22,8 @@ def private_refs(branch: Branch) -> list[str]:
     return found
 
 
-def submodule_with_commits(root: str, main_root: str, submodules: Sequence[str]) -> str:
-    """The name of a submodule with commits that exist nowhere else, '' for none. Raises: CheckoutError.
+def submodule_with_commits(root: str, main_root: str, submodules: Sequence[str]) -> tuple[str, str] | None:
+    """The name of a submodule with commits that may exist nowhere else, and the newest. Raises: CheckoutError.
 
     ``submodules``: the paths of those that are checked out. The repositories of the others go with the worktree too.
     """
@@ -30,9 +31,9 @@ def submodule_with_commits(root: str, main_root: str, submodules: Sequence[str])
     inner = {checkout.at(f"{root}/{path}") for path in submodules}
     for git_dir in sorted(inner.union(_repositories_in(modules))):
         name = os.path.relpath(git_dir, modules)
-        if _has_own_commits(git_dir, f"{checkout.at(main_root)}/modules/{name}"):
-            return name
-    return ""
+        if commits := _own_commits(git_dir, f"{checkout.at(main_root)}/modules/{name}"):
+            return name, commits[0]
+    return None
 
 
 def _repositories_in(folder: str) -> Iterator[str]:
@@ -42,17 +43,28 @@ def _repositories_in(folder: str) -> Iterator[str]:
             folders[:] = [name for name in folders if name == "modules"]
 
 
-def _has_own_commits(git_dir: str, other_git_dir: str) -> bool:
-    """Has it commits on any ref that are neither on its remotes' branches nor on a ref of the other repository?
+def _own_commits(git_dir: str, other_git_dir: str) -> list[str]:
+    """Its commits that are neither on its remotes' branches nor on a ref of the other repository, newest first.
 
     A tag is no proof that a commit was pushed: Git does not record where a tag came from.
     """
-
-    def listed(repository: str, *revisions: str) -> list[str]:
-        # Without --work-tree, Git fails if the submodule's directory is gone.
-        return git.output(repository, "--work-tree=.", "rev-list", "--ignore-missing", *revisions, "--").split()
-
-    unpushed = listed(git_dir, "--all", "--not", "--remotes")
+    # A submodule's HEAD is detached, so `git submodule update` leaves a new commit in the reflog alone.
+    log = [row.split(" ", 1) for row in _ask(git_dir, "log", "--walk-reflogs", "--format=%H %gs", "HEAD")]
+    left_behind = [commit for (_, later), (commit, how) in pairwise(log) if _is_left_behind(how, later)]
+    unpushed = _ask(git_dir, "rev-list", "--all", *left_behind, "--not", "--remotes")
     if not unpushed or not os.path.isdir(other_git_dir):
-        return bool(unpushed)
-    return not set(listed(other_git_dir, "--all")).issuperset(unpushed)
+        return unpushed
+    elsewhere = set(_ask(other_git_dir, "rev-list", "--all"))
+    return [commit for commit in unpushed if commit not in elsewhere]
+
+
+def _is_left_behind(message: str, next_message: str) -> bool:
+    return message.startswith(("commit", "cherry-pick")) and next_message.startswith("checkout:")
+
+
+def _ask(git_dir: str, command: str, *arguments: str) -> list[str]:
+    # Without --work-tree, Git fails if the submodule's directory is gone.
+    printed = git.output(
+        git_dir, "--work-tree=.", "-c", "log.showSignature=false", command, "--ignore-missing", *arguments, "--"
+    )
+    return printed.split("\n") if printed else []

@@ -135,8 +135,10 @@ def _judge_content(branch: Branch, main_root: str) -> Verdict:
         if found.work:
             return Verdict(branch, f"{place} has files that exist nowhere else: {_listed(found.work)}")
         doubtful += [os.path.join(path, inner) for inner in found.doubtful]
-    if name := own_refs.submodule_with_commits(branch.root, main_root, submodules):
-        return Verdict(branch, f"its submodule {repo_paths.show(name)} has commits that exist nowhere else")
+    if own := own_refs.submodule_with_commits(branch.root, main_root, submodules):
+        name, commit = own
+        why = f"its submodule {repo_paths.show(name)} has commits that may exist nowhere else, such as {commit[:10]}"
+        return Verdict(branch, f"{why}. If they may go: git worktree remove --force {texts.shell(branch.root)}")
     if private := own_refs.private_refs(branch):
         keep = f"git -C {texts.shell(branch.root)} tag NAME {texts.shell(private[0])}"
         return Verdict(branch, f"only its worktree has what is in {_listed(private)}. Keep that first: {keep}")

@@ -67,3 +67,11 @@ def judge(here: Checkout, found: Merged, people_in: Callable[[str], Sequence[str
         why = f"it has landed on {found.main.shown}, but {repo_paths.show(found.into)} lacks it"
         command = f"synapse-git land --no-pr --remove {texts.shell_operand(branch.name)}"
         yield Verdict(branch, f"{why}. Push {found.main.shown} first, or remove it now: {command}")
+
+
+def foreseen(verdicts: Sequence[Verdict]) -> Iterator[Verdict]:
+    """``verdicts`` as `removal.carry_out` would return them, one after the other."""
+    for index, verdict in enumerate(verdicts):
+        standing = [*(earlier for earlier in verdicts[:index] if earlier.kept), *verdicts[index + 1 :]]
+        also_in = [other.branch.root for other in standing if other.branch.name == verdict.branch.name]
+        yield verdict._replace(also_in=also_in)

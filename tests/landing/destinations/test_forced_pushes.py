@@ -39,6 +39,10 @@ REWRITES = {
     "reword and reorder": todo("2{h;d;};3{G;s/pick/reword/;}") + " main",
     "undone mistake": "git commit -q --amend -m x; git reset -q --hard main; git reset -q --hard one@{1}",
     "unpushed commit left out": "echo >x; git add x; git commit -qm x; git rebase -qf main one^; git switch -qC one",
+    "edit with a new subject": todo("1s/^pick/edit/") + " main; seq 21 >long.txt; git commit -qa --amend -m other; "
+    "git rebase --continue",
+    "squash on a new branch": "git switch -qc new main; git merge -q --squash one; "
+    "git commit -qm all; git branch -M one",
     "no reflog": "git reset -q --soft main; git commit -qm all; git reflog expire --expire=all --all",
 }
 WITH_CONFLICT = {
@@ -46,6 +50,8 @@ WITH_CONFLICT = {
     "rebase that squashes": f"{todo('2,3s/^pick/fixup/')} origin/main || {{ {RESOLVE}; }}",
     "rebase, then squash": f"git rebase origin/main || {{ {RESOLVE}; }}; "
     "git reset -q --soft origin/main; git commit -qm all",
+    "rebase of a stack": "git switch -qc upper; git commit -q --allow-empty -m upper; "
+    f"git rebase --update-refs origin/main || {{ {RESOLVE}; }}; git switch -q one",
     "cherry-picks": "git reset -q --hard origin/main; git cherry-pick ..origin/one || "
     + f"{{ {RESOLVE.replace('rebase', 'cherry-pick')}; }}",
 }
@@ -56,6 +62,8 @@ def test_a_rewrite_that_keeps_the_work_is_pushed_and_names_what_it_replaced(proj
     pushed = remote.branches()["one"]
     if name in WITH_CONFLICT:
         with_conflict(project, remote)
+    if "--update-refs" in WITH_CONFLICT.get(name, "") and "update-refs" not in project.box.git("rebase", "-h").text:
+        pytest.skip("this Git has no rebase --update-refs")
     project.sh("export GIT_COMMITTER_DATE='2030-01-01 00:00'; " + (REWRITES | WITH_CONFLICT)[name], one)
     found = remote.land("one")
     assert found["status"] == "pushed", found
@@ -73,6 +81,14 @@ LOSSES = {
     "left out": ("git rebase -q --onto HEAD~2 HEAD^", ["two"]),
     "left out of a squash": (todo("2d;3s/^pick/fixup/") + " main", ["two"]),
     "skipped": ("git rebase origin/main || git rebase --skip", ["five"]),
+    "skipped beside an unpushed commit": (
+        "echo >x; git add x; git commit -qm x; git rebase origin/main || git rebase --skip",
+        ["five"],
+    ),
+    "next task, and an undone merge": (
+        f"{NEXT_TASK}; git merge -q --no-edit -s ours origin/one; git reset -q --hard HEAD^",
+        ["five", "two", "three"],
+    ),
     "skipped in a squash": (todo("3s/^pick/fixup/") + " origin/main || git rebase --skip", ["five"]),
 }
 
@@ -106,6 +122,14 @@ def test_a_rebase_may_drop_a_merge_in_which_nothing_was_written(project, remote,
     assert remote.land("one")["status"] == "pushed"
 
 
+def test_a_clean_merge_is_not_blamed_for_a_later_conflict_in_a_file_that_it_merged(project, remote, one):
+    remote.colleague("echo 21 >>long.txt")
+    project.sh("git fetch -q; git merge -q --no-edit origin/main; git push -q", one)
+    with_conflict(project, remote)
+    project.sh(WITH_CONFLICT["rebase"], one)
+    assert remote.land("one")["status"] == "pushed"
+
+
 def test_a_branch_is_used_again_once_its_pull_request_is_merged(project, remote, one):
     remote.colleague("git merge -q --squash origin/one")
     project.sh("git fetch -q; " + NEXT_TASK.replace("main", "origin/main"), one)
@@ -131,6 +155,9 @@ COPIES = {
     "tracking": "git fetch -q; git worktree add -q ../copy live",
     "fetched into a branch": "git fetch -q origin live:live; git worktree add -q ../copy live",
     "detached first": "git fetch -q; git worktree add -q --detach ../copy origin/live; git -C ../copy switch -qc live",
+    "detached, with a commit": "git fetch -q; git worktree add -q --detach ../copy origin/live; cd ../copy; "
+    "git commit -q --allow-empty -m debug; git switch -qc live",
+    "pulled": "git worktree add -q ../copy -b live; git -C ../copy pull -q origin pull/7/head",
     "reset to it": "git fetch -q; git worktree add -q ../copy -b live; git -C ../copy reset -q --hard origin/live",
     "pull request": "git fetch -q origin pull/7/head:live; git worktree add -q ../copy live",
     "FETCH_HEAD": "git fetch -q origin pull/7/head; git worktree add -q ../copy -b live FETCH_HEAD",

@@ -16,7 +16,11 @@ def tidy(project, *options):
     """By worktree: its status, or why it is kept."""
     ended = project.box.synapse("tidy", "--json", *options, cwd=project.root)
     assert ended.code == 0, ended.text
-    return {row["worktree"].rpartition("/")[2]: row["detail"] or row["status"] for row in ended.json()["branches"]}
+    return {row["worktree"].rpartition("/")[2]: _outcome(row) for row in ended.json()["branches"]}
+
+
+def _outcome(row):
+    return row["detail"].partition(", such as")[0] if row["status"] == "kept" else row["status"]
 
 
 MERGES = ["merge -q --squash origin/one", "merge -q --no-ff --no-edit origin/one", "cherry-pick ..origin/one"]
@@ -96,8 +100,8 @@ def test_a_submodule_keeps_a_worktree_only_if_it_has_work(project):
     assert tidy(project) == {
         "clean": "removed",
         "file": "its submodule lib has files that exist nowhere else: notes.txt",
-        "commit": "its submodule lib has commits that exist nowhere else",
-        "emptied": "its submodule lib has commits that exist nowhere else",
+        "commit": "its submodule lib has commits that may exist nowhere else",
+        "emptied": "its submodule lib has commits that may exist nowhere else",
     }
 
 
@@ -130,6 +134,7 @@ def test_what_git_does_not_list_keeps_a_worktree(project):
         "unfetched": "mkdir lib/src; echo >lib/src/patch.py",
         "nested": "git init -q src",
         "tagged": f"{SUBMODULE} update --init; cd lib; git tag x $(git commit-tree -m x HEAD^{{tree}})",
+        "left": f"{SUBMODULE} update --init; git -C lib commit -q --allow-empty -m x; {SUBMODULE} update",
         "ref": "git update-ref refs/worktree/saved $(git commit-tree -m saved HEAD^{tree})",
     }
     for name, script in inside.items():
@@ -141,7 +146,8 @@ def test_what_git_does_not_list_keeps_a_worktree(project):
         "empty": "removed",
         "unfetched": "its worktree has files that exist nowhere else: lib/src/patch.py",
         "nested": "its worktree has files that exist nowhere else: src/.git",
-        "tagged": "its submodule lib has commits that exist nowhere else",
+        "left": "its submodule lib has commits that may exist nowhere else",
+        "tagged": "its submodule lib has commits that may exist nowhere else",
     }
     project.sh(keep.partition("first: ")[2])
     assert (tidy(project)["ref"], project.sh("git log -1 --format=%s NAME")) == ("removed", "saved")
@@ -151,6 +157,7 @@ def test_a_branch_goes_with_the_last_worktree_that_has_it(project):
     project.branch("one")
     project.sh("git merge -q one; git worktree add -qf ../twice one; git worktree add -qf ../busy one")
     project.sh("echo >../busy/notes.txt")
+    assert project.sh("synapse-git tidy --dry-run").count("the branch stays") == 2
     found = tidy(project)
     assert (found["one"], found["twice"], "notes.txt" in found["busy"]) == ("removed", "removed", True)
     assert project.status(project.root.parent / "busy") == "## one\n?? notes.txt"
