@@ -6,9 +6,11 @@ import os
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing
+from itertools import takewhile
 
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
+from synapse_git.history.lines.line_matching import is_significant
 from synapse_git.history.recording.git_objects import GitObjects
 from synapse_git.history.recording.working_tree import WorkingTree
 from synapse_git.history.storage import turn_ends, turns
@@ -20,13 +22,44 @@ from synapse_git.views import marks
 from synapse_git.views.items import Item, Kind
 from synapse_git.views.reader import Reader
 
+# A pop that is further back than this has been dealt with.
+_MAX_ENTRIES = 200
+
 
 def items(env: Mapping[str, str], store: Store, repository: str, reader: Reader) -> Iterator[Item]:
-    """One for each stash entry. Raises: CheckoutError."""
+    """Raises: CheckoutError."""
+    yield from _not_popped(env, store, repository, reader)
+    yield from _in_conflict(env, store, repository, reader)
+
+
+def _in_conflict(env: Mapping[str, str], store: Store, repository: str, reader: Reader) -> Iterator[Item]:
+    """One for each worktree in which a pop has left conflict markers. Git then keeps the stash entry."""
+    for worktree in store.worktrees_with_files() if refs.stash(repository) else ():
+        latest = {stored.path: stored.entry for stored in reversed(store.latest_entries(worktree.id, _MAX_ENTRIES))}
+        pops = {path: entry for path, entry in latest.items() if entry.moved == "pop" and entry.writer.agents}
+        paths = sorted(path for path in pops if _has_conflict_with_persons_lines(store, worktree.id, path))
+        last = max((pops[path] for path in paths), key=lambda entry: entry.at, default=None)
+        if last and _has_turn_ended(env, store, last):
+            text = f"{reader.name(last.writer.name)} left {reader.work_of([''])} in {_named(paths)} in a conflict"
+            advice = f"Resolve it. The stash still has a copy: cd {texts.shell(worktree.root)} && git stash list"
+            key = marks.key("stash conflict", worktree.root)
+            item = Item(Kind.STASHED, key, last.at, repository, worktree.root, text, advice, last.writer.agents)
+            yield item._replace(marks={key: last.at})
+
+
+def _has_conflict_with_persons_lines(store: Store, worktree: int, path: str) -> bool:
+    state = store.file(worktree, path)
+    if state is None or not state.copy.blob or all(owner.agents for owner in state.ownership.owners):
+        return False
+    return b"\n>>>>>>> Stashed changes" in (store.blobs.get(state.copy.blob) or b"")
+
+
+def _not_popped(env: Mapping[str, str], store: Store, repository: str, reader: Reader) -> Iterator[Item]:
+    """One for each stash entry."""
     for worktree in store.stashes_with_work():
         by_stash = defaultdict[str, list[Stored]](list)
         for stored in store.stashed_removals(worktree):
-            if _is_persons(stored.entry):
+            if _is_persons(stored.entry) and not _was_popped(store, stored):
                 by_stash[stored.entry.stash].append(stored)
         root = store.root_of(worktree)
         if not os.path.lexists(f"{root}/.git"):
@@ -34,11 +67,15 @@ def items(env: Mapping[str, str], store: Store, repository: str, reader: Reader)
         for stash, entries in by_stash.items():
             last = max((stored.entry for stored in entries), key=lambda entry: entry.at)
             if _has_turn_ended(env, store, last) and (advice := _way_back(repository, root, stash, last.branch)):
-                files = texts.few([*map(repo_paths.show, sorted({stored.path for stored in entries}))], 5)
+                files = _named(sorted({stored.path for stored in entries}))
                 text = f"{reader.name(last.writer.name)} left {reader.work_of([''])} in {files} in the stash"
                 key = marks.key("stash", repository, stash)
                 item = Item(Kind.STASHED, key, last.at, repository, root, text, advice, last.writer.agents)
                 yield item._replace(marks={key: last.at})
+
+
+def _named(paths: Sequence[str]) -> str:
+    return texts.few([*map(repo_paths.show, paths)], 5)
 
 
 def _is_persons(entry: Entry) -> bool:
@@ -47,12 +84,23 @@ def _is_persons(entry: Entry) -> bool:
     return entry.moved == "stash" and bool(entry.writer.agents) and any(not owner.agents for owner in owners)
 
 
+def _was_popped(store: Store, stored: Stored) -> bool:
+    """After a pop with a conflict, the entry stays open for the lines that it had removed."""
+    if any(is_significant(text) for hunk in stored.entry.stashed for text in hunk.added):
+        return False
+    later = takewhile(lambda one: one.id > stored.id, store.entries_of(stored.worktree, stored.path))
+    return any(one.entry.moved == "pop" for one in later)
+
+
 def _has_turn_ended(env: Mapping[str, str], store: Store, entry: Entry) -> bool:
     agent = entry.writer.agents[0].partition(agent_names.SUBAGENT)[0]
-    turn = turns.newest(store, agent)
-    if not agent_names.at_work([agent], env) or (turn and turn.start > entry.at):
+    if not agent_names.at_work([agent], env):
         return True
-    return any(end.agent == agent and end.at > entry.at for end in turn_ends.read(store))
+    turn = turns.newest(store, agent)
+    if turn is None:
+        return False
+    is_running = any((end.agent, end.number) == (agent, turn.number) and not end.at for end in turn_ends.read(store))
+    return turn.start > entry.at or not is_running
 
 
 def _way_back(repository: str, root: str, stash: str, branch: str) -> str:

@@ -222,7 +222,10 @@ class _File:
         elif changes := self._uncommitted_changes():
             self._propose(proposal, changes, force=force)
             self._is_uncommitted &= self._own_changes(changes) == self._own_changes(self._changes)
-        if self._is_partly_committed():
+        if self._changes[-1].moved == "stash" and self._head_then.mode and not self._head.mode:
+            # Commits have renamed the file, and a pop has put the lines there.
+            proposal.left.append(Left(self.path, "written_again"))
+        elif self._is_partly_committed():
             proposal.left.append(Left(self.path, "committed"))
         is_explained = self._is_undone or known != (len(proposal.steps), len(proposal.obstacles), len(proposal.left))
         if not is_explained and self._state and self._is_in(self._now, since=self._changes[0].before):

@@ -8,6 +8,8 @@ from functools import cached_property
 from itertools import takewhile
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from synapse_git.changes.turns.file_versions import MISSING, Change, FileVersions, Version
 from synapse_git.changes.work.checkout_work import Work
 from synapse_git.history.lines import line_matching
@@ -97,7 +99,28 @@ class Lineages:
     def _changes(self, path: str, first_id: int) -> list[Change]:
         entries = self._work.store.entries_of(self._work.worktree, path)
         newest_first = list(takewhile(lambda stored: stored.id >= first_id, entries))
-        return [self._versions.change(stored) for stored in reversed(newest_first)]
+        return self._without_stashing([self._versions.change(stored) for stored in reversed(newest_first)])
+
+    def _without_stashing(self, changes: Sequence[Change]) -> list[Change]:
+        """A stash and its pop become one change, or none. Apart, they would look like a rename and its reversal."""
+        result: list[Change] = []
+        stash_at = None
+        for change in changes:
+            if change.moved == "pop" and stash_at is not None:
+                stash = result[stash_at]
+                del result[stash_at:]
+                if not self._versions.is_same(stash.before, change.after):
+                    result.append(
+                        Change(stash.before, change.after, change.stored and _continued(change.stored, stash))
+                    )
+                stash_at = None
+                continue
+            if change.moved == "stash" and result:
+                stash_at = len(result)
+            elif change.stored and change.stored.entry.author.how != "git":
+                stash_at = None
+            result.append(change)
+        return result
 
     def _successor(self, earlier: Sequence[Change], change: Change) -> Stored | None:
         """If ``change`` is a deletion, the creation of the file that took over its content."""
@@ -164,6 +187,12 @@ class Lineages:
         for stored in self._arrivals:
             by_blob[stored.entry.after.blob].append(stored)
         return by_blob
+
+
+def _continued(pop: Stored, stash: Change) -> Stored:
+    """``pop`` as the entry of a change that began before ``stash``."""
+    before = stash.stored.entry.before if stash.stored else None
+    return pop._replace(entry=replace(pop.entry, before=before, moved="head"))
 
 
 def _is_first_edit(entry: Entry) -> bool:

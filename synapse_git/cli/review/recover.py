@@ -236,6 +236,8 @@ def _recovered_lines(recovered: Sequence[Recovered], earlier: int) -> Iterator[s
         yield f"{repo_paths.show(version.path)} {back}{whence(one.root, version)}"
         if one.renamed_from:
             yield f"  it was renamed from {repo_paths.show(one.renamed_from)}"
+        if one.similar:
+            yield f"  {repo_paths.show(one.similar)} is new and looks like it. If it was renamed, move the lines there"
         for sidecar in one.sidecars:
             if sidecar.copy.size:
                 yield f"  with {repo_paths.show(sidecar.path)}"

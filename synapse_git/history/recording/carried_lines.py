@@ -8,16 +8,18 @@ from __future__ import annotations
 
 import time
 from collections.abc import Collection, Sequence
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from synapse_git.history.attribution.file_writers import EDIT
 from synapse_git.history.lines.line_owners import FRESH, Line, Undone
 from synapse_git.history.lines.writers import Writer
 from synapse_git.history.recording import git_moves
 from synapse_git.history.recording.drafts import recorded_content
 from synapse_git.history.recording.other_files import CARRIED_WITHIN_S
 from synapse_git.history.recording.survival import divide
-from synapse_git.history.storage import file_owners
+from synapse_git.history.storage import file_owners, turns
 from synapse_git.history.storage.file_owners import Ownership
 from synapse_git.history.storage.records import Entry, FileState
 from synapse_git.history.storage.store import Store, Stored
@@ -25,6 +27,13 @@ from synapse_git.history.storage.store import Store, Stored
 _SAME_COMMAND_S = 5.0
 _MAX_ARRIVALS = 10
 (_FRESH_WRITER,) = FRESH
+
+
+class _Handover(NamedTuple):
+    """``ownership``: of the file that the lines arrived in. ``pops``: the arguments of `_mark_as_pop`."""
+
+    ownership: Ownership
+    pops: Sequence[tuple[Stored, Sequence[Line] | None]]
 
 
 def follow_call(store: Store, worktrees: Collection[int], agent: str, began: float) -> None:
@@ -44,15 +53,31 @@ def follow(store: Store, departure: Stored, worktrees: Collection[int]) -> bool:
     with store.transaction():
         for worktree in set(worktrees) - {departure.worktree}:
             state = store.file(worktree, departure.path)
-            if state is None:
+            latest = store.latest_entries_of(worktree, departure.path, _MAX_ARRIVALS) if state else []
+            if state is None or not latest:
                 continue
-            latest = store.latest_entries_of(worktree, departure.path, _MAX_ARRIVALS)
             arrivals = [stored for stored in reversed(latest) if _may_be_one_move(entry, stored.entry, state.since)]
-            if arrivals and _hand_over(store, state, entry.lost, arrivals, latest[0]):
-                closed = replace(entry, lost=(), removal=False, moved="stash", discarded_by_move=False)
-                store.put_entry(departure.worktree, departure.path, closed, replaces=departure.id)
-                return True
+            # What the carrier has written in this turn stays in it, at the place where an undo finds it.
+            moved = [hunk for hunk in entry.lost if not _is_of_this_turn(store, departure, hunk)]
+            if not moved or not (handover := _match(store, state, entry.lost, moved, arrivals, latest[0])):
+                continue
+            closed = replace(entry, lost=(), removal=False)
+            if all(arrival.entry.reason != EDIT for arrival, _ in handover.pops):  # typed lines are their typist's
+                store.put_file(worktree, departure.path, replace(state, ownership=handover.ownership))
+                for arrival, lines in handover.pops:
+                    _mark_as_pop(store, arrival, lines)
+                closed = replace(closed, moved="stash", discarded_by_move=False)
+            store.put_entry(departure.worktree, departure.path, closed, replaces=departure.id)
+            return True
     return False
+
+
+def _is_of_this_turn(store: Store, departure: Stored, hunk: Undone) -> bool:
+    carrier, before = departure.entry.writer, departure.entry.before
+    if not carrier.agents or before is None or not all(map(carrier.overlaps, hunk.owners)):
+        return False
+    turn = turns.newest(store, carrier.agents[0])
+    return turn is not None and before.at >= turn.start
 
 
 def _may_be_one_move(departure: Entry, arrival: Entry, changed_since: float) -> bool:
@@ -67,11 +92,17 @@ def _may_be_one_move(departure: Entry, arrival: Entry, changed_since: float) -> 
     return bool(departure.call) and departure.call == arrival.call
 
 
-def _hand_over(
-    store: Store, state: FileState, lost: Sequence[Undone], arrivals: Sequence[Stored], latest: Stored
-) -> bool:
-    """Give the copies of ``lost`` to their writers. Does nothing and returns False unless all are there.
+def _match(
+    store: Store,
+    state: FileState,
+    lost: Sequence[Undone],
+    moved: Sequence[Undone],
+    arrivals: Sequence[Stored],
+    latest: Stored,
+) -> _Handover | None:
+    """Find ``lost`` in the file that is recorded as ``state``. None unless all of it is there.
 
+    ``moved``: those of ``lost`` that are to be in no turn.
     ``arrivals``: the changes of the file that may have brought them, oldest first. ``latest``: its last change.
     """
     content, ownership = recorded_content(state, store.blobs), state.ownership
@@ -85,13 +116,8 @@ def _hand_over(
         ownership = Ownership.of(file_owners.settle(owned, frozenset({carrier}), found))
         # Otherwise the carrier's remaining lines may be from other changes.
         is_only_change = arrival == latest and arrival.entry.is_from_head
-        pops.append((arrival, file_owners.settle(owned, FRESH, found).lines if is_only_change else None))
-    if any(hunk.size for hunk in lost):
-        return False
-    store.put_file(latest.worktree, latest.path, replace(state, ownership=ownership))
-    for arrival, lines in pops:
-        _mark_as_pop(store, arrival, lines)
-    return True
+        pops.append((arrival, file_owners.settle(owned, FRESH, moved).lines if is_only_change else None))
+    return None if any(hunk.size for hunk in lost) else _Handover(ownership, pops)
 
 
 def _as_fresh(ownership: Ownership, carrier: Writer) -> Ownership:

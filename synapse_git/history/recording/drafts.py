@@ -75,6 +75,9 @@ def draft(
     owned = one.old.ownership.with_text(old.texts)
     changed = not _has_same_content(one) or one.mode != old.mode
     step = _step(one, owned, old, new, cause, renames, names) if changed else Step(owned, [])
+    if one.clean and old.mode and not new.mode and one.old.base:
+        # HEAD has lost the file too, perhaps by a rename. A stash still has the lines that were removed from it.
+        step = step._replace(undone=[*step.undone, *line_owners.removed_hunks(owned.lines or ())])
     reverted = step.undone if cause.restores else []
     if reverted:
         step = step._replace(undone=_lost_by_recovery(reverted, cause))

@@ -6,6 +6,7 @@ One call may both run Git and write, as ``git stash pop && sed -i …`` does. It
 from __future__ import annotations
 
 import stat
+from collections import Counter
 from collections.abc import Sequence
 
 from msgspec.structs import replace
@@ -112,9 +113,11 @@ def with_typed_part(blobs: Blobs, moved: Entry, writer: Writer, lines: Sequence[
 
 def _has_typed_change(lines: Sequence[Line]) -> bool:
     """Git's diff may place blank lines and brackets otherwise than ours, and a pop may leave conflict markers."""
-    added, removed = line_owners.fresh_change(lines)
-    if not conflict_markers.scaffolding(line_owners.current(lines)).isdisjoint(added):
+    fresh_texts, _ = line_owners.fresh_change(lines)
+    if not conflict_markers.scaffolding(line_owners.current(lines)).isdisjoint(fresh_texts):
         return False
+    added = Counter(line.text for line in lines if line.added_by >= FRESH)
+    removed = Counter(line.text for line in lines if line.removed_by == FRESH and not line.added_by)
     return any(map(is_significant, (added - removed) + (removed - added)))
 
 

@@ -114,6 +114,9 @@ class Returns:
                 self._follow(draft, stored, added, removed)
             draft.returned += steps[0].entry.lost
             draft.popped |= bool(steps[0].entry.victims)
+            if steps[0].path != draft.path and steps[0].entry.victims:
+                # The loss of a renamed file has no record of the lines that its edits had replaced.
+                draft.returned.append(Undone(steps[0].entry.victims, removed=(file_owners.EXISTS,)))
         same_content = [one for one in self._earlier(draft.path) if _has_content(draft, one.entry.before)]
         for stored in (*steps, *same_content):
             if stored in steps or (stored.path == draft.path and not stored.entry.undone):

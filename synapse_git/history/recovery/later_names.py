@@ -6,12 +6,14 @@ import os
 from collections.abc import Sequence
 from contextlib import suppress
 from functools import cache, lru_cache
+from itertools import islice
 
 from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.lines import line_matching
 from synapse_git.history.recording.drafts import recorded_content
 from synapse_git.history.recording.git_objects import GitObjects
+from synapse_git.history.storage.blobs import blob_id
 from synapse_git.history.storage.records import FileState
 from synapse_git.history.storage.store import FileSet, Store
 from synapse_git.history.storage.versions import Version
@@ -35,16 +37,29 @@ class LaterNames:
         self._lines = lru_cache(_MAX_NEW_FILES)(self._read_lines)
 
     def of(self, lost: Version) -> str:
-        """The path at which the file is now, '' if it is still at its own or nowhere."""
-        if not lost.base or os.path.lexists(lost.full) or not os.path.lexists(f"{lost.root}/.git"):
+        """The path at which the file is now, '' if it is still at its own or nowhere.
+
+        An uncommitted rename counts only if the content is the same. See `similar` for the others.
+        """
+        if not _is_gone(lost):
             return ""
         with suppress(git.GitFailed):  # a commit in the reflog may be pruned, or a blob not fetched
             path = self._in_head(lost)
             if not _is_file(lost, path):
-                path = self._among_new_files(lost)
+                path = self._with_same_content(lost)
             if path and _is_file(lost, path):
                 return path
         return ""
+
+    def similar(self, lost: Version) -> str:
+        """A file that is new since the loss, and has most of the committed lines. It may also be other work."""
+        candidates = self._new_since(lost) if _is_gone(lost) else {}
+        if not candidates:
+            return ""
+        committed = line_matching.split(self._committed(lost))
+        shares = {path: line_matching.kept_share(committed, self._lines(state)) for path, state in candidates.items()}
+        best = max(shares, key=shares.__getitem__)
+        return best if shares[best] >= line_matching.RENAME_SHARE else ""
 
     def _in_head(self, lost: Version) -> str:
         """Follow Git's renames from the last HEAD that had the file to the present one."""
@@ -73,18 +88,25 @@ class LaterNames:
             path, old = moved, deleting
         return path
 
-    def _among_new_files(self, lost: Version) -> str:
-        """The one uncommitted file that is new since the loss and has most of the committed lines, as after ``mv``."""
-        states = self._new_files(lost.root)
-        candidates = [path for path, state in states.items() if state.since > lost.until - _SAME_COMMAND_S]
-        if not candidates:
-            return ""
-        committed = line_matching.split(self._objects.read(lost.base.partition(" ")[2], HISTORY_MAX_FILE_BYTES) or b"")
-        similar = []
-        for path in candidates[:_MAX_NEW_FILES]:
-            if line_matching.kept_share(committed, self._lines(states[path])) >= line_matching.RENAME_SHARE:
-                similar.append(path)
-        return similar[0] if len(similar) == 1 else ""
+    def _with_same_content(self, lost: Version) -> str:
+        """The one new file that is what the loss left, or the committed version, as after ``mv``."""
+        candidates = self._new_since(lost)
+        committed = self._committed(lost) if candidates else b""
+        blobs = {blob_id(committed)} if committed else set()
+        if lost.left and lost.left.size:
+            blobs.add(lost.left.blob)
+        same = [path for path, state in candidates.items() if (state.stored or state.copy.blob) in blobs]
+        return same[0] if len(same) == 1 else ""
+
+    def _new_since(self, lost: Version) -> dict[str, FileState]:
+        states = self._new_files(lost.root).items()
+        new = ((path, state) for path, state in states if state.since > lost.until - _SAME_COMMAND_S)
+        return dict(islice(new, _MAX_NEW_FILES))
+
+    def _committed(self, lost: Version) -> bytes:
+        with suppress(git.GitFailed):
+            return self._objects.read(lost.base.partition(" ")[2], HISTORY_MAX_FILE_BYTES) or b""
+        return b""
 
     def _read_new_files(self, root: str) -> dict[str, FileState]:
         worktree = self._store.worktree_at(root)
@@ -93,6 +115,11 @@ class LaterNames:
 
     def _read_lines(self, state: FileState) -> Sequence[bytes]:
         return recorded_content(state, self._store.blobs).texts or ()
+
+
+def _is_gone(lost: Version) -> bool:
+    """Was it committed, and is it missing from a worktree that is still there?"""
+    return bool(lost.base) and not os.path.lexists(lost.full) and os.path.lexists(f"{lost.root}/.git")
 
 
 def _is_file(lost: Version, path: str) -> bool:

@@ -64,6 +64,7 @@ class Recovered(NamedTuple):
 
     ``is_merged``: the file also has what came with the loss, or after it. ``sidecars``: those of a database.
     ``renamed_from``: the path at which it was lost, if that is another. ``beside``: the copy's path, for `Way.BESIDE`.
+    ``similar``: a new file that may be this one under another name.
     """
 
     version: Version
@@ -73,6 +74,7 @@ class Recovered(NamedTuple):
     sidecars: Sequence[Version] = ()
     renamed_from: str = ""
     beside: str = ""
+    similar: str = ""
 
 
 class Outcome(NamedTuple):
@@ -187,12 +189,13 @@ class Archive:
             return self._write_beside(lost)
         force = way is Way.REPLACE
         placed, replaced, failed = [], [], []
-        merged, earlier_paths = set(), {}
+        merged, earlier_paths, similar = set(), {}, {}
         with self._reversals() as reversals:
             for version in _without_sidecars(lost):
                 try:
                     present = reversals.at_present_path(version)
                     result = reversals.of(present)
+                    similar[present.full] = reversals.similar_file(present)
                 except CheckoutError as error:
                     failed.append(Failure(version, str(error)))
                     continue
@@ -200,7 +203,7 @@ class Archive:
                     earlier_paths[present.full] = version.path
                 if result and result.copy.blob == version.copy.blob:
                     placed.append(result)
-                elif force and present.is_as_left():
+                elif force and (present.is_as_left() or present.path != version.path):
                     placed.append(present)
                 elif force:
                     replaced.append(present)
@@ -212,10 +215,11 @@ class Archive:
         with suppress(HistoryError):  # then the recovery is listed as a removal in its turn
             pending_recoveries.announce(self.store, [one for one in placed if one.stored and one.is_kept])
         outcome = self._write_all([*placed, *replaced], progress, force=force)
-        recovered = [
-            one._replace(is_merged=one.version.full in merged, renamed_from=earlier_paths.get(one.version.full, ""))
-            for one in outcome.recovered
-        ]
+        recovered = []
+        for one in outcome.recovered:
+            full = one.version.full
+            renamed_from = earlier_paths.get(full, "")
+            recovered.append(one._replace(is_merged=full in merged, renamed_from=renamed_from, similar=similar[full]))
         return Outcome(recovered, [*outcome.failed, *failed])
 
     @contextmanager

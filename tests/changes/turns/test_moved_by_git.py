@@ -123,6 +123,36 @@ def test_the_markers_of_a_pop_that_conflicts_are_in_no_turn(box, repo):
     clone = Clone(box, upstream=put(15, "UPSTREAM2"))
     clone.turn("git stash -q", "git rebase -q main", "git stash pop -q")
     assert clone.in_turn() == [] and "+MINE" in clone.shown("you")
+    assert [item["text"] for item in clone.needs("stashed")] == ["claude-1 left your work in long in a conflict"]
+
+
+@pytest.mark.parametrize("upstream", ["true", "echo theirs >>src/a.py"])
+@pytest.mark.parametrize("name", ["autostash", "stash and pop"])
+def test_the_undo_of_a_rename_that_was_stashed_never_deletes_the_file(box, repo, name, upstream):
+    clone = Clone(box, upstream=upstream)
+    clone.turn("git mv src/a.py src/renamed.py", *CHORES[name])
+    undone = box.synapse("undo", "--last")
+    assert undone.code == 0 or upstream != "true", undone.text
+    expected = "a = 1\n" if upstream == "true" else "a = 1\ntheirs\n"
+    assert (repo / ("src/renamed.py" if undone.code else "src/a.py")).read_text() == expected
+
+
+def test_removed_lines_stay_the_persons_through_an_autostash_across_a_rename(box, repo):
+    clone = Clone(box, upstream="git mv long moved")
+    clone.sh("sed -i.bak '/^line 8$/d' long; rm long.bak")
+    clone.turn("git rebase -q --autostash main", "echo AGENT >new")
+    before = (repo / "moved").read_text()
+    assert "moved" not in box.done("synapse-git", "diff", clone.agent.name, "--stat")
+    box.done("synapse-git", "undo", "--last")
+    assert (repo / "moved").read_text() == before
+
+
+def test_a_change_of_layout_in_the_call_of_a_pop_is_in_the_turn(box, repo):
+    clone = Clone(box)
+    before = (repo / "long").read_text()
+    clone.turn("git stash -q", f"git stash pop -q; {put(20, '    line 20')}")
+    box.done("synapse-git", "undo", "--last")
+    assert (repo / "long").read_text() == before
 
 
 def test_a_reset_to_other_commits_shows_only_what_it_discarded(box, repo):
@@ -166,6 +196,14 @@ def test_lines_that_are_carried_to_another_worktree_stay_the_persons(box, repo, 
     there = repo.parent / "there"
     assert (clone.in_turn(), clone.shown("you", cwd=there)) == (["+AGENT"], ["+MINE", "+NOTES"])
     assert clone.needs("loss") == clone.needs("stashed") == []
+
+
+@pytest.mark.parametrize("path", ["long", "src/a.py"])
+def test_what_a_turn_writes_and_then_carries_to_another_worktree_is_undone_there(box, repo, path):
+    clone, there = Clone(box), repo.parent / "there"
+    clone.turn(f"echo AGENT >>{path}", ADD, "git stash -q; git -C ../there stash pop -q")
+    box.done("synapse-git", "undo", "--last", cwd=there)
+    assert (clone.shown(clone.agent.name, cwd=there), clone.shown("you", cwd=there)) == ([], ["+MINE"])
 
 
 def test_lines_that_an_agent_recovers_are_in_no_turn(box, repo):

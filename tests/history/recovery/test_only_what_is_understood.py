@@ -81,6 +81,7 @@ def test_lost_lines_follow_a_rename_and_keep_their_writer(box, name):
     present = repo.read("new")
     assert "it was renamed from old" in repo.synapse("recover", "old")
     assert repo.read("new") == present.replace("line 5\n", "mine\n") and not (repo.root / "old").exists()
+    assert "-line 5\n+mine" in repo.synapse("diff", "ana") or name == "not committed"
     assert "+mine" in repo.synapse("diff", "ana")
     assert box.synapse("recover", "--json").json()["lost"] == []
 
@@ -92,6 +93,14 @@ def test_a_renamed_file_that_cannot_be_merged_is_named(box):
     assert (refused.code, "renamed to new" in refused.err, repo.status()) == (4, True, [])
     repo.synapse("recover", "old", "--beside")
     assert "mine" in repo.read("new.recovered-1")
+
+
+def test_a_new_file_that_only_looks_like_the_lost_one_is_named_and_not_written(box):
+    repo = with_branch(box, "true")
+    repo.run("bob", "git show HEAD:old >other; echo more >>other; rm old")
+    before = repo.read("other")
+    assert "other is new and looks like it" in repo.synapse("recover", "old")
+    assert ("mine" in repo.read("old"), repo.read("other")) == (True, before)
 
 
 def test_an_agent_is_never_handed_force(box):
