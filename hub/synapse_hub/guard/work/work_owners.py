@@ -7,6 +7,7 @@ import os
 import time
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
+from itertools import zip_longest
 
 from synapse_git.base import repo_paths
 from synapse_git.base.files import written_at
@@ -78,11 +79,17 @@ class WorkOwners:
         return found
 
     def was_begun_by_an_agent(self, here: Checkout, path: str) -> bool:
-        """Had the person no uncommitted change in the file when an agent first wrote there?"""
+        """Had the person no uncommitted change in the file when an agent first wrote there?
+
+        Lines that an agent's reset has taken out of commits do not count, so the time before that reset decides.
+        """
         recorder = self.checkout(here).recorder
-        for stored in recorder.store.latest_entries_of(recorder.id, path, _MAX_ENTRIES):
-            typed = [owner for owner in stored.entry.owners if owner.how != "git"]
-            if stored.entry.writer.agents and not any(owner.agents for owner in typed):
+        entries = [stored.entry for stored in recorder.store.latest_entries_of(recorder.id, path, _MAX_ENTRIES)]
+        for entry, earlier in zip_longest(entries, entries[1:]):
+            if earlier and earlier.moved == "head" and not earlier.clean:
+                continue
+            typed = [owner for owner in entry.owners if owner.how != "git"]
+            if entry.writer.agents and not any(owner.agents for owner in typed):
                 return not typed
         return False
 

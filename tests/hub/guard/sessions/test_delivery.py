@@ -153,16 +153,18 @@ def test_a_breach_of_a_claim_right_after_a_loss_is_news_of_its_own(box, repo):
     until(lambda: "was changed outside of any agent" in holder.event("UserPromptSubmit").told)
 
 
-def test_the_commands_in_a_loss_notice_work_and_force_only_where_they_must(box, repo):
+def test_the_commands_in_a_loss_notice_work_and_overwrite_nothing(box, repo):
     owner, other = SimulatedAgent.started(box), SimulatedAgent.started(box)
     owner.write("it's.txt", "a long list\nof my own plans\n")
     owner.write("gone.txt", "some notes of mine\n")
     other.run_script("""rm gone.txt "it's.txt" """)
     box.write("it's.txt", "\0no text any more")
-    plain, forced = sorted(re.findall(r"synapse-git recover .*", owner.run("true").told), key=len)
-    assert "--force" not in plain
-    assert owner.shell(forced.removesuffix(" --force")).code
+    plain, beside = sorted(re.findall(r"synapse-git recover .*", owner.run("true").told), key=len)
+    assert "--force" not in plain + beside
+    assert "--beside" not in plain
+    assert owner.shell(beside.removesuffix(" --beside")).code
     owner.run(plain)
-    owner.run(forced, yes=True)
-    assert (repo / "it's.txt").read_text() == "a long list\nof my own plans\n"
+    owner.run(beside)
+    assert (repo / "it's.txt.recovered-1").read_text() == "a long list\nof my own plans\n"
+    assert (repo / "it's.txt").read_text() == "\0no text any more"
     assert (repo / "gone.txt").exists()

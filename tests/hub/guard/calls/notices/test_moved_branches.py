@@ -200,3 +200,13 @@ def test_subagents_commits_are_kept_apart_after_a_restart(box, agent):
     box.stop_hub()
     box.done("synapse-git", "hub", "start")
     assert "would change a commit of" in agent.run("git commit --amend -m x", agent_id="first", check=False).refusal
+
+
+@pytest.mark.parametrize("has_note", [False, True])
+@pytest.mark.parametrize("separator", [";", "\n"], ids=["one call", "a call each"])
+def test_a_commit_after_a_reset_and_an_edit_asks_only_for_uncommitted_work(box, repo, agent, separator, has_note):
+    if has_note:
+        sh(box, repo, "echo note >>src/a.py")
+    for line in f"git reset -q HEAD~1{separator}echo more >>src/a.py".splitlines():
+        agent.run(line, yes=True)
+    assert agent.run("git commit -qam again", check=False).ok != has_note
