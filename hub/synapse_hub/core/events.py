@@ -191,7 +191,7 @@ class WorkLost(Evidence, frozen=True, tag="work_lost"):
 class WorktreeRegistered(Event, frozen=True, tag="worktree_registered"):
     """What a client says about a checkout: shown, never granted from.
 
-    ``gone``: it leaves the register. That is no kind of its own, so that a standby on an earlier release can read it.
+    ``gone``: it leaves the register. This is a field, since a standby on an earlier release cannot read a new event.
     """
 
     worktree: str

@@ -73,7 +73,7 @@ def of(store: Store, agent: str) -> list[Turn]:
 
 
 def newest(store: Store, agent: str) -> Turn | None:
-    """The last one `of` the agent, without reading the others."""
+    """The agent's last turn, without reading the others."""
     session = agent.partition(SUBAGENT)[0]
     turns = _decoded(store, store.facts_with_prefix(_KIND, f"{session}{SUBAGENT}", last=1))
     turns = turns or _earlier(store, session, store.fact(_EARLIER_KIND, session))
@@ -81,7 +81,7 @@ def newest(store: Store, agent: str) -> Turn | None:
 
 
 def numbered(store: Store, agent: str, number: int) -> Turn | None:
-    """One `of` the agent, without reading the others. None for a turn of release 0.3.0."""
+    """The agent's turn with that number, without reading the others. None for a turn of release 0.3.0."""
     own, following = (store.fact(_KIND, _key(Turn(agent, one, 0.0))) for one in (number, number + 1))
     return _with_ends(_decoded(store, filter(None, (own, following))))[0] if own else None
 

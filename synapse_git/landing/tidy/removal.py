@@ -138,7 +138,8 @@ def _judge_content(branch: Branch, main_root: str) -> Verdict:
     if own := own_refs.submodule_with_commits(branch.root, main_root, submodules):
         name, commit = own
         why = f"its submodule {repo_paths.show(name)} has commits that may exist nowhere else, such as {commit[:10]}"
-        return Verdict(branch, f"{why}. If they may go: git worktree remove --force {texts.shell(branch.root)}")
+        # No command is given: an agent would run it, and nothing could bring these commits back.
+        return Verdict(branch, f"{why}. Push them first. If the user wants them gone, remove the worktree by hand")
     if private := own_refs.private_refs(branch):
         keep = f"git -C {texts.shell(branch.root)} tag NAME {texts.shell(private[0])}"
         return Verdict(branch, f"only its worktree has what is in {_listed(private)}. Keep that first: {keep}")
