@@ -44,6 +44,7 @@ RELEASES = (
     "285ddff",
     "9c4c3e9",
     "118ffdd",
+    "782bbb8",
 )
 """The commit of every release, oldest first. Add one when it is published."""
 
