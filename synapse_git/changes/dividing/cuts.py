@@ -8,12 +8,12 @@ from functools import cached_property
 from typing import Literal, NamedTuple
 
 from synapse_git.base import repo_paths
-from synapse_git.changes.dividing import languages
-from synapse_git.changes.dividing.source import Source
 from synapse_git.changes.work import separation
 from synapse_git.changes.work.separation import Selection
 from synapse_git.history.lines.line_owners import Line, is_changed
 from synapse_git.history.lines.writers import NOBODY, Writers
+from synapse_git.languages import parsers
+from synapse_git.languages.source import Source
 
 Reason = Literal[
     "rewrite", "outdated", "touch", "move", "rename", "syntax", "name", "filter", "one_piece", "unverified", "unparsed"
@@ -51,7 +51,7 @@ class Version:
 
     @cached_property
     def source(self) -> Source:
-        return languages.source(self.path, self.content)
+        return parsers.source(self.path, self.content)
 
     @cached_property
     def rows(self) -> dict[int, int]:
@@ -122,7 +122,7 @@ class Cut:
     @cached_property
     def lacks_parser(self) -> bool:
         """Is the file code that we do not parse?"""
-        return languages.lacks_parser(self.path, self.whole.content or self.base.content)
+        return parsers.lacks_parser(self.path, self.whole.content or self.base.content)
 
     def sides(self, indexes: Iterable[int]) -> tuple[Writers, Writers]:
         """Who has changed these lines: those whose changes are in the result, and the others."""

@@ -8,11 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from synapse_git.changes.dividing import git_merge, languages, moved_blocks, names, touching
+from synapse_git.changes.dividing import git_merge, moved_blocks, names, touching
 from synapse_git.changes.dividing.cuts import Cut, Tie
 from synapse_git.changes.dividing.earlier_versions import EarlierVersions
 from synapse_git.changes.work import moves, separation
 from synapse_git.changes.work.checkout_work import Work
+from synapse_git.languages import parsers
 
 _UNPARSED = "the changes touch, and no parser can check one without the other in this file"
 
@@ -41,7 +42,7 @@ def _in_one_file(work: Work, cut: Cut) -> list[Tie]:
     if (ties := [*moved_blocks.ties(cut)]) and not versions.include_result:
         return ties
     if _breaks_syntax(cut):
-        detail = f"the result would not be valid {languages.language(cut.path)}"
+        detail = f"the result would not be valid {parsers.language(cut.path)}"
         return [Tie(cut.path, _first_shared_line(cut), "syntax", kept, left_out, detail)]
     if git_agrees is False and not versions.include_result:
         return [Tie(cut.path, 0, "unverified", kept, left_out, "Git's three-way merge divides it differently")]
@@ -79,7 +80,7 @@ def _is_mixed(cut: Cut, block: range) -> bool:
 
 def _breaks_syntax(cut: Cut) -> bool:
     """Has the result a syntax error in lines that have none in the base or in the whole file?"""
-    if not languages.language(cut.path) or not cut.result.errors:
+    if not parsers.language(cut.path) or not cut.result.errors:
         return False
     broken = set[int]().union(*cut.base.errors, *cut.whole.errors)
     return any(broken.isdisjoint(error) for error in cut.result.errors)

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
 
-from synapse_git.changes.dividing import languages
 from synapse_git.changes.dividing.cuts import Paths, Tie
 from synapse_git.changes.work.checkout_work import FileWork, Work
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, Writers
 from synapse_git.history.recording.reading import has_content
+from synapse_git.languages import parsers
 
 
 def relevant(files: Sequence[FileWork], asked: Collection[str]) -> Iterator[FileWork]:
@@ -17,11 +17,11 @@ def relevant(files: Sequence[FileWork], asked: Collection[str]) -> Iterator[File
 
     A renamed file that is compared with its old version is there only once, under its new name.
     """
-    families = {languages.family(path) for path in asked} - {""}
+    families = {parsers.family(path) for path in asked} - {""}
     writers = NOBODY.union(*(file.owners for file in files if file.path in asked))
     wanted = []
     for file in files:
-        if file.path in asked or languages.family(file.path) in families or file.owners & writers:
+        if file.path in asked or parsers.family(file.path) in families or file.owners & writers:
             wanted.append(file)
     old_names = {file.origin.file.path for file in wanted if file.origin}
     return (file for file in wanted if file.path not in old_names)

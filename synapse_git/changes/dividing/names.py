@@ -8,9 +8,9 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.changes.dividing import languages
 from synapse_git.changes.dividing.cuts import Cut, Tie, Version
-from synapse_git.changes.dividing.source import Mention, Role
+from synapse_git.languages import parsers
+from synapse_git.languages.source import Mention, Role
 
 _WORD = re.compile(rb"[\w$\x80-\xff]+")
 # Here the files of a package see each other's names without an import.
@@ -37,7 +37,7 @@ def ties(cuts: Sequence[Cut]) -> Iterator[Tie]:
     """``cuts``: all changed files."""
     by_family = defaultdict[str, list[Cut]](list)
     for cut in cuts:
-        by_family[languages.family(cut.path)].append(cut)
+        by_family[parsers.family(cut.path)].append(cut)
     for family, members in by_family.items():
         if family:
             yield from _Family(members, is_package_scoped=family in _PACKAGE_SCOPED).ties()
@@ -132,20 +132,20 @@ class _Family:
         return None
 
     def _lost_module(self, name: str) -> _Lost | None:
-        if any(cut.paths.result and languages.module_name(cut.paths.result) == name for cut in self._cuts):
+        if any(cut.paths.result and parsers.module_name(cut.paths.result) == name for cut in self._cuts):
             return None
         for cut in self._cuts:
             if name in _module_names(cut):
-                return _Lost(cut, None, bool(cut.paths.whole) and languages.module_name(cut.paths.whole) == name)
+                return _Lost(cut, None, bool(cut.paths.whole) and parsers.module_name(cut.paths.whole) == name)
         return None
 
     def _is_offered(self, name: str) -> bool:
         return any(self._may_define(cut.result, name, (Role.OFFERS,)) for cut in self._cuts)
 
     def _may_define(self, version: Version, name: str, roles: Sequence[Role]) -> bool:
-        if not languages.language(version.path) or not _has_word(version, name):
+        if not parsers.language(version.path) or not _has_word(version, name):
             return False
-        return bool(self._defines(version, name, roles)) or languages.lacks_parser(version.path, version.content)
+        return bool(self._defines(version, name, roles)) or parsers.lacks_parser(version.path, version.content)
 
     def _defines(self, version: Version, name: str, roles: Sequence[Role]) -> Mention | None:
         return next((mention for mention in self._in(version).get(name, ()) if mention.role in roles), None)
@@ -186,7 +186,7 @@ def _dropped_words(cut: Cut) -> set[str]:
 
 
 def _module_names(cut: Cut) -> set[str]:
-    return {languages.module_name(path) for path in cut.paths if path}
+    return {parsers.module_name(path) for path in cut.paths if path}
 
 
 def words_at(cut: Cut, indexes: Iterable[int]) -> set[str]:

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 
 from synapse_git.changes.dividing.cuts import Cut, Tie, Version
-from synapse_git.changes.dividing.plain_text import PlainText
-from synapse_git.changes.dividing.source import Anchor, Source
 from synapse_git.changes.work import separation
 from synapse_git.history.lines import line_matching, line_order
 from synapse_git.history.lines.line_matching import is_significant
 from synapse_git.history.lines.line_order import overlap
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import Writers
+from synapse_git.languages.plain_text import PlainText
+from synapse_git.languages.source import Anchor, Source
 
 _COMMENTS = (b"#", b"//", b"/*", b"*")
 _REWRITE = "one change rewrites the other"

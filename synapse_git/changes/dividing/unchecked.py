@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.changes.dividing import languages, names
+from synapse_git.changes.dividing import names
 from synapse_git.changes.dividing.cuts import Cut, Version
+from synapse_git.languages import parsers
 
 _SHOWN = 10
 
@@ -16,7 +17,7 @@ def paths(cuts: Sequence[Cut]) -> list[str]:
 
     A file needs the check if it is divided, or if a word that one file loses is in the kept changes of another.
     """
-    code = [cut for cut in cuts if cut.lacks_parser or languages.family(cut.path)]
+    code = [cut for cut in cuts if cut.lacks_parser or parsers.family(cut.path)]
     linked = _linked(code, [cut.whole for cut in code], [cut.base for cut in code])
     linked |= _linked(code, [cut.base for cut in code], [cut.whole for cut in code])
     found = []

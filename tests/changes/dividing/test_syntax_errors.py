@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from synapse_git.changes.dividing import languages
+from synapse_git.languages import parsers
 from tests.changes.dividing.test_ties import FREE, TIED, plan, written
 
 NEWER = (
@@ -31,7 +31,7 @@ def test_python_that_ast_rejects_is_still_checked(box, start):
 
 
 def test_newer_python_is_valid():
-    assert languages.source("a.py", NEWER.replace("|", "\r\n").encode()).is_valid
+    assert parsers.source("a.py", NEWER.replace("|", "\r\n").encode()).is_valid
 
 
 def test_names_are_checked_beside_an_error_in_each_language(box):
@@ -68,11 +68,11 @@ class Cart(Base):
             case Point(x=left) | Color.RED as whole: pass
 """
     names = set(re.findall(r"\w+", code))
-    by_ast = languages.source("a.py", code.encode())
-    by_tree_sitter = languages.source("a.py", f"{code}1 +* 2\n".encode())
+    by_ast = parsers.source("a.py", code.encode())
+    by_tree_sitter = parsers.source("a.py", f"{code}1 +* 2\n".encode())
     assert set(by_tree_sitter.mentions(names)) == set(by_ast.mentions(names))
 
 
 @pytest.mark.parametrize("content", [b"\0", b"x = '\xff'", b"a\rb\r(", b"class A[", b'"""', b"if x:\n", b"1 1\n" * 50])
 def test_any_broken_python_has_an_error(content):
-    assert languages.source("a.py", content).errors
+    assert parsers.source("a.py", content).errors

@@ -7,9 +7,9 @@ import posixpath
 from collections.abc import Callable
 from functools import cached_property
 
-from synapse_git.changes.dividing import file_kinds
-from synapse_git.changes.dividing.plain_text import PlainText
-from synapse_git.changes.dividing.source import Source
+from synapse_git.languages import file_kinds
+from synapse_git.languages.plain_text import PlainText
+from synapse_git.languages.source import Source
 
 MAX_PARSED_BYTES = 1_000_000
 
@@ -71,11 +71,11 @@ def source(path: str, content: bytes) -> Source:
 
             return _Data(path, content, tomllib.loads)
         case "Python":
-            from synapse_git.changes.dividing.python_source import PythonSource
+            from synapse_git.languages.python_source import PythonSource
 
             return PythonSource(path, content)
         case _:
-            from synapse_git.changes.dividing.tree_source import TreeSource
+            from synapse_git.languages.tree_source import TreeSource
 
             return TreeSource(name, content, module_name)
 

@@ -7,9 +7,9 @@ import re
 from collections.abc import Collection, Iterable, Sequence
 from functools import cached_property
 
-from synapse_git.changes.dividing import file_kinds
-from synapse_git.changes.dividing.source import Anchor, Mention
 from synapse_git.history.lines.line_matching import indentation
+from synapse_git.languages import file_kinds
+from synapse_git.languages.source import Anchor, Mention
 
 _YAML = (".yml", ".yaml")
 _MARKED_HEADING = re.compile(rb"(#+|=+)[ \t]+\S")

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 
 from tree_sitter import Node
 
-from synapse_git.changes.dividing.source import Mention, Role
+from synapse_git.languages.source import Mention, Role
 
 # The field `name` of these nodes defines something.
 _DECLARATION = re.compile(

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 
 from tree_sitter import Node
 
-from synapse_git.changes.dividing.source import Mention, Role
-from synapse_git.changes.dividing.tree_names import ancestors, is_field, text_of
+from synapse_git.languages.source import Mention, Role
+from synapse_git.languages.tree_names import ancestors, is_field, text_of
 
 # The field of these nodes that gets a value.
 _TARGET_FIELDS = {

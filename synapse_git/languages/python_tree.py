@@ -11,7 +11,7 @@ from collections.abc import Iterator
 
 from tree_sitter import Node
 
-from synapse_git.changes.dividing import tree_source
+from synapse_git.languages import tree_source
 
 _TEMPLATE_START = re.compile(rb"r?[ft]", re.IGNORECASE)
 _GENERIC_START = re.compile(rb"^[ \t]*(?:class|def|async +def|type) +\w+(?=\[)", re.MULTILINE)

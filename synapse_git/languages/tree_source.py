@@ -9,9 +9,9 @@ from functools import cache, cached_property
 
 from tree_sitter import Language, Node, Parser
 
-from synapse_git.changes.dividing import tree_names
-from synapse_git.changes.dividing.source import Anchor, Mention
 from synapse_git.history.lines.line_matching import indentation
+from synapse_git.languages import tree_names
+from synapse_git.languages.source import Anchor, Mention
 
 _GRAMMARS = {
     "JavaScript": ("tree_sitter_javascript", "language"),

@@ -11,9 +11,9 @@ import warnings
 from collections.abc import Collection, Iterator, Sequence
 from functools import cached_property
 
-from synapse_git.changes.dividing.plain_text import PlainText
-from synapse_git.changes.dividing.source import Anchor, Mention, Role
 from synapse_git.history.lines.line_matching import indentation
+from synapse_git.languages.plain_text import PlainText
+from synapse_git.languages.source import Anchor, Mention, Role
 
 _FILE_NAME = "<divided>"
 _MAX_ERRORS = 20
@@ -35,7 +35,7 @@ class PythonSource(PlainText):
         """The interpreter stops at the first error, so each broken statement is replaced to find the next one."""
         if self.is_valid:
             return []
-        from synapse_git.changes.dividing import python_tree
+        from synapse_git.languages import python_tree
 
         root = python_tree.parse(self._in_older_syntax)
         lines = self._in_older_syntax.split(b"\n")
@@ -79,12 +79,12 @@ class PythonSource(PlainText):
     def _in_older_syntax(self) -> bytes:
         if self._exact_tree:
             return self.content
-        from synapse_git.changes.dividing import python_tree
+        from synapse_git.languages import python_tree
 
         return python_tree.in_older_syntax(self.content)
 
     def _mentions_by_tree_sitter(self, names: Collection[str]) -> Iterator[Mention]:
-        from synapse_git.changes.dividing import python_tree, python_tree_names, tree_source
+        from synapse_git.languages import python_tree, python_tree_names, tree_source
 
         lines = self.content.split(b"\n")
         for node in tree_source.nodes_at(names, python_tree.parse(self.content), self.content):
