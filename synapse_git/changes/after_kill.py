@@ -7,9 +7,9 @@ import time
 from contextlib import closing
 
 from synapse_git.changes.plumbing import index, index_lock
-from synapse_git.history.recording.git_objects import GitObjects
 from synapse_git.history.recording.working_tree import WorkingTree
 from synapse_git.repo import checkout
+from synapse_git.repo.git_objects import GitObjects
 
 _COMMIT_POLL_S = 0.1
 # A dying process may release its lock just after its watchdog has started.

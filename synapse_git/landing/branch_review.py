@@ -14,7 +14,6 @@ from synapse_git.changes.turns import whereabouts
 from synapse_git.changes.turns.whereabouts import LastPlace
 from synapse_git.changes.work import patches
 from synapse_git.changes.work.checkout_work import Work, by
-from synapse_git.history.recording.git_objects import GitObjects, TreeEntry
 from synapse_git.history.recording.working_tree import WorkingTree
 from synapse_git.history.storage.store import Store
 from synapse_git.landing import selection
@@ -23,6 +22,7 @@ from synapse_git.landing.model.branches import Branch
 from synapse_git.merging import merged_branches
 from synapse_git.repo import checkout, git, refs, remotes
 from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.git_objects import GitObjects, TreeEntry
 
 
 class Comparison(NamedTuple):

@@ -11,10 +11,10 @@ from collections import Counter
 from contextlib import ExitStack
 from functools import cache, cached_property, lru_cache, partial
 
-from synapse_git.history.recording.git_objects import GitObjects, TreeEntry
 from synapse_git.merging import main_log, trial_merge
 from synapse_git.merging.main_log import FileChange, MainLog
 from synapse_git.repo import git
+from synapse_git.repo.git_objects import GitObjects, TreeEntry
 
 # A larger file rules nothing out.
 _MAX_READ_BYTES = 4 << 20

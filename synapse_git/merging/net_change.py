@@ -14,11 +14,11 @@ from contextlib import closing, suppress
 from enum import IntEnum
 from typing import NamedTuple
 
-from synapse_git.history.recording.git_objects import GitObjects, TreeEntry
 from synapse_git.merging import hunks, main_log
 from synapse_git.merging.hunks import Hunk
 from synapse_git.merging.main_log import FileChange
 from synapse_git.repo import git
+from synapse_git.repo.git_objects import GitObjects, TreeEntry
 
 # Larger files are compared only by their ids.
 _MAX_READ_BYTES = 16 << 20

@@ -11,13 +11,13 @@ from itertools import takewhile
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.history.lines.line_matching import is_significant
-from synapse_git.history.recording.git_objects import GitObjects
 from synapse_git.history.recording.working_tree import WorkingTree
 from synapse_git.history.storage import turn_ends, turns
 from synapse_git.history.storage.records import Entry
 from synapse_git.history.storage.store import Store, Stored
 from synapse_git.landing.model import uncommitted_files
 from synapse_git.repo import checkout, refs
+from synapse_git.repo.git_objects import GitObjects
 from synapse_git.views import marks
 from synapse_git.views.items import Item, Kind
 from synapse_git.views.reader import Reader

@@ -10,8 +10,8 @@ import pytest
 
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.plumbing import index
-from synapse_git.history.recording.git_objects import GitObjects
 from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.repo.git_objects import GitObjects
 from tests.changes.recorded import Recorded, numbered
 from tests.waiting import until
 
@@ -22,7 +22,7 @@ from synapse_git.base import watchdog
 from synapse_git.changes.undo import undoing as undo
 from synapse_git.history.storage import moved_repository
 from synapse_git.history.storage import replacing
-from synapse_git.history.recording.git_objects import GitObjects
+from synapse_git.repo.git_objects import GitObjects
 from synapse_git.history.recording.recorder import Cause, Recorder
 from synapse_git.history.recording.working_tree import WorkingTree
 

@@ -11,12 +11,12 @@ from pathlib import Path
 from synapse_git.base import processes
 from synapse_git.history.lines.writers import Cause, Writer
 from synapse_git.history.recording.drafts import recorded_content
-from synapse_git.history.recording.git_objects import GitObjects
 from synapse_git.history.recording.recorder import Recorder
 from synapse_git.history.recording.working_tree import WorkingTree
 from synapse_git.history.recovery import losses
 from synapse_git.history.storage import location
 from synapse_git.history.storage.store import FileSet, Store
+from synapse_git.repo.git_objects import GitObjects
 from synapse_hub.watch import file_events
 from tests.history.ownership_model import ADDED, FILE, REMOVED, Mark
 from tests.history.random_work import PERSON, text_of

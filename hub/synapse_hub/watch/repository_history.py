@@ -14,7 +14,6 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.history.lines.writers import Writer
 from synapse_git.history.recording import revealed_files
 from synapse_git.history.recording.calls import Calls
-from synapse_git.history.recording.git_objects import GitObjects
 from synapse_git.history.recording.reading import Reading
 from synapse_git.history.recording.recorder import Cause, Recorder
 from synapse_git.history.recording.working_tree import WorkingTree
@@ -23,6 +22,7 @@ from synapse_git.history.storage import selection
 from synapse_git.history.storage.store import Store
 from synapse_git.repo import checkout, checkout_ids, git, refs
 from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.git_objects import GitObjects
 from synapse_hub.threads import in_thread
 from synapse_hub.watch.earlier_owners import EarlierOwners
 from synapse_hub.watch.watched_checkout import WatchedCheckout

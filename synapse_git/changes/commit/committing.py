@@ -24,10 +24,10 @@ from synapse_git.changes.work.checkout_work import Blob, FileWork, Work
 from synapse_git.changes.work.worktree_files import file_at
 from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.writers import PERSON, Chosen
-from synapse_git.history.recording.git_objects import TreeEntry
 from synapse_git.history.recording.reading import has_content
 from synapse_git.history.recording.working_tree import WorkingTree
 from synapse_git.repo import git, refs
+from synapse_git.repo.git_objects import TreeEntry
 
 # What Git keeps in the git dir during each command. A rebase may pick or merge, so it comes first.
 _OPERATIONS = {

@@ -20,13 +20,13 @@ from synapse_git.changes.work import patches, separation
 from synapse_git.changes.work.checkout_work import Blob, is_called
 from synapse_git.changes.work.patches import FileStat, Sides
 from synapse_git.history.lines.writers import PERSON, Writer
-from synapse_git.history.recording.git_objects import GitObjects, TreeEntry
 from synapse_git.history.recording.working_tree import WorkingTree
 from synapse_git.history.storage import thinning, turns
 from synapse_git.history.storage.records import STASH_DROP, Entry
 from synapse_git.history.storage.store import Store, Stored
 from synapse_git.history.storage.turns import Turn
 from synapse_git.repo import checkout
+from synapse_git.repo.git_objects import GitObjects, TreeEntry
 
 Wanted = Callable[[str, str], bool]
 """Selects files by the root of their checkout and their path."""

@@ -13,8 +13,8 @@ from synapse_git.changes.work.checkout_work import Blob, FileWork, Work, by, is_
 from synapse_git.changes.work.separation import Strip
 from synapse_git.history.lines import line_owners
 from synapse_git.history.lines.writers import NOBODY, Writers
-from synapse_git.history.recording.git_objects import GITLINK
 from synapse_git.history.storage.file_owners import Owned
+from synapse_git.repo.git_objects import GITLINK
 
 
 def stripper(request: Request, *, inherited: bool) -> Strip:

@@ -24,7 +24,6 @@ from synapse_git.changes.work.checkout_work import Blob, FileWork, Work, by, nam
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.writers import PERSON, YOU, Cause, Writer
 from synapse_git.history.recording import relabel
-from synapse_git.history.recording.git_objects import GITLINK, TreeEntry
 from synapse_git.history.recording.reading import Reading, has_content
 from synapse_git.history.recording.recorder import CauseOf, Recorder
 from synapse_git.history.recording.working_tree import git_mode
@@ -34,6 +33,7 @@ from synapse_git.history.storage.file_owners import Ownership
 from synapse_git.history.storage.records import UNDO_CALL, Copy, Entry, FileState, Stamp
 from synapse_git.history.storage.replacing import Changed, Replacer, Snapshot
 from synapse_git.repo import refs
+from synapse_git.repo.git_objects import GITLINK, TreeEntry
 
 _LOCK_PATIENCE_S = 3.0
 

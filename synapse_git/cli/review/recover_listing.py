@@ -10,11 +10,11 @@ from typing import Any, NamedTuple
 from synapse_git.base import layout, repo_paths, texts
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.history_access import Opened, OpenHistories, history_at
-from synapse_git.history.recording.git_objects import GITLINK
 from synapse_git.history.storage import periods, selection
 from synapse_git.history.storage.store import FileSet
 from synapse_git.history.storage.versions import Version
 from synapse_git.landing.model import set_aside
+from synapse_git.repo.git_objects import GITLINK
 from synapse_git.views import lost_commits
 
 _SHOWN = 30

@@ -13,7 +13,6 @@ from synapse_git.history.lines import conflict_markers, line_owners
 from synapse_git.history.lines.line_matching import fingerprint
 from synapse_git.history.lines.line_owners import FRESH, Line, Undone
 from synapse_git.history.lines.writers import NOBODY, PERSON, Cause, Writer
-from synapse_git.history.recording.git_objects import GITLINK
 from synapse_git.history.recording.reading import Reader, Reading
 from synapse_git.history.recording.renamed_files import Renames
 from synapse_git.history.recording.renamed_names import RenamedNames
@@ -22,6 +21,7 @@ from synapse_git.history.storage import file_owners, selection
 from synapse_git.history.storage.blobs import Blobs, blob_id
 from synapse_git.history.storage.file_owners import EXISTS, Content, Owned, Step, content_of
 from synapse_git.history.storage.records import FileState
+from synapse_git.repo.git_objects import GITLINK
 
 
 @dataclass(slots=True)

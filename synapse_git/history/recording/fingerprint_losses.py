@@ -11,13 +11,13 @@ from synapse_git.base.files import open_file
 from synapse_git.history.lines.line_owners import FRESH, Undone
 from synapse_git.history.recording import fingerprints
 from synapse_git.history.recording.drafts import Draft
-from synapse_git.history.recording.git_objects import GITLINK
 from synapse_git.history.recording.reading import Reading
 from synapse_git.history.recording.working_tree import WorkingTree
 from synapse_git.history.storage import file_owners
 from synapse_git.history.storage.blobs import Blobs
 from synapse_git.history.storage.file_owners import Owned
 from synapse_git.history.storage.records import FileState
+from synapse_git.repo.git_objects import GITLINK
 
 
 def find_losses(drafts: Sequence[Draft], tree: WorkingTree, blobs: Blobs) -> None:

@@ -14,12 +14,12 @@ from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES, HISTORY_MAX_NAMED_FILE_BYTES
 from synapse_git.base.files import open_file
 from synapse_git.history.recording import fingerprints
-from synapse_git.history.recording.git_objects import GITLINK, TreeEntry
 from synapse_git.history.recording.working_tree import WorkingTree, git_mode
 from synapse_git.history.storage import selection
 from synapse_git.history.storage.blobs import blob_id
 from synapse_git.history.storage.records import FileState, Stamp
 from synapse_git.repo import checkout, refs, uncommitted
+from synapse_git.repo.git_objects import GITLINK, TreeEntry
 
 # One pass reads this much of files that are new to the history. The rest is due at the next one.
 _MAX_NEW_BYTES = 16 << 20

@@ -34,7 +34,6 @@ from synapse_git.history.recording.drafts import Draft, draft, recorded_content
 from synapse_git.history.recording.entries import Change, Entries
 from synapse_git.history.recording.file_snapshots import Copier
 from synapse_git.history.recording.git_moves import GitMoves
-from synapse_git.history.recording.git_objects import GITLINK
 from synapse_git.history.recording.merge_result import MergeResult
 from synapse_git.history.recording.other_files import OtherFiles
 from synapse_git.history.recording.reading import Reader, Reading
@@ -49,6 +48,7 @@ from synapse_git.history.storage.file_owners import Owned
 from synapse_git.history.storage.records import FileState
 from synapse_git.history.storage.store import FileSet, Store, Worktree
 from synapse_git.repo import git, refs
+from synapse_git.repo.git_objects import GITLINK
 
 __all__ = ["Cause", "CauseOf", "Change", "Recorder"]
 

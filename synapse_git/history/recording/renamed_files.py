@@ -10,9 +10,9 @@ import stat
 
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.lines import line_matching
-from synapse_git.history.recording.git_objects import GitObjects
 from synapse_git.history.storage.records import FileState
 from synapse_git.history.storage.store import FileSet, Store
+from synapse_git.repo.git_objects import GitObjects
 
 _MAX_CANDIDATES = 20
 

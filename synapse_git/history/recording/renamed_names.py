@@ -10,9 +10,9 @@ from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.lines import line_touch_ups
 from synapse_git.history.lines.line_touch_ups import JudgeSwap, Swap
 from synapse_git.history.lines.writers import Writer
-from synapse_git.history.recording.git_objects import GitObjects
 from synapse_git.history.storage.records import Copy, Entry
 from synapse_git.history.storage.store import Store, Stored
+from synapse_git.repo.git_objects import GitObjects
 
 # The earlier steps of a rename are looked for among this many entries of the history, up to this age.
 _MAX_ENTRIES = 100

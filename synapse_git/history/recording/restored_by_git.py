@@ -21,7 +21,6 @@ from synapse_git.history.lines.writers import NOBODY, PERSON, Writer, Writers
 from synapse_git.history.recording import committed_lines, returned_lines
 from synapse_git.history.recording.calls import Calls
 from synapse_git.history.recording.drafts import Draft
-from synapse_git.history.recording.git_objects import GITLINK, TreeEntry
 from synapse_git.history.recording.head_path import HeadPath
 from synapse_git.history.recording.reading import has_content
 from synapse_git.history.recording.stashes import Stash, Stashes
@@ -30,6 +29,7 @@ from synapse_git.history.storage import file_owners, makers, turns
 from synapse_git.history.storage.file_owners import EXISTS, Content, Owned
 from synapse_git.history.storage.records import FileState
 from synapse_git.history.storage.store import Store
+from synapse_git.repo.git_objects import GITLINK, TreeEntry
 
 _PERSONS: Writers = frozenset({PERSON})
 

@@ -10,9 +10,9 @@ from contextlib import suppress
 
 from synapse_git.base import repo_paths
 from synapse_git.history.lines.writers import PERSON, Writer
-from synapse_git.history.recording.git_objects import GITLINK
 from synapse_git.history.recording.reading import Reading
 from synapse_git.history.recording.recorder import Recorder
+from synapse_git.repo.git_objects import GITLINK
 
 
 def earlier_writer(recorder: Recorder, reading: Reading, synced_at: float) -> Writer | None:

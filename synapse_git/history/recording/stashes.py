@@ -6,8 +6,8 @@ import re
 import time
 from typing import NamedTuple
 
-from synapse_git.history.recording.git_objects import GitObjects, TreeEntry
 from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.repo.git_objects import GitObjects, TreeEntry
 
 MAX_STASHES = 20
 _DROPPED_KEPT_S = 60.0

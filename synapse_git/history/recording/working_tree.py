@@ -13,10 +13,10 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from synapse_git.base import files, repo_paths
-from synapse_git.history.recording.git_objects import GitObjects
 from synapse_git.history.storage import own_directories
 from synapse_git.history.storage.blobs import Blobs
 from synapse_git.repo import checkout, git, git_config, refs, uncommitted
+from synapse_git.repo.git_objects import GitObjects
 
 if TYPE_CHECKING:
     from synapse_git.history.storage.selection import Selection

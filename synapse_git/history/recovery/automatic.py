@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import CheckoutError
-from synapse_git.history.recording.git_objects import GitObjects
 from synapse_git.history.recovery import databases
 from synapse_git.history.recovery.losses import Loss
 from synapse_git.history.recovery.reversal import Reversals
@@ -12,6 +11,7 @@ from synapse_git.history.recovery.write_back import replacer_for, write_back
 from synapse_git.history.storage import versions
 from synapse_git.history.storage.store import Store
 from synapse_git.history.storage.versions import Version
+from synapse_git.repo.git_objects import GitObjects
 
 
 def put_back(store: Store, objects: GitObjects, loss: Loss) -> None:

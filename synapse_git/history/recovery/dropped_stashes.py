@@ -12,7 +12,6 @@ from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.lines.line_owners import Undone
 from synapse_git.history.lines.writers import PERSON, Cause, Writer
 from synapse_git.history.recording.drafts import recorded_content
-from synapse_git.history.recording.git_objects import GITLINK, TreeEntry
 from synapse_git.history.recording.recorder import Recorder
 from synapse_git.history.recording.stashes import Commit, read_commit
 from synapse_git.history.recording.survival import Survival, divide, fingerprints
@@ -21,6 +20,7 @@ from synapse_git.history.storage.file_owners import Content, content_of
 from synapse_git.history.storage.records import STASH_DROP, Copy, Entry
 from synapse_git.history.storage.store import Store
 from synapse_git.repo import refs, uncommitted
+from synapse_git.repo.git_objects import GITLINK, TreeEntry
 
 _KNOWN = ("stash list", "")
 _MAX_FILES = 1000

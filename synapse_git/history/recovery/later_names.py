@@ -12,12 +12,12 @@ from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.lines import line_matching
 from synapse_git.history.recording.drafts import recorded_content
-from synapse_git.history.recording.git_objects import GitObjects
 from synapse_git.history.storage.blobs import blob_id
 from synapse_git.history.storage.records import FileState
 from synapse_git.history.storage.store import FileSet, Store
 from synapse_git.history.storage.versions import Version
 from synapse_git.repo import checkout, git, refs, uncommitted
+from synapse_git.repo.git_objects import GitObjects
 
 _MAX_HEAD_MOVES = 200
 _MAX_NEW_FILES = 20

@@ -11,7 +11,6 @@ from msgspec.structs import replace
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.history.lines.writers import Cause, Writer, names
-from synapse_git.history.recording.git_objects import GITLINK
 from synapse_git.history.recording.other_files import OtherFiles
 from synapse_git.history.recording.recorder import Recorder
 from synapse_git.history.recording.survival import Survival
@@ -19,6 +18,7 @@ from synapse_git.history.storage import versions
 from synapse_git.history.storage.records import STASH_DROP, Copy
 from synapse_git.history.storage.store import Store, Stored
 from synapse_git.repo import git
+from synapse_git.repo.git_objects import GITLINK
 
 # How long `status` shows a loss. One that the person caused was probably meant.
 _SHOWN_S = 86_400.0

@@ -14,7 +14,6 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history.recording import pending_recoveries
 from synapse_git.history.recording.calls import Calls
-from synapse_git.history.recording.git_objects import GITLINK, GitObjects
 from synapse_git.history.recording.reading import Reading
 from synapse_git.history.recording.recorder import Cause, Recorder
 from synapse_git.history.recording.working_tree import WorkingTree
@@ -27,6 +26,7 @@ from synapse_git.history.storage.replacing import Replacer
 from synapse_git.history.storage.store import FileSet, HistoryError, Store
 from synapse_git.history.storage.versions import Version
 from synapse_git.repo import checkout, git, uncommitted
+from synapse_git.repo.git_objects import GITLINK, GitObjects
 
 # Removals by one writer that follow each other within this time are one loss.
 _SAME_LOSS_S = 30.0

@@ -12,7 +12,6 @@ from msgspec.structs import replace
 from synapse_git.base import files
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.base.errors import CheckoutError
-from synapse_git.history.recording.git_objects import GitObjects, TreeEntry
 from synapse_git.history.recording.reading import has_content
 from synapse_git.history.recovery import env_files, lost_lines
 from synapse_git.history.recovery.later_names import LaterNames
@@ -22,6 +21,7 @@ from synapse_git.history.storage.replacing import Snapshot
 from synapse_git.history.storage.store import Store
 from synapse_git.history.storage.versions import Version
 from synapse_git.repo import checkout, git, refs
+from synapse_git.repo.git_objects import GitObjects, TreeEntry
 
 # How many versions before a loss are searched for the lines that its edits had replaced.
 _MAX_EARLIER_VERSIONS = 20

@@ -6,13 +6,13 @@ import os
 from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager, suppress
 
-from synapse_git.history.recording.git_objects import GITLINK, GitObjects
 from synapse_git.history.recording.working_tree import WorkingTree
 from synapse_git.isolation.alone import places
 from synapse_git.isolation.alone.private_copy import Content, PrivateCopy
 from synapse_git.isolation.environment import ignored_files
 from synapse_git.isolation.files import differences, mirror, progress
 from synapse_git.repo import checkout
+from synapse_git.repo.git_objects import GITLINK, GitObjects
 
 
 @contextmanager

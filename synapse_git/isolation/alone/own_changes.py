@@ -11,8 +11,8 @@ from synapse_git.changes.commit.committing import Part
 from synapse_git.changes.plumbing import index, line_ends
 from synapse_git.changes.work.checkout_work import Blob
 from synapse_git.history.lines.writers import Chosen
-from synapse_git.history.recording.git_objects import GITLINK
 from synapse_git.isolation.files import mirror
+from synapse_git.repo.git_objects import GITLINK
 
 
 class Change(NamedTuple):

@@ -18,7 +18,6 @@ from synapse_git.changes.commit.committing import Part
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.work.checkout_work import Work, by
 from synapse_git.history.lines.writers import Chosen
-from synapse_git.history.recording.git_objects import GITLINK, GitObjects
 from synapse_git.history.recording.working_tree import WorkingTree
 from synapse_git.isolation.alone import own_changes, places
 from synapse_git.isolation.alone.copied_tree import CopiedTree
@@ -29,6 +28,7 @@ from synapse_git.isolation.environment.ignored_files import Environment
 from synapse_git.isolation.files import mirror, relocation
 from synapse_git.isolation.files.progress import Progress
 from synapse_git.repo import checkout, git, refs
+from synapse_git.repo.git_objects import GITLINK, GitObjects
 
 
 class Content(NamedTuple):

@@ -9,10 +9,10 @@ from collections.abc import Collection, Iterable, Sequence
 from functools import lru_cache
 
 from synapse_git.base.bounded import trim
-from synapse_git.history.recording.git_objects import GitObjects
 from synapse_git.merging import merged_branches, trial_merge
 from synapse_git.merging.outlines.outline import MAX_COMMITS
 from synapse_git.repo import git
+from synapse_git.repo.git_objects import GitObjects
 
 _MAX_ANSWERS = 3000
 _MAX_COMMIT_BYTES = 1 << 20

@@ -10,9 +10,9 @@ from typing import NamedTuple
 
 from synapse_git.base import files, repo_paths
 from synapse_git.base.bounded import trim
-from synapse_git.history.recording.git_objects import GITLINK, GitObjects
 from synapse_git.merging.outlines import ranges
 from synapse_git.merging.outlines.outline import Span
+from synapse_git.repo.git_objects import GITLINK, GitObjects
 
 MAX_FILE_BYTES = 4 << 20
 

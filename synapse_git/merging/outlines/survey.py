@@ -8,7 +8,6 @@ from itertools import islice
 
 from synapse_git.base.repo_paths import from_wire
 from synapse_git.history import sharing
-from synapse_git.history.recording.git_objects import GitObjects
 from synapse_git.merging import branch_refs, changelogs
 from synapse_git.merging.outlines.commit_graph import CommitGraph
 from synapse_git.merging.outlines.comparison import Comparison
@@ -19,6 +18,7 @@ from synapse_git.merging.outlines.sides import LocalSide, PeerSide, Side, Source
 from synapse_git.merging.outlines.sources import Branches, Records, Sources
 from synapse_git.repo import git, remotes
 from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.git_objects import GitObjects
 
 MAX_FILES = 100
 """More files of one conflict are not reported."""

@@ -4,8 +4,8 @@ import random
 
 from synapse_git.changes.work import patches
 from synapse_git.changes.work.checkout_work import REGULAR, Blob
-from synapse_git.history.recording.git_objects import GitObjects
 from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.repo.git_objects import GitObjects
 
 # Some are the beginning or the end of others.
 LINES = (b"a\n", b"ab\n", b"b\n", b"bab\n", b"\n", b"a\r\n")

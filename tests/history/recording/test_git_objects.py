@@ -2,7 +2,7 @@
 
 from contextlib import closing
 
-from synapse_git.history.recording.git_objects import GitObjects
+from synapse_git.repo.git_objects import GitObjects
 
 
 def test_many_objects_are_read_past_missing_and_large_ones(box, repo):

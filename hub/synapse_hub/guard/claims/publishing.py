@@ -7,10 +7,10 @@ from collections.abc import Callable, Sequence
 from weakref import WeakKeyDictionary
 
 from synapse_git.history.lines.line_matching import unwrapped
-from synapse_git.history.recording.git_objects import GITLINK
 from synapse_git.history.recording.recorder import Change, Recorder
 from synapse_git.history.recovery import losses
 from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.git_objects import GITLINK
 from synapse_hub.core.foreign_edits import Seen
 from synapse_hub.guard.claims.line_claims import LineClaims
 from synapse_hub.guard.claims.loss_reports import LONGEST_HOOKS_S, LossReports

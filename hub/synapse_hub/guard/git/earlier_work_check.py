@@ -8,9 +8,9 @@ from contextlib import closing
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.changes.work import earlier_work
-from synapse_git.history.recording.git_objects import GitObjects, TreeEntry
 from synapse_git.repo import git, guard_settings, refs, uncommitted
 from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.git_objects import GitObjects, TreeEntry
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.checkouts.changed_paths import Changed, Paths
 from synapse_hub.core.claim import comparable, tree_key

@@ -9,12 +9,12 @@ from itertools import takewhile
 
 from synapse_git.base import repo_paths
 from synapse_git.base.repo_paths import from_wire
-from synapse_git.history.recording.git_objects import GITLINK
 from synapse_git.history.recording.other_files import OtherFiles
 from synapse_git.history.storage import selection
 from synapse_git.history.storage.records import FileState
 from synapse_git.repo import git, refs, uncommitted
 from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.git_objects import GITLINK
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.guard.rules import git_dir_lookups, pathspecs, replacements, unbranched_commits
 from synapse_hub.guard.rules.facts import PERSON, Fact, File, ForeignWorktree, Loss, UsedWorktree

@@ -10,12 +10,12 @@ from dataclasses import dataclass
 
 from synapse_git.agents import agent_names
 from synapse_git.history.lines.writers import Writer
-from synapse_git.history.recording.git_objects import GITLINK
 from synapse_git.history.storage.makers import Kind
 from synapse_git.history.storage.records import FileState
 from synapse_git.history.storage.store import FileSet
 from synapse_git.repo import git, uncommitted
 from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.git_objects import GITLINK
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.guard.claims.checks import ClaimChecks
 from synapse_hub.guard.claims.presence import Presence

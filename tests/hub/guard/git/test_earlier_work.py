@@ -5,8 +5,8 @@ from contextlib import closing
 import pytest
 
 from synapse_git.changes.work import earlier_work
-from synapse_git.history.recording.git_objects import GitObjects
 from synapse_git.repo import checkout
+from synapse_git.repo.git_objects import GitObjects
 from tests.hub.guard.commanding import box, repo, sh, way
 
 __all__ = ["box", "repo"]

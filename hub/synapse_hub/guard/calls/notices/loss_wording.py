@@ -8,13 +8,13 @@ from contextlib import closing, contextmanager, suppress
 from typing import assert_never
 
 from synapse_git.base.errors import CheckoutError
-from synapse_git.history.recording.git_objects import GitObjects
 from synapse_git.history.recovery import losses
 from synapse_git.history.recovery.losses import Loss
 from synapse_git.history.recovery.recover import Archive
 from synapse_git.history.recovery.reversal import Reversals
 from synapse_git.history.storage import location
 from synapse_git.history.storage.store import Store
+from synapse_git.repo.git_objects import GitObjects
 from synapse_hub.guard.rules.scene import Guard
 from synapse_hub.guard.sessions.notice_kinds import LinesLost
 
