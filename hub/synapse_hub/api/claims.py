@@ -28,9 +28,9 @@ from synapse_hub.core.commands import (
 )
 from synapse_hub.core.refusals import Refusal, Rejected
 from synapse_hub.core.state import State
-from synapse_hub.service import typed_claims
 from synapse_hub.service.callers import owner
 from synapse_hub.service.services import Services
+from synapse_hub.service.teams import typed_claims
 from synapse_hub.team.forwarding import ForwardedRequest
 from synapse_hub.waiting_claims import Patience
 from synapse_hub.writer import Answered

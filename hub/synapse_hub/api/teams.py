@@ -13,8 +13,8 @@ from synapse_hub.api.claims import DEFAULT_PAGE, LARGEST_PAGE, cursor, write_cur
 from synapse_hub.api.host import Host
 from synapse_hub.api.requests import number, other_hub, own_user, peer, read
 from synapse_hub.core.refusals import Rejected
-from synapse_hub.service import team_admission, team_joining, team_status, teams
 from synapse_hub.service.services import Services
+from synapse_hub.service.teams import team_admission, team_joining, team_lifecycle, team_status
 from synapse_hub.team.joining import (
     TeamAdmitBody,
     TeamInitBody,
@@ -30,7 +30,7 @@ async def init(host: Host, services: Services, request: Request) -> Response:
     """``POST /v2/team/init``"""
     body = await read(request, TeamInitBody)
     own_user(request)
-    return responses.current(services.hub, asdict(await teams.init(services, body, host.open_for_peers)))
+    return responses.current(services.hub, asdict(await team_lifecycle.init(services, body, host.open_for_peers)))
 
 
 async def invite(host: Host, services: Services, request: Request) -> Response:
@@ -63,7 +63,7 @@ async def leave(services: Services, request: Request) -> Response:
     """``POST /v2/team/leave``"""
     body = await read(request, TeamLeaveBody)
     own_user(request)
-    return responses.current(services.hub, asdict(await teams.leave(services, body.namespace)))
+    return responses.current(services.hub, asdict(await team_lifecycle.leave(services, body.namespace)))
 
 
 async def remove(services: Services, request: Request) -> Response:
@@ -78,7 +78,8 @@ async def remove(services: Services, request: Request) -> Response:
         await services.transfers.forget_member(body.namespace, body.hub, body.followed_term)
         return responses.document({"released": []}, services.hub.state.seq, services.hub.now())
     return responses.current(
-        services.hub, asdict(await teams.remove(services, body.namespace, body.hub, leaves=bool(peer(request))))
+        services.hub,
+        asdict(await team_lifecycle.remove(services, body.namespace, body.hub, leaves=bool(peer(request)))),
     )
 
 
@@ -86,7 +87,7 @@ async def depart(services: Services, request: Request) -> Response:
     """``POST /v2/team/depart``: `remove`, of the member that asks."""
     body = await read(request, TeamLeaveBody)
     return responses.current(
-        services.hub, asdict(await teams.remove(services, body.namespace, other_hub(request), leaves=True))
+        services.hub, asdict(await team_lifecycle.remove(services, body.namespace, other_hub(request), leaves=True))
     )
 
 

@@ -11,7 +11,7 @@ from synapse_hub.api import responses
 from synapse_hub.api.requests import other_hub, own_user, read
 from synapse_hub.core.refusals import Rejected
 from synapse_hub.service.services import Services
-from synapse_hub.service.takeover import take_over
+from synapse_hub.service.teams.takeover import take_over
 from synapse_hub.team.transfer import TeamInheritBody, TeamTransferBody
 
 

@@ -17,10 +17,10 @@ from synapse_hub.hub_config import HubFile
 from synapse_hub.journal.sqlite_store import StoreError
 from synapse_hub.service.changes import Changes
 from synapse_hub.service.checkout_memory import CheckoutMemory
-from synapse_hub.service.machine_claims import MachineClaims
 from synapse_hub.service.overview.notifications import Notifications
 from synapse_hub.service.overview.view import Overview
 from synapse_hub.service.roster import Roster
+from synapse_hub.service.teams.machine_claims import MachineClaims
 from synapse_hub.team.feed import Feed
 from synapse_hub.team.feed_client import Follower, PeerFeeds
 from synapse_hub.team.forwarding import Forwarder, Reports, RequestOrder

@@ -23,8 +23,8 @@ from synapse_hub.core.refusals import Decided, Refusal, Rejected
 from synapse_hub.core.verdict import Question, Verdict
 from synapse_hub.service.callers import owner
 from synapse_hub.service.problems import problem_document
-from synapse_hub.service.remote_verdict import RemoteVerdict
 from synapse_hub.service.services import Services
+from synapse_hub.service.teams.remote_verdict import RemoteVerdict
 from synapse_hub.team.peer_client import Reply
 from synapse_hub.writer import Answered
 

@@ -16,9 +16,9 @@ from synapse_hub.core.commands import (
 )
 from synapse_hub.core.events import ForeignEditSeen, WorktreeRegistered
 from synapse_hub.core.state import State
-from synapse_hub.service.namespace_change import relocate
 from synapse_hub.service.scratch_worktrees import is_scratch
 from synapse_hub.service.services import Services
+from synapse_hub.service.teams.namespace_change import relocate
 from synapse_hub.writer import Answered
 
 GUARD = "guard"

@@ -18,8 +18,8 @@ from synapse_hub.guard.claims.finished import Ending, Occasion, finished_paths
 from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.transport.event_loop import EventLoop
 from synapse_hub.guard.work.work_owners import WorkOwners
-from synapse_hub.service.claim_records import covering
 from synapse_hub.service.services import Services
+from synapse_hub.service.teams.claim_records import covering
 
 
 class ClaimEnds:

@@ -9,8 +9,8 @@ from synapse_git.base import processes
 from synapse_git.base.constants import COMMAND
 from synapse_hub.core.claim import Claim
 from synapse_hub.guard.transport.event_loop import EventLoop
-from synapse_hub.service import edit_holds
 from synapse_hub.service.services import Services
+from synapse_hub.service.teams import edit_holds
 
 log = logging.getLogger("synapse_hub")
 

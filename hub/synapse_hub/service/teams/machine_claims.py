@@ -21,8 +21,8 @@ from synapse_hub.async_writer import transact
 from synapse_hub.core.claim import Claim, TaskKey, comparable, tree_key
 from synapse_hub.core.commands import EndFinished, HandOff, ReleaseClaim, TakeClaim, TaskCommand
 from synapse_hub.core.state import State, with_claim
-from synapse_hub.service import claim_records
-from synapse_hub.service.claim_records import ClaimRecord, covering, narrowed, paths_of
+from synapse_hub.service.teams import claim_records
+from synapse_hub.service.teams.claim_records import ClaimRecord, covering, narrowed, paths_of
 from synapse_hub.team.forwarding import ForwardedRequest, Forwarder
 from synapse_hub.team.lease_cache import LeaseCache
 from synapse_hub.team.membership import Membership

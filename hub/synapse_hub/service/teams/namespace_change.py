@@ -25,8 +25,8 @@ from synapse_hub.core.commands import (
 from synapse_hub.core.decide import decide
 from synapse_hub.core.refusals import Refusal
 from synapse_hub.core.state import apply_all
-from synapse_hub.service.claim_records import paths_of
 from synapse_hub.service.services import Services
+from synapse_hub.service.teams.claim_records import paths_of
 from synapse_hub.team.forwarding import ForwardedRequest
 from synapse_hub.team.joining import Repository
 

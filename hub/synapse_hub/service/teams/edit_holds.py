@@ -19,8 +19,8 @@ from synapse_hub.core.commands import TakeClaim
 from synapse_hub.core.foreign_edits import claims_at
 from synapse_hub.core.refusals import Decided
 from synapse_hub.service.callers import of_user
-from synapse_hub.service.claim_records import narrowed, paths_of
 from synapse_hub.service.services import Services
+from synapse_hub.service.teams.claim_records import narrowed, paths_of
 from synapse_hub.team.forwarding import ForwardedRequest
 
 

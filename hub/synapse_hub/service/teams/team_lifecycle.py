@@ -19,9 +19,9 @@ from synapse_hub.core.commands import RecordEvent, ReleaseClaim
 from synapse_hub.core.events import NamespaceFreed, OwnershipSettled
 from synapse_hub.core.refusals import Refusal, Rejected
 from synapse_hub.hub_config import HubFile, Namespace, Place
-from synapse_hub.service import team_admission
-from synapse_hub.service.namespace_change import convert
 from synapse_hub.service.services import Services
+from synapse_hub.service.teams import team_admission
+from synapse_hub.service.teams.namespace_change import convert
 from synapse_hub.team import joining
 from synapse_hub.team.joining import OpenForPeers, TeamInitBody, TeamInviteBody, TeamJoinBody, TeamRemoveBody
 

@@ -13,8 +13,8 @@ from synapse_git.base.constants import OWNER_DEADLINE_SECONDS
 from synapse_git.views.replies.teams import Joined
 from synapse_hub.core.refusals import Rejected
 from synapse_hub.hub_config import HubFile, Namespace
-from synapse_hub.service import teams
 from synapse_hub.service.services import Services
+from synapse_hub.service.teams import team_lifecycle
 from synapse_hub.team import addresses, invitations, joining
 from synapse_hub.team.joining import Admission, OpenForPeers, TeamAdmitBody, TeamJoinBody
 from synapse_hub.team.peer_client import Unreachable
@@ -25,7 +25,7 @@ async def join(services: Services, body: TeamJoinBody, open_for_peers: OpenForPe
     team, url = services.team, body.url.rstrip("/")
     identity = await asyncio.to_thread(team.load_identity)
     fingerprint, secret = _read_token(body, identity.certificate)
-    names = teams.possible_names(services, body.name)
+    names = team_lifecycle.possible_names(services, body.name)
     if body.listen:
         await _listen(services, names[0], body.listen, open_for_peers)
     own_url = await asyncio.to_thread(addresses.url_of, team.settings.listen)
@@ -48,11 +48,11 @@ async def join(services: Services, body: TeamJoinBody, open_for_peers: OpenForPe
     was_member = namespace in team.settings.namespaces
     await _store(services, name, url, certificate, admission)
     try:
-        converted = await teams.convert_claims(services, body, namespace)
+        converted = await team_lifecycle.convert_claims(services, body, namespace)
     except Rejected as error:
         if was_member:
             raise
-        await teams.leave(services, namespace)
+        await team_lifecycle.leave(services, namespace)
         fix = "This hub has not joined. Release that claim or leave out --convert, and join with a new token"
         raise Rejected(error.refusal.reason, error.refusal.detail, fix) from None
     return Joined(
@@ -85,11 +85,13 @@ async def _listen(services: Services, name: str, listen: str, open_for_peers: Op
     """Open the listener before joining, since the application names its address."""
     async with services.team.lock:
         before = services.team.settings
-        await services.change_team(replace(teams.named(services, name), listen=teams.place_to_listen(before, listen)))
+        await services.change_team(
+            replace(team_lifecycle.named(services, name), listen=team_lifecycle.place_to_listen(before, listen))
+        )
         try:
             await open_for_peers()
         except Rejected:
-            await teams.restore(services, before, open_for_peers)
+            await team_lifecycle.restore(services, before, open_for_peers)
             raise
 
 
@@ -110,7 +112,7 @@ def _check_owner_name(file: HubFile, admission: Admission) -> None:
 
 async def _store(services: Services, name: str, url: str, certificate: str, admission: Admission) -> None:
     async with services.team.lock:
-        before = teams.named(services, name)
+        before = team_lifecycle.named(services, name)
         known = before.namespaces.get(admission.namespace)
         file = joining.with_owner(before, url, certificate, admission)
         if known is not None and known.owner != admission.id:
