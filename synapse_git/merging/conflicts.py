@@ -15,18 +15,10 @@ from typing import NamedTuple
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history import sharing
-from synapse_git.merging import (
-    branch_refs,
-    changelogs,
-    hunks,
-    merged_branches,
-    numbered_files,
-    trial_merge,
-    worktree_changes,
-)
+from synapse_git.merging import changelogs, hunks, merged_branches, numbered_files, trial_merge, worktree_changes
 from synapse_git.merging.hunks import Hunk
 from synapse_git.merging.trial_merge import Entry, Merger, NewCommit
-from synapse_git.repo import checkout, git, refs, remotes
+from synapse_git.repo import branch_refs, checkout, git, refs, remotes
 from synapse_git.repo.checkout import Checkout
 
 CHANGED, ADDED, DELETED, MOVED, NUMBERED = "changed", "added", "deleted", "moved", "numbered"

@@ -8,8 +8,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from msgspec import structs
 
 from synapse_git.base import repo_paths
-from synapse_git.merging.outlines import wording
-from synapse_git.merging.outlines.conflict import Conflict, Party
+from synapse_git.merging import wording
+from synapse_git.merging.conflict import Conflict, Party
 from synapse_git.views import marks
 from synapse_git.views.items import Item, Kind
 

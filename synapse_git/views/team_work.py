@@ -8,8 +8,8 @@ from collections.abc import Iterable, Sequence
 from itertools import chain
 
 from synapse_git.base import repo_paths
-from synapse_git.merging.outlines import wording
-from synapse_git.merging.outlines.conflict import Conflict
+from synapse_git.merging import wording
+from synapse_git.merging.conflict import Conflict
 from synapse_git.merging.outlines.outline import MAX_FILES, Machine, Outline
 from synapse_git.views.conflict_items import Predicted
 from synapse_git.views.replies.machines import RemoteBranch, RemoteMachine

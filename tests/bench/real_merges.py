@@ -14,8 +14,8 @@ from pathlib import Path
 
 import msgspec
 
+from synapse_git.merging.conflict import Party
 from synapse_git.merging.outlines import outline, outlining
-from synapse_git.merging.outlines.conflict import Party
 from synapse_git.merging.outlines.sides import Source
 from synapse_git.merging.outlines.survey import Survey
 from synapse_git.repo import checkout

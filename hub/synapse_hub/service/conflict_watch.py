@@ -11,7 +11,7 @@ from synapse_git.agents import agent_names, agent_tasks
 from synapse_git.base import texts
 from synapse_git.base.repo_paths import from_wire
 from synapse_git.history.storage.store import FileSet
-from synapse_git.merging.outlines.conflict import Conflict
+from synapse_git.merging.conflict import Conflict
 from synapse_git.merging.outlines.outline import MAX_NAME_CHARACTERS, Agent, Machine
 from synapse_git.merging.outlines.sources import Recorded
 from synapse_git.repo import settings

@@ -13,9 +13,9 @@ from typing import Annotated
 import msgspec
 
 from synapse_git.base import texts
-from synapse_git.merging.branch_refs import RECENT_S
 from synapse_git.merging.outlines import outline
 from synapse_git.merging.outlines.outline import MAX_PER_MACHINE, Machine, Outline, OutlineId
+from synapse_git.repo.branch_refs import RECENT_S
 from synapse_hub.team.membership import Membership
 
 _MAX_MACHINES = 1000

@@ -13,8 +13,8 @@ from typing import NamedTuple, Protocol, TypeVar
 import msgspec
 
 from synapse_git.base.errors import CheckoutError, SynapseError
+from synapse_git.merging.conflict import Conflict
 from synapse_git.merging.outlines import outlining
-from synapse_git.merging.outlines.conflict import Conflict
 from synapse_git.merging.outlines.outline import Agent, Machine, Outline
 from synapse_git.merging.outlines.sources import Recorded
 from synapse_git.merging.outlines.survey import Survey

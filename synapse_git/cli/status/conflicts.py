@@ -11,7 +11,7 @@ from synapse_git.base.errors import HubUnreachable, Refused
 from synapse_git.cli.common import output
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.status.worktrees import Worktree
-from synapse_git.merging.outlines.conflict import Conflict
+from synapse_git.merging.conflict import Conflict
 from synapse_git.views import conflict_items, side_by_side, worktree_rows
 from synapse_git.views.conflict_items import Predicted
 from synapse_git.views.replies.decoding import decode

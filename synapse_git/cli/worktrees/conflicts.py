@@ -20,9 +20,9 @@ from synapse_git.cli.worktrees import remote_conflicts
 from synapse_git.cli.worktrees.remote_conflicts import Remote
 from synapse_git.client import hub_client
 from synapse_git.merging import conflicts as merging
+from synapse_git.merging import wording
+from synapse_git.merging.conflict import Party
 from synapse_git.merging.conflicts import Conflict, File, Side
-from synapse_git.merging.outlines import wording
-from synapse_git.merging.outlines.conflict import Party
 from synapse_git.repo import checkout, git
 from synapse_git.views.reader import Reader
 

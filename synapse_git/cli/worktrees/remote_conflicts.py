@@ -10,9 +10,10 @@ from typing import NamedTuple
 
 from synapse_git.base import texts
 from synapse_git.cli.common.context import Context
+from synapse_git.merging import wording
+from synapse_git.merging.conflict import Conflict
 from synapse_git.merging.conflicts import Side
-from synapse_git.merging.outlines import from_hub, wording
-from synapse_git.merging.outlines.conflict import Conflict
+from synapse_git.merging.outlines import from_hub
 from synapse_git.merging.outlines.outline import Machine
 from synapse_git.merging.outlines.sources import Recorded
 from synapse_git.merging.outlines.survey import Survey

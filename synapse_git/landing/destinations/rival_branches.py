@@ -8,8 +8,9 @@ from contextlib import closing
 from synapse_git.base import texts
 from synapse_git.base.errors import SynapseError
 from synapse_git.landing.model.branches import Branch
-from synapse_git.merging.outlines import from_hub, wording
-from synapse_git.merging.outlines.conflict import Party
+from synapse_git.merging import wording
+from synapse_git.merging.conflict import Party
+from synapse_git.merging.outlines import from_hub
 from synapse_git.merging.outlines.sides import Source
 from synapse_git.merging.outlines.survey import Survey
 from synapse_git.repo import git

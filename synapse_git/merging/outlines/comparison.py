@@ -12,9 +12,9 @@ import msgspec
 
 from synapse_git.base.repo_paths import from_wire, to_wire
 from synapse_git.merging import numbered_files
+from synapse_git.merging.conflict import Clash
 from synapse_git.merging.outlines import file_clashes, ranges
 from synapse_git.merging.outlines.commit_graph import CommitGraph
-from synapse_git.merging.outlines.conflict import Clash
 from synapse_git.merging.outlines.contents import Contents
 from synapse_git.merging.outlines.outline import File, Span
 from synapse_git.merging.outlines.sides import LocalSide, PeerSide, Side

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from synapse_git.merging.conflict import Kind
 from synapse_git.merging.outlines import ranges
-from synapse_git.merging.outlines.conflict import Kind
 from synapse_git.merging.outlines.outline import File, Span
 
 

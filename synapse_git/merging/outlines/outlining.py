@@ -5,12 +5,12 @@ from __future__ import annotations
 import time
 from collections.abc import Mapping, Sequence
 
-from synapse_git.merging import branch_refs
 from synapse_git.merging.outlines import outline
 from synapse_git.merging.outlines.comparison import Comparison
 from synapse_git.merging.outlines.outline import Agent, File, Outline
 from synapse_git.merging.outlines.sides import LocalSide, Source
 from synapse_git.merging.outlines.survey import Survey
+from synapse_git.repo import branch_refs
 
 _MAX_OTHER_BASES = 20
 

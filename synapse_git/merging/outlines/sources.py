@@ -11,12 +11,12 @@ from typing import Literal, NamedTuple
 
 from synapse_git.base import files, repo_paths
 from synapse_git.base.errors import CheckoutError
-from synapse_git.merging import branch_refs, worktree_changes
-from synapse_git.merging.branch_refs import Ref
-from synapse_git.merging.outlines.conflict import Party
+from synapse_git.merging import worktree_changes
+from synapse_git.merging.conflict import Party
 from synapse_git.merging.outlines.contents import on_disk
 from synapse_git.merging.outlines.sides import Source
-from synapse_git.repo import checkout, refs
+from synapse_git.repo import branch_refs, checkout, refs
+from synapse_git.repo.branch_refs import Ref
 from synapse_git.repo.checkout import Checkout
 
 MAX_BRANCHES = 1000

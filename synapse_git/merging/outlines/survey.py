@@ -8,15 +8,15 @@ from itertools import islice
 
 from synapse_git.base.repo_paths import from_wire
 from synapse_git.history import sharing
-from synapse_git.merging import branch_refs, changelogs
+from synapse_git.merging import changelogs
+from synapse_git.merging.conflict import Clash, Conflict
 from synapse_git.merging.outlines.commit_graph import CommitGraph
 from synapse_git.merging.outlines.comparison import Comparison
-from synapse_git.merging.outlines.conflict import Clash, Conflict
 from synapse_git.merging.outlines.contents import Contents
 from synapse_git.merging.outlines.outline import Machine
 from synapse_git.merging.outlines.sides import LocalSide, PeerSide, Side, Source
 from synapse_git.merging.outlines.sources import Branches, Records, Sources
-from synapse_git.repo import git, remotes
+from synapse_git.repo import branch_refs, git, remotes
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_objects import GitObjects
 

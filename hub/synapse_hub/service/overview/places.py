@@ -15,8 +15,8 @@ from synapse_git.base import hub_process, texts
 from synapse_git.base.repo_paths import covers, from_bytes, from_wire, show, to_wire, upwards
 from synapse_git.changes.work.summary import Summary
 from synapse_git.history.lines.writers import YOU
-from synapse_git.merging.outlines import wording
-from synapse_git.merging.outlines.conflict import Conflict
+from synapse_git.merging import wording
+from synapse_git.merging.conflict import Conflict
 from synapse_git.views import conflict_items, needs_you, worktree_rows
 from synapse_git.views.branch_states import BranchState
 from synapse_git.views.items import Item, Kind

@@ -14,8 +14,8 @@ from synapse_git.agents import agent_names
 from synapse_git.base import texts
 from synapse_git.base.bounded import trim
 from synapse_git.base.repo_paths import from_wire, show
-from synapse_git.merging.outlines import wording
-from synapse_git.merging.outlines.conflict import Clash, Conflict, Party
+from synapse_git.merging import wording
+from synapse_git.merging.conflict import Clash, Conflict, Party
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.dialects.agent_event import Moment

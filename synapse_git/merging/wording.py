@@ -6,7 +6,7 @@ import os
 from collections.abc import Sequence
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.merging.outlines.conflict import Clash, Conflict, Kind, Party
+from synapse_git.merging.conflict import Clash, Conflict, Kind, Party
 
 _WHAT: dict[Kind, str] = {
     "changed": "both change the same or adjacent lines",
