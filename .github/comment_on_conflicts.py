@@ -56,9 +56,8 @@ def compare(base: str, numbers: list[int]) -> dict[str, Any]:
     git("update-ref", "--stdin", stdin=git("for-each-ref", "--format=delete %(refname)", "refs/pull"))
     heads = [f"+refs/pull/{number}/head:refs/pull/{number}/head" for number in numbers]
     git("fetch", "--quiet", "--no-tags", "origin", f"+refs/heads/{base}:refs/remotes/origin/{base}", *heads)
-    # So that they are compared with the branch that they are to be merged into.
-    git("symbolic-ref", "refs/remotes/origin/HEAD", f"refs/remotes/origin/{base}")
-    words = [sys.executable, "-I", "-m", "synapse_git", "conflicts", "--refs", "refs/pull", "--json"]
+    options = ["--refs", "refs/pull", "--into", f"refs/remotes/origin/{base}", "--json"]
+    words = [sys.executable, "-I", "-m", "synapse_git", "conflicts", *options]
     found: dict[str, Any] = json.loads(subprocess.run(words, stdout=subprocess.PIPE, check=False).stdout)
     if "conflicts" not in found:
         raise ValueError(found.get("detail"))

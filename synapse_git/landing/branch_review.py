@@ -1,4 +1,4 @@
-"""All that a branch has and main lacks, committed or not. Nothing is changed."""
+"""All that a branch has and its base lacks, committed or not. Nothing is changed."""
 
 from __future__ import annotations
 
@@ -20,13 +20,16 @@ from synapse_git.landing import selection
 from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Branch
 from synapse_git.merging import merged_branches
-from synapse_git.repo import checkout, git, refs, remotes
+from synapse_git.repo import bases, checkout, git, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_objects import GitObjects, TreeEntry
 
 
 class Comparison(NamedTuple):
-    """``branch``: without a name if its worktree's HEAD is detached. ``base``: its last merged commit, or ''."""
+    """``branch``: without a name if its worktree's HEAD is detached. ``main``: the branch that it leads to.
+
+    ``base``: its last merged commit, or ''.
+    """
 
     branch: Branch
     main: Branch
@@ -75,12 +78,10 @@ def of_agent(store: Store, here: Checkout, agent: str) -> Comparison | None:
 def _compare(here: Checkout, branch: Branch, known: dict[str, Branch]) -> Comparison:
     if not known:
         raise CheckoutError("there is no branch with a commit yet. To see what is uncommitted: synapse-git diff")
-    main = known[branches.main_name(here, known)]
-    mains = [main.commit]
-    # A branch on top of the remote's main has commits that the local main lacks, and that are not its own.
-    remote = remotes.counterpart(here.common_dir, main.name)
-    if remote and (fetched := git.commit_id(here.common_dir, remote.ref)):
-        mains.append(fetched)
+    line = bases.read(here.common_dir).of(branch.ref, branch.commit).line
+    main = branches.of_ref(line.local or line.published, known)
+    # A branch on top of the remote's base has commits that the local one lacks, and that are not its own.
+    mains = [ref.commit for ref in reversed(line.refs)]
     base = git.output(here.common_dir, "merge-base", branch.commit, *mains, ok=(0, 1)) if branch.commit else ""
     for commit in mains if base else ():
         part = merged_branches.merged_part(here.common_dir, branch.commit, commit)

@@ -77,7 +77,7 @@ class Lander:
         check_finished(self._invocation, branch, self._state)
         destination = self._destinations.fetch(branch, self.steps)
         main = destination.main()
-        outcome.into = main.name
+        outcome.into, outcome.is_inferred = main.name, destination.is_inferred
         if branches.is_merged(self._here, branch, main):
             outcome.status = Status.ALREADY
         elif not is_named and (why := destination.why_only_by_name(branch)):

@@ -5,19 +5,22 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from synapse_git.landing.model.branches import Branch
-from synapse_git.merging import conflicts
+from synapse_git.merging.trials import search
+from synapse_git.merging.trials.sides import Side
 from synapse_git.repo.checkout import Checkout
 
 
 def predicted_conflicts(here: Checkout, main: Branch, waiting: Sequence[Branch]) -> dict[str, set[str]]:
     """For each branch the branches that it conflicts with, main among them. Raises: CheckoutError."""
-    sides = [conflicts.Side(one.name, commit=one.commit) for one in waiting]
-    found: dict[str, set[str]] = {one.name: set() for one in (*waiting, main)}
-    base = conflicts.Side(main.name, commit=main.commit)
-    for conflict in conflicts.find(here, base, sides, by_forge=False).conflicts:
-        first, second = (side.branch for side in conflict.sides)
-        found[first].add(second)
-        found[second].add(first)
+    base = Side(main.name, commit=main.commit, is_base=True)
+    sides = [Side(one.name, commit=one.commit) for one in waiting]
+    names = {side.party: side.branch for side in (base, *sides)}
+    found: dict[str, set[str]] = {name: set() for name in names.values()}
+    for conflict in search.find(here, base, sides, by_forge=False).conflicts:
+        if conflict.certain:
+            first, second = names[conflict.ours], names[conflict.theirs]
+            found[first].add(second)
+            found[second].add(first)
     return found
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
@@ -15,34 +15,54 @@ from synapse_git.landing.model.outcome import NotLanded, Outcome, Reason, Status
 from synapse_git.landing.stages.checks import check_finished
 from synapse_git.landing.stages.destination import Destination, Destinations
 from synapse_git.landing.stages.people import people_in
-from synapse_git.repo import git
+from synapse_git.repo import git, mainlines
 
 
 def plan(invocation: Invocation, chosen: Sequence[str], destinations: Destinations, *, predict: bool) -> list[Outcome]:
     """What would become of ``chosen``, or of all worktrees. ``predict``: note the conflicts that are to be expected."""
     here = invocation.checkout
-    known, main = branches.read(here), destinations.main()
+    known = branches.read(here)
     if chosen:
         outcomes = _of_chosen(invocation, [branches.pick(known, name) for name in chosen], destinations)
     else:
         outcomes = _of_all(invocation, known, destinations, predict=predict)
     names = [name for name, outcome in outcomes.items() if outcome.status is Status.PLANNED]
-    try:
-        rivals = order.predicted_conflicts(here, main, [known[name] for name in names])
-    except CheckoutError as error:
-        invocation.reporter.message(f"note: conflicts cannot be predicted: {error}")
-        return [*outcomes.values()]
-    names = names if chosen else order.fewest_conflicts_first(names, main.name, rivals)
-    landed = {main.name}
-    for name in names if predict else ():
-        destination = destinations.plan(known[name])
-        if outcomes[name].into == main.name and (against := sorted(rivals[name] & landed)):
-            outcomes[name].notes.append(f"it will conflict with {' and '.join(map(repo_paths.show, against))}")
-        elif obstacle := _obstacle(invocation, known[name], destination):
-            outcomes[name].notes.append(f"not now: {obstacle}")
-        elif not destinations.by_pr:  # pull requests do not build on each other
-            landed.add(name)
+    ordered = []
+    for into in dict.fromkeys(outcomes[name].into for name in names):
+        group = [known[name] for name in names if outcomes[name].into == into]
+        base = destinations.plan(group[0]).main() if into else destinations.main()
+        try:
+            rivals = order.predicted_conflicts(here, base, group)
+        except CheckoutError as error:
+            invocation.reporter.message(f"note: conflicts cannot be predicted: {error}")
+            return [*outcomes.values()]
+        in_order = [branch.name for branch in group]
+        if not chosen:
+            in_order = order.fewest_conflicts_first(in_order, base.name, rivals)
+        if predict:
+            _note_obstacles(invocation, destinations, [known[name] for name in in_order], rivals, outcomes)
+        ordered += in_order
+    names = names if chosen else ordered
     return [outcomes[name] for name in dict.fromkeys([*names, *outcomes])]
+
+
+def _note_obstacles(
+    invocation: Invocation,
+    destinations: Destinations,
+    group: Sequence[Branch],
+    rivals: Mapping[str, set[str]],
+    outcomes: Mapping[str, Outcome],
+) -> None:
+    """``group``: branches with one base, in the order in which they would land."""
+    landed = {outcomes[group[0].name].into}
+    for branch in group:
+        notes = outcomes[branch.name].notes
+        if against := sorted(rivals[branch.name] & landed):
+            notes.append(f"it will conflict with {' and '.join(map(repo_paths.show, against))}")
+        elif obstacle := _obstacle(invocation, branch, destinations.plan(branch)):
+            notes.append(f"not now: {obstacle}")
+        elif not destinations.by_pr:  # pull requests do not build on each other
+            landed.add(branch.name)
 
 
 def _of_chosen(invocation: Invocation, chosen: Sequence[Branch], destinations: Destinations) -> dict[str, Outcome]:
@@ -52,8 +72,9 @@ def _of_chosen(invocation: Invocation, chosen: Sequence[Branch], destinations: D
         outcome = Outcome(branch.name, branch.root, Status.PLANNED)
         try:
             check_finished(invocation, branch, remembered)
-            main = destinations.plan(branch).main()
-            outcome.into = main.name
+            destination = destinations.plan(branch)
+            main = destination.main()
+            outcome.into, outcome.notes = main.name, [*destination.notes]
             if branches.is_merged(invocation.checkout, branch, main):
                 outcome.status = Status.ALREADY
         except NotLanded as failure:
@@ -69,10 +90,11 @@ def _of_all(
     others = [branch for branch in known.values() if branch.root and branch.name != destinations.local_name]
     begun = own_commits.having_any(invocation.checkout.common_dir, others)
     candidates = [branch for branch in others if branch.name in begun or not branch.is_detached]
+    lines = mainlines.read(invocation.checkout.common_dir)
     outcomes = {}
     for name, outcome in _of_chosen(invocation, candidates, destinations).items():
         is_in_doubt = outcome.failure is not None and outcome.failure.reason is Reason.REMOTE
-        if is_in_doubt and not predict and name not in branches.USUAL_MAINS:  # the remote may settle it
+        if is_in_doubt and not predict and not lines.is_long_lived(name):  # the remote may settle it
             outcome.status, outcome.failure = Status.PLANNED, None
         if outcome.status is Status.PLANNED:
             outcome.failure = _in_first_checkout(known[name])

@@ -1,4 +1,4 @@
-"""A predicted conflict, as the notices, the views and `conflicts` get it."""
+"""A predicted conflict, and a side that could not be compared. Both `trials` and `outlines` report these."""
 
 from __future__ import annotations
 
@@ -8,14 +8,24 @@ import msgspec
 
 from synapse_git.base.repo_paths import WirePath
 
-Kind = Literal["changed", "inserted", "added", "deleted", "moved", "numbered", "unknown"]
+Kind = Literal["changed", "inserted", "added", "deleted", "moved", "numbered", "driver", "unknown"]
 """Both sides change the same or adjacent lines; ours only inserts lines there; both add the file; one deletes it; one
-moves it; both add a file with one sequence number; both change the file, and the lines cannot be compared."""
+moves it; both add a file with one sequence number; the texts conflict, but a merge driver decides; both change the
+file, and the lines cannot be compared."""
+
+Caveat = Literal["", "unfetched", "unclear_base"]
+"""Our work is pushed and the other side is on a newer base, which may have it; our base is one of several."""
+
+Lines = tuple[tuple[int, int], ...]
+"""The first and last line of each place in a file as it is now, counted from 1."""
+
+MAIN_ID = "main"
 
 
 class Party(msgspec.Struct, frozen=True):
     """One side of a conflict. ``id`` stays the same while it exists. ``branch``: '' for a detached HEAD.
 
+    The kind ``main`` stands for any base. Only the main branch has the id `MAIN_ID`.
     ``worktree``: the root, for a worktree of this machine. ``machine``, ``agents``: for another machine's outline.
     """
 
@@ -30,18 +40,27 @@ class Party(msgspec.Struct, frozen=True):
     def is_remote(self) -> bool:
         return self.kind in ("fetched", "outline")
 
+    @property
+    def is_base(self) -> bool:
+        return self.kind == "main"
+
 
 class Clash(msgspec.Struct, frozen=True):
-    """A conflict in one file. ``lines``: the first and last of each place in our file as it is now, counted from 1.
+    """A conflict in one file. ``lines``: in our file. ``their_lines``: in the other side's, if those are known.
 
     ``ours_first``: our lines were there before the other side's. ``other``: for ``numbered``, the other side's file.
     """
 
     path: WirePath
     kind: Kind
-    lines: tuple[tuple[int, int], ...] = ()
+    lines: Lines = ()
     ours_first: bool = False
     other: WirePath = ""
+    their_lines: Lines = ()
+
+    @property
+    def is_certain(self) -> bool:
+        return self.kind not in ("driver", "unknown")
 
 
 class Conflict(msgspec.Struct, frozen=True):
@@ -51,8 +70,21 @@ class Conflict(msgspec.Struct, frozen=True):
     theirs: Party
     files: tuple[Clash, ...]
     since: float = 0.0
+    caveat: Caveat = ""
 
     @property
     def certain(self) -> list[Clash]:
-        """The files that are known to conflict. Of the others, say only that both sides change them."""
-        return [clash for clash in self.files if clash.kind != "unknown"]
+        """The files that are known to conflict."""
+        return [clash for clash in self.files if clash.is_certain]
+
+    @property
+    def with_driver(self) -> list[Clash]:
+        """The files that conflict unless their merge driver resolves it."""
+        return [clash for clash in self.files if clash.kind == "driver"]
+
+
+class Gap(msgspec.Struct, frozen=True):
+    """A side that was not compared, or not all of it. ``why`` also says what helps."""
+
+    side: Party
+    why: str

@@ -88,7 +88,8 @@ def with_lost_content(root: str, commits: Sequence[Commit], target: str, remains
             lost.append(commit)
     if not lost:
         return []
-    merge_targets = {target, git.commit_id(root, "HEAD"), *remains.tips, *merged_branches.main_tips(root)} - {"", tip}
+    likely = merged_branches.likely_targets(root, tip)
+    merge_targets = {target, git.commit_id(root, "HEAD"), *remains.tips, *likely} - {"", tip}
     return [] if merged_branches.is_merged(root, tip, merge_targets) else lost
 
 

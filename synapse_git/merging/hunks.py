@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from itertools import product
 from typing import NamedTuple
 
@@ -35,5 +36,9 @@ def between(old: bytes, new: bytes) -> list[Hunk]:
 
 def clashes(base: bytes, ours: bytes, theirs: bytes) -> list[tuple[Hunk, Hunk]]:
     """Each hunk of ``ours`` with each of ``theirs`` that it conflicts with."""
-    pairs = product(between(base, ours), between(base, theirs))
-    return [(our_hunk, their_hunk) for our_hunk, their_hunk in pairs if our_hunk.clashes_with(their_hunk)]
+    return clashing(between(base, ours), between(base, theirs))
+
+
+def clashing(ours: Sequence[Hunk], theirs: Sequence[Hunk]) -> list[tuple[Hunk, Hunk]]:
+    """`clashes`, for hunks that are known already."""
+    return [(our, their) for our, their in product(ours, theirs) if our.clashes_with(their)]

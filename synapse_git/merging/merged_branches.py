@@ -8,14 +8,13 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from synapse_git.merging import merged_cache
 from synapse_git.merging.merged_cache import MergedPart
-from synapse_git.repo import git
+from synapse_git.repo import bases, git, mainlines, partial_clones
 
 if TYPE_CHECKING:
     from synapse_git.merging.change_search import ChangeSearch
 
 # Of a longer branch, only this many of the oldest commits are tried, and its tip.
 _MAX_COMMITS = 250
-_MAIN_BRANCHES = ("HEAD", "main", "master", "develop", "trunk")
 
 
 class _Arrival(NamedTuple):
@@ -40,8 +39,13 @@ def merged_part(common_dir: str, tip: str, main: str) -> MergedPart:
         return MergedPart(base, base)
     from synapse_git.merging.change_search import ChangeSearch  # `status` starts sooner without it
 
-    with closing(ChangeSearch(common_dir, base, tip, main)) as search:
-        part = _prove(common_dir, search, base, tip) if search.has_commits else MergedPart(base, base)
+    try:
+        with closing(ChangeSearch(common_dir, base, tip, main)) as search:
+            part = _prove(common_dir, search, base, tip) if search.has_commits else MergedPart(base, base)
+    except git.GitFailed:
+        if not partial_clones.is_partial(common_dir):
+            raise
+        return MergedPart(base, base)
     if not search.failures:
         merged_cache.put(common_dir, tip, main, part)
     return part
@@ -81,10 +85,15 @@ def moved_deletions(common_dir: str, tip: str, main: str) -> dict[str, str]:
     return {change.old_path: name for change in deletions for name in log.names(change)[1:] if name in added}
 
 
-def main_tips(root: str) -> list[str]:
-    """Where a branch is likely to have been merged: the main branches, here and on remotes. Raises: CheckoutError."""
-    patterns = [f"refs/{place}/{name}" for place in ("heads", "remotes/*") for name in _MAIN_BRANCHES]
-    return [*dict.fromkeys(git.output(root, "for-each-ref", "--format=%(objectname)", *patterns).split())]
+def likely_targets(root: str, tip: str) -> list[str]:
+    """Where the commit ``tip`` is likely to have been merged: its base and the main branches. Raises: CheckoutError."""
+    known = bases.read(git.output(root, "rev-parse", "--path-format=absolute", "--git-common-dir"))
+    lines = known.mainlines
+    if lines.main is None:
+        return []
+    names = {lines.main.name, *mainlines.MAIN_NAMES, *known.of("", tip).names}
+    tips = [ref.commit for ref in lines.refs.values() if (line := lines.of_ref(ref.name)) and line.name in names]
+    return [*dict.fromkeys(tips)]
 
 
 def _prove(common_dir: str, search: ChangeSearch, base: str, tip: str) -> MergedPart:

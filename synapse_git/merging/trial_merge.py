@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import io
 import os
+import re
 import shutil
 import sys
 import tempfile
@@ -18,6 +19,8 @@ from typing import NamedTuple
 
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import CheckoutError
+from synapse_git.merging import unmerged_history
+from synapse_git.merging.unmerged_history import Beginning
 from synapse_git.repo import git
 
 DIFF_TREES = ("diff-tree", "--always", "-r", "-z", "--no-renames")
@@ -26,9 +29,16 @@ _PREFIX = "synapse-git-merge-"
 _ABANDONED_AFTER_S = 3600.0
 _SETTINGS = ("core.fsync=none", "core.compression=0", f"core.hooksPath={os.devnull}")
 _MERGE_TREE = ("merge-tree", "--write-tree", "--stdin", "-z", "--no-messages")
+_TEXT_DRIVER = "git merge-file --quiet %A %O %B 2>/dev/null || exit 1"
+# As Git's merge compares. Without context, Git would cut off the common end first, which can move a change.
+_PATCH = ("-p", "-U1", "--histogram", "--no-indent-heuristic", "--full-index", "--no-ext-diff", "--no-textconv")
 _SHA256_DIGITS = 64
 _BLOBS_PER_CALL = 200
 _USAGE_ERROR = 129
+
+
+Stages = dict[int, str]
+"""The blobs of a conflicting file: 1 is the base, 2 ours and 3 theirs."""
 
 
 class GitTooOld(CheckoutError):
@@ -55,21 +65,27 @@ class NewCommit(NamedTuple):
 
 
 class Merged(NamedTuple):
-    """``conflicts``: for each conflicting path its blobs by stage; 1 is the base, 2 ours and 3 theirs."""
-
     tree: str
-    conflicts: dict[str, dict[int, str]]
+    conflicts: dict[str, Stages]
 
 
 @contextmanager
-def opened(directory: str, common_dir: str, settings: Mapping[str, str]) -> Iterator[Merger]:
-    """A `Merger` for the checkout at ``directory``, with its `Checkout.settings`. Raises: CheckoutError."""
+def opened(
+    directory: str, common_dir: str, settings: Mapping[str, str], *, drivers_as_text: bool = False
+) -> Iterator[Merger]:
+    """A `Merger` for the checkout at ``directory``, with its `Checkout.settings`. Raises: CheckoutError.
+
+    No merge driver is run. A file that has one never conflicts, unless ``drivers_as_text``.
+    """
+    # A merge driver may be any program, and may change files in the checkout.
+    stand_in = _TEXT_DRIVER if drivers_as_text else "true"
+    drivers = [f"{key}={stand_in}" for key in settings if key.startswith("merge.")]
     _remove_abandoned()
     try:
         with tempfile.TemporaryDirectory(prefix=_PREFIX) as scratch:
             for name in ("info", "objects", "refs"):
                 os.mkdir(f"{scratch}/{name}")
-            yield Merger(directory, common_dir, settings, scratch)
+            yield Merger(directory, common_dir, drivers, scratch)
     except OSError as error:
         raise CheckoutError(
             f"cannot merge in a temporary directory: {error}. Free some space, or set TMPDIR"
@@ -89,7 +105,7 @@ def _remove_abandoned() -> None:
 class Merger:
     """Reads the repository's objects and writes to ``scratch``. All methods raise CheckoutError."""
 
-    def __init__(self, directory: str, common_dir: str, settings: Mapping[str, str], scratch: str) -> None:
+    def __init__(self, directory: str, common_dir: str, drivers: Sequence[str], scratch: str) -> None:
         self._scratch = scratch
         self._objects = f"{common_dir}/objects"
         self._env = {
@@ -99,8 +115,6 @@ class Merger:
             "GIT_NO_LAZY_FETCH": "1",
             "GIT_TERMINAL_PROMPT": "0",
         }
-        # A merge driver may be any program, and may change files in the checkout.
-        drivers = [f"{key}=true" for key in settings if key.startswith("merge.")]
         self._options = ["-C", directory]
         for setting in (*_SETTINGS, *drivers):
             self._options += ["-c", setting]
@@ -177,6 +191,17 @@ class Merger:
         command = [*DIFF_TREES, "--stdin", "--ignore-submodules=none"]
         printed = self._start(command, (f"{new} {old}\n".encode() for old, new in pairs)).result()
         return parse_diffs(printed)
+
+    def patches(self, old: str, commits: Sequence[str], path: str) -> list[bytes]:
+        """For each commit the diff of one file since ``old``."""
+        command = ["--literal-pathspecs", "diff-tree", "--stdin", "--always", *_PATCH, "--", path]
+        printed = self._start(command, (f"{commit} {old}\n".encode() for commit in commits)).result()
+        return re.split(rb"(?m)^[0-9a-f]{40,64}\n", printed)[1:]
+
+    def beginnings(self, base: str, tips: Sequence[str]) -> dict[str, Beginning]:
+        """For the commits of ``tips`` that ``base`` lacks."""
+        revisions = (f"{revision}\n".encode() for revision in (f"^{base}", *tips))
+        return unmerged_history.parse(self._start([*unmerged_history.LISTING, "--stdin"], revisions).result())
 
     def read(self, names: Sequence[str]) -> Iterator[bytes | None]:
         """The blobs that ids or ``COMMIT:PATH`` name. None for a missing one, or one with a newline in its name."""

@@ -6,22 +6,27 @@ import os
 from collections.abc import Sequence
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.merging.conflict import Clash, Conflict, Kind, Party
+from synapse_git.merging.conflict import Clash, Conflict, Gap, Kind, Party
 
+_SHOWN_FILES = 20
 _WHAT: dict[Kind, str] = {
     "changed": "both change the same or adjacent lines",
     "inserted": "both add or change lines at this place",
     "added": "both add this file",
     "deleted": "one deletes it, the other changes it",
     "moved": "one moves it, or replaces it with a directory",
+    "driver": "may conflict; its merge driver decides",
     "unknown": "both change this file, and the lines cannot be compared",
 }
 MOVE_LINES = "Put yours elsewhere, if its place does not matter. One unchanged line between them is enough."
+MAY_BE_MERGED = "Your work may be merged already. To find out: git fetch"
 RENUMBER = "Give your file another number: Git will not notice the clash."
 
 
 def name(party: Party) -> str:
     """Such as ``cart``, ``origin/cart`` or ``cart on anas-laptop``."""
+    if not party.id:  # a whole machine
+        return texts.said(party.machine)
     directory = os.path.basename(repo_paths.from_wire(party.worktree))
     branch = texts.said(party.branch or directory or "a detached HEAD")
     if party.machine:
@@ -38,14 +43,15 @@ def ranges(lines: Sequence[tuple[int, int]]) -> str:
     return texts.few([f"{first}–{last}" if last > first else str(first) for first, last in lines])
 
 
-def place(clash: Clash) -> str:
-    """Such as ``src/cart.py, lines 41–47``."""
+def place(clash: Clash, theirs: Party | None = None) -> str:
+    """Such as ``src/cart.py, lines 41–47``. With ``theirs``, its line numbers follow if they are other ones."""
     if not clash.lines:
         return path_of(clash)
     numbers = ranges(clash.lines)
-    if numbers.isdigit():
-        return f"{path_of(clash)}, line {numbers}"
-    return f"{path_of(clash)}, lines {numbers}"
+    word = "line" if numbers.isdigit() else "lines"
+    if theirs and clash.their_lines not in ((), clash.lines):
+        return f"{path_of(clash)}, {word} {numbers} ({ranges(clash.their_lines)} in {name(theirs)})"
+    return f"{path_of(clash)}, {word} {numbers}"
 
 
 def what(clash: Clash) -> str:
@@ -68,15 +74,60 @@ def headline(conflict: Conflict) -> str:
     return f"{both(conflict)} conflict in {texts.few([*map(path_of, conflict.certain)])}"
 
 
-def advice(conflict: Conflict) -> str:
-    """What a person can do about a conflict with a fetched branch or another machine."""
+def paragraph(conflict: Conflict, ours: str = "", theirs: str = "") -> list[str]:
+    """A heading, and a line for each file. ``ours``, ``theirs``: longer names for the sides of one machine."""
+    sides = f"{ours} and {theirs}" if ours else both(conflict)
+    if conflict.certain:
+        heading = f"{sides} conflict in {texts.count(len(conflict.certain), 'file')}"
+    elif conflict.with_driver:
+        heading = f"{sides} may conflict in {texts.count(len(conflict.with_driver), 'file')}"
+    else:
+        count = texts.count(len(conflict.files), "file")
+        heading = f"{theirs or name(conflict.theirs)} also changes {count} of your {ours or name(conflict.ours)}"
+    lines = [heading]
+    for clash in conflict.files[:_SHOWN_FILES]:
+        lines.append(f"  {place(clash, conflict.theirs)}: {what(clash)}")
+    if len(conflict.files) > _SHOWN_FILES:
+        lines.append(f"  and {len(conflict.files) - _SHOWN_FILES} more: synapse-git conflicts --json")
+    return lines
+
+
+def advice(conflict: Conflict, directory: str = "") -> str:
+    """What a person can do. ``directory``: our worktree as the reader would type it, '' if the reader is in it."""
     kinds = {clash.kind for clash in conflict.certain}
+    if conflict.caveat == "unfetched":
+        return MAY_BE_MERGED
     if not kinds:
-        return "The lines may be comparable after: git fetch"
+        return _for_uncertain(conflict)
+    if kinds == {"numbered"}:
+        return RENUMBER
+    if conflict.theirs.is_base:
+        return update_from_base(conflict, directory)
     if kinds == {"inserted"}:
         if conflict.theirs.machine and all(clash.ours_first for clash in conflict.certain):
             return "Your lines came first. The other side is advised to move its own."
         return MOVE_LINES
-    if kinds == {"numbered"}:
-        return RENUMBER
     return "Whoever merges second resolves it."
+
+
+def update_from_base(conflict: Conflict, directory: str = "") -> str:
+    """For a conflict with our base. ``directory``: as for `advice`."""
+    base = name(conflict.theirs)
+    if conflict.caveat == "unclear_base":
+        return f"This matters only if the branch is meant for {base}, which its history does not show."
+    if not conflict.ours.worktree:
+        return f"To resolve it, merge {base} into {name(conflict.ours)}."
+    git = f"git -C {texts.shell(directory)}" if directory else "git"
+    return f"To resolve it, once the work is committed: {git} merge {texts.shell_operand(conflict.theirs.branch)}"
+
+
+def not_compared(gap: Gap) -> str:
+    return f"{name(gap.side)}: {gap.why}"
+
+
+def _for_uncertain(conflict: Conflict) -> str:
+    if conflict.with_driver:
+        return "Only a real merge can tell."
+    if conflict.theirs.machine:
+        return "The lines may be comparable after: git fetch"
+    return "Only a merge of the committed files can tell."

@@ -5,9 +5,11 @@ from __future__ import annotations
 import os
 import stat
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from typing import NamedTuple
 
 from synapse_git.base import files, repo_paths
+from synapse_git.merging.attributes import Attributes, FileRules
 from synapse_git.merging.trial_merge import Entry
 from synapse_git.repo import git, refs
 
@@ -54,25 +56,44 @@ def find(root: str) -> list[Change]:
     return changes
 
 
-def entries(root: str, changes: Sequence[Change], read_blob: Callable[[str], bytes | None]) -> Iterator[Entry]:
-    """Read the files of ``changes`` one at a time. Removals come first, since a file may replace a directory."""
-    yield from (Entry(change.path) for change in changes if change.mode == 0)
-    for change in changes:
-        if change.mode and (entry := _read(root, change, MAX_TRACKED_BYTES)):
-            # Where only the worktree has CRLF, Git converts it in a commit.
-            if change.blob and b"\r\n" in entry.content and b"\r\n" not in (read_blob(change.blob) or b"\r\n"):
-                entry = entry._replace(content=entry.content.replace(b"\r\n", b"\n"))
-            yield entry
+def within_limits(root: str, changes: Sequence[Change]) -> list[Change]:
+    """All tracked files, and as many untracked ones as may be read."""
+    kept = [change for change in changes if change.mode is not None]
     total_bytes = 0
     for change in [change for change in changes if change.mode is None][:_MAX_UNTRACKED_FILES]:
-        if total_bytes < _MAX_UNTRACKED_TOTAL_BYTES and (entry := _read(root, change, MAX_UNTRACKED_BYTES)):
-            total_bytes += len(entry.content)
+        if total_bytes >= _MAX_UNTRACKED_TOTAL_BYTES:
+            break
+        kept.append(change)
+        with suppress(OSError):
+            size = os.lstat(_full_path(root, change)).st_size
+            total_bytes += size if size <= MAX_UNTRACKED_BYTES else _SAMPLE_BYTES
+    return kept
+
+
+def entries(
+    root: str, changes: Sequence[Change], attributes: Attributes, read_blob: Callable[[str], bytes | None]
+) -> Iterator[Entry]:
+    """Read the files of ``changes`` one at a time. Removals come first, since a file may replace a directory."""
+    yield from (Entry(change.path) for change in changes if change.mode == 0)
+    rules: dict[str, FileRules] = {}
+    for change in changes:
+        max_bytes = MAX_UNTRACKED_BYTES if change.mode is None else MAX_TRACKED_BYTES
+        entry = _read(root, change, max_bytes) if change.mode != 0 else None
+        if entry and b"\r\n" in entry.content and entry.mode != _LINK:
+            rules = rules or attributes.of_all(root, {change.path for change in changes})
+            earlier = read_blob(change.blob) if change.blob and rules[change.path].line_ends == "auto" else None
+            entry = entry._replace(content=rules[change.path].as_committed(entry.content, earlier))
+        if entry:
             yield entry
+
+
+def _full_path(root: str, change: Change) -> str:
+    return f"{root}/{os.fsdecode(repo_paths.to_bytes(change.path))}"
 
 
 def _read(root: str, change: Change, max_bytes: int) -> Entry | None:
     """None for a file that is gone by now, unreadable, or of a kind that Git does not commit."""
-    full = f"{root}/{os.fsdecode(repo_paths.to_bytes(change.path))}"
+    full = _full_path(root, change)
     try:
         found = os.lstat(full)
         if stat.S_ISLNK(found.st_mode):

@@ -79,6 +79,17 @@ class GitObjects:
         cached = self._blobs.get(name)
         return cached if cached is not None and len(cached) <= most else self.read_all([name], most)[name]
 
+    def has(self, name: str) -> bool:
+        """Is the object here? A partial clone may lack it."""
+        with self._lock:
+            try:
+                self._request([name])
+                return len(self._header()) == 3
+            except git.GitFailed:  # an older Git exits when it may not fetch
+                return False
+            finally:
+                self.close()  # instead of reading the content
+
     def cache(self, blob: str, content: bytes) -> None:
         """The caller has verified that this is the content of ``blob``, which is likely to be `read` soon."""
         if len(content) <= _MAX_CACHED_BLOB_BYTES:
@@ -135,11 +146,15 @@ class GitObjects:
         except BrokenPipeError:
             raise self._ended() from None
 
-    def _receive(self, most: int) -> bytes | None:
+    def _header(self) -> list[bytearray]:
         while (end := self._buffer.find(b"\n")) < 0:
             self._fill()
         header = self._buffer[:end].split()
         del self._buffer[: end + 1]
+        return header
+
+    def _receive(self, most: int) -> bytes | None:
+        header = self._header()
         if len(header) != 3:
             return None
         size = int(header[2])

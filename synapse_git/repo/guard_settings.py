@@ -186,6 +186,12 @@ def read_file(root: str, errors: list[str], unknown: list[str]) -> dict[Setting,
                     found[settings.SHARE] = "\n".join(patterns)
                 else:
                     errors.append(f"{where} is neither false nor a list of patterns. Fix the file")
+            elif f"{table}.{name}".lower() == "land.bases":
+                patterns = value if isinstance(value, list) else [value]
+                if all(isinstance(pattern, str) for pattern in patterns):
+                    found[settings.LAND_BASES] = "\n".join(patterns)
+                else:
+                    errors.append(f"{where} is not a list of patterns. Fix the file")
             elif key is None:
                 errors.append(f"{where} is not a known policy. Use {', '.join(POLICIES.values())}. Fix the file")
             elif word := _word(key, value):

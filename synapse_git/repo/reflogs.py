@@ -2,31 +2,71 @@
 
 from __future__ import annotations
 
+import os
 from collections import defaultdict
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
 from synapse_git.repo import git
 
+COMMITTING = ("commit", "cherry-pick", "revert", "am:")
+"""How the messages of entries begin that add a commit with new work."""
+
+_CREATED = "branch: Created from "
+
 
 class RefMove(NamedTuple):
-    """One entry of a reflog: the commit that the ref moved to, its tree, and Git's message."""
+    """One entry of a reflog: the commit that the ref moved to, its tree, and Git's message.
+
+    ``at``: in Unix seconds. ``parent``: the commit's first one, or ''.
+    """
 
     commit: str
     tree: str
     message: str
+    at: int
+    parent: str
+
+    @property
+    def rebased_onto(self) -> str:
+        """For the end of a rebase that has made commits, the commit below them. Otherwise ''."""
+        if "(finish)" not in self.message or " onto " not in self.message or self.message.endswith(self.commit):
+            return ""
+        return self.message.rpartition(" ")[2]
+
+    @property
+    def is_new_commit(self) -> bool:
+        """Was the commit made by this step, and not only reached by a reset, a switch or a pull?"""
+        if self.rebased_onto or ": Merge made by " in self.message:
+            return True
+        return self.message.startswith((*COMMITTING, "land: Merge"))
 
 
 def read(common_dir: str, refs: Collection[str]) -> defaultdict[str, list[RefMove]]:
     """By ref, newest first. A ref without a reflog has an empty list. Raises: CheckoutError."""
-    options = ("--walk-reflogs", "--no-show-signature", "--ignore-missing", "-z", "--format=%H %T %gD %gs")
     logs = defaultdict[str, list[RefMove]](list)
-    for line in git.output(common_dir, "log", *options, *refs, "--").split("\0")[:-1]:
-        commit, tree, selector, message = line.split(" ", 3)
-        logs[selector.rpartition("@{")[0]].append(RefMove(commit, tree, message))
+    if not refs:
+        return logs
+    options = ("--walk-reflogs", "--no-show-signature", "--ignore-missing", "-z", "--date=unix")
+    for line in git.output(common_dir, "log", *options, "--format=%H %T %P%n%gD %gs", *refs, "--").split("\0")[:-1]:
+        ids, entry = line.split("\n", 1)
+        commit, tree, *parents = ids.split()
+        selector, message = entry.split(" ", 1)
+        ref, _, at = selector.removesuffix("}").rpartition("@{")
+        logs[ref].append(RefMove(commit, tree, message, int(at), parents[0] if parents else ""))
     return logs
 
 
 def of(common_dir: str, ref: str) -> list[RefMove]:
     """The reflog of one ref, newest first. Raises: CheckoutError."""
     return read(common_dir, [ref])[ref]
+
+
+def head_ref(common_dir: str, git_dir: str) -> str:
+    """The name under which all worktrees find the HEAD of ``git_dir``."""
+    return "main-worktree/HEAD" if git_dir == common_dir else f"worktrees/{os.path.basename(git_dir)}/HEAD"
+
+
+def created_from(log: Sequence[RefMove]) -> str:
+    """What the branch with this reflog was created from, as it was typed; '' if that is not known."""
+    return log[-1].message.removeprefix(_CREATED) if log and log[-1].message.startswith(_CREATED) else ""

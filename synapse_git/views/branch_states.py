@@ -1,4 +1,4 @@
-"""The branch of each worktree: its commits ahead of main, its state on the remote, and its last landing.
+"""The branch of each worktree: its commits ahead of its base, its state on the remote, and its last landing.
 
 All of it is in the shared git dir, so a worktree on a slow disk delays nothing here.
 """
@@ -6,6 +6,7 @@ All of it is in the shared git dir, so a worktree on a slow disk delays nothing 
 from __future__ import annotations
 
 import os
+from collections import defaultdict
 from collections.abc import Collection
 from contextlib import suppress
 from enum import StrEnum
@@ -17,8 +18,9 @@ from synapse_git.landing.model import branches, results, state
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.results import Result
 from synapse_git.landing.tidy import merged
-from synapse_git.repo import checkout, git, refs
+from synapse_git.repo import bases, checkout, git, refs
 from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.mainlines import Mainline
 
 _OPERATIONS = {
     "rebase-merge": "rebasing",
@@ -41,7 +43,7 @@ class OnRemote(StrEnum):
 class BranchState(NamedTuple):
     """``branch``: '' for a detached HEAD. ``operation``: such as rebasing.
 
-    ``ahead``: its commits that main lacks, here and on the remote; none once it is merged.
+    ``ahead``: its commits that its base lacks, here and on the remote; none once it is merged.
     ``subject``: that of its last commit, if it is ahead. ``pull_request``: the URL that `land` was given for it.
     """
 
@@ -54,6 +56,7 @@ class BranchState(NamedTuple):
     subject: str = ""
     remote: OnRemote = OnRemote.UNKNOWN
     pull_request: str = ""
+    is_long_lived: bool = False
 
     @property
     def has_landed(self) -> bool:
@@ -77,43 +80,46 @@ def read(common_dir: str) -> dict[str, BranchState]:
         name = refs.branch(git_dir) or names.get(root, "")
         branch = known.get(name) or Branch(name, "", root, "", "")
         checked_out[root] = branch._replace(commit=refs.head(git_dir), root=root)
-    main = _main(first, known)
-    progress = _Progress(first, known, checked_out.values(), main) if main else None
+    known_bases = bases.read(common_dir)
+    main = known_bases.mainlines.main
+    progress = defaultdict[str, list[_Progress]](list)
+    with_commits = [branch for branch in checked_out.values() if branch.commit and main]
+    for line, members in merged.by_base(known_bases, with_commits).items():
+        group = _Progress(common_dir, members, line)
+        for branch in members:
+            progress[branch.root].append(group)
     landings = last_landings(first)
     states = {}
     for root, branch in checked_out.items():
         operation = next((word for marker, word in _OPERATIONS.items() if refs.exists(git_dirs[root], marker)), "")
         shown = BranchState("" if branch.is_detached else branch.name, branch.commit, operation=operation)
-        if progress:
-            shown = progress.added_to(shown, branch)
+        if line_itself := known_bases.mainlines.of_ref(branch.ref):
+            shown = shown._replace(is_main=line_itself.is_main, is_long_lived=True)
+        elif progress[root]:
+            # With several possible bases, it counts as merged only if all of them have it.
+            results = [group.added_to(shown, branch) for group in progress[root]]
+            shown = max(results, key=lambda result: (result.remote is not OnRemote.MERGED, result.ahead))
         states[root] = _with_landing(shown, landings.get(branch.name))
     return states
 
 
 class _Progress:
-    """Compares all worktrees with main and the remote at once, in few Git processes. Raises: CheckoutError."""
+    """Compares the worktrees of one base with it, here and on the remote, in few processes. Raises: CheckoutError."""
 
-    def __init__(
-        self, first: Checkout, known: dict[str, Branch], checked_out: Collection[Branch], main: Branch
-    ) -> None:
-        common_dir = first.common_dir
-        self._main = main
-        others = [branch for branch in checked_out if branch.commit and branch.name != main.name]
-        heads = [branch.commit for branch in others]
-        self._local = merged.Graph(common_dir, heads, main.commit)
+    def __init__(self, common_dir: str, members: Collection[Branch], base: Mainline) -> None:
+        heads = [branch.commit for branch in members]
+        self._local = merged.Graph(common_dir, heads, (base.local or base.published).commit)
         self._remote: merged.Graph | None = None
         self._merged = set[str]()
         self._unpushed = set[str]()
-        counterpart = merged.remote_main(first, known) if others else None
-        if counterpart and (fetched := git.commit_id(common_dir, counterpart.ref)):
-            self._remote = self._local if fetched == main.commit else merged.Graph(common_dir, heads, fetched)
-            self._merged = merged.find(common_dir, others, self._remote)
+        if base.remote:
+            fetched = base.remote.commit
+            self._remote = self._local if fetched == self._local.base else merged.Graph(common_dir, heads, fetched)
+            self._merged = merged.find(common_dir, members, self._remote)
             if ahead := self._remote.commits.keys() & heads:
                 self._unpushed = set(git.output(common_dir, "rev-list", *ahead, "--not", "--remotes", "--").split())
 
     def added_to(self, shown: BranchState, branch: Branch) -> BranchState:
-        if branch.name == self._main.name:
-            return shown._replace(is_main=True)
         if branch.name in self._merged:
             return shown._replace(remote=OnRemote.MERGED)
         ahead = self._local.unmerged(branch.commit)
@@ -132,7 +138,8 @@ def stamp(common_dir: str) -> object:
     git_dirs = checkout.every(common_dir)
     moves = [(refs.stamp(git_dir), files.written_at(git_dir)) for git_dir in git_dirs]
     fetched = _remotes_stamp(common_dir, {os.path.dirname(refs.branch(git_dir)) for git_dir in git_dirs})
-    return git_dirs, moves, fetched, refs.branches_stamp(common_dir), files.written_at(results.path(common_dir))
+    stated = files.written_at(f"{common_dir}/config"), files.written_at(results.path(common_dir))
+    return git_dirs, moves, fetched, refs.branches_stamp(common_dir), stated
 
 
 def _remotes_stamp(common_dir: str, prefixes: Collection[str]) -> list[float]:
@@ -140,13 +147,6 @@ def _remotes_stamp(common_dir: str, prefixes: Collection[str]) -> list[float]:
     folder = f"{common_dir}/refs/remotes"
     names = sorted(os.listdir(folder)) if os.path.isdir(folder) else []
     return [files.written_at(f"{folder}/{name}/{prefix}") for name in names for prefix in sorted({"", *prefixes})]
-
-
-def _main(first: Checkout, known: dict[str, Branch]) -> Branch | None:
-    try:
-        return known[branches.main_name(first, known)]
-    except CheckoutError:  # nothing is committed yet
-        return None
 
 
 def _with_landing(branch: BranchState, landing: Result | None) -> BranchState:

@@ -9,11 +9,9 @@ from msgspec import structs
 
 from synapse_git.base import repo_paths
 from synapse_git.merging import wording
-from synapse_git.merging.conflict import Conflict, Party
+from synapse_git.merging.conflict import MAIN_ID, Conflict, Party
 from synapse_git.views import marks
 from synapse_git.views.items import Item, Kind
-
-MAIN = "the main branch"
 
 Predicted = Mapping[str, Sequence[Conflict]]
 """The conflicts of each repository, by its shared git dir."""
@@ -38,7 +36,12 @@ def by_worktree(predicted: Predicted) -> dict[str, list[Conflict]]:
 
 def rival(conflict: Conflict) -> str:
     """What a row calls the other side."""
-    return "main" if conflict.theirs.kind == "main" else wording.name(conflict.theirs)
+    return "main" if conflict.theirs.id == MAIN_ID else wording.name(conflict.theirs)
+
+
+def base_name(conflict: Conflict) -> str:
+    """What a sentence calls the other side, if that is a base."""
+    return "the main branch" if conflict.theirs.id == MAIN_ID else wording.name(conflict.theirs)
 
 
 def added_to(backlog: Iterable[Item], predicted: Predicted) -> list[Item]:
@@ -55,7 +58,7 @@ def added_to(backlog: Iterable[Item], predicted: Predicted) -> list[Item]:
         by_pair = defaultdict[str, list[Conflict]](list)
         for conflict in _shown(conflicts):
             root = root_of(conflict.ours)
-            if conflict.theirs.kind == "main" and root in stopped:
+            if conflict.theirs.is_base and root in stopped:
                 failed = items[stopped[root]]
                 items[stopped[root]] = failed._replace(advice=f"Resolve the conflict. {failed.advice}")
             else:
@@ -69,7 +72,7 @@ def _shown(conflicts: Sequence[Conflict]) -> Iterator[Conflict]:
     """One repository's conflicts, without those that are uncertain or would only be noise."""
     with_main = defaultdict[str, set[str]](set)
     for conflict in conflicts:
-        if conflict.theirs.kind == "main":
+        if conflict.theirs.is_base:
             with_main[conflict.ours.id].update(map(wording.path_of, conflict.certain))
     for conflict in conflicts:
         ours, theirs, files = conflict.ours, conflict.theirs, conflict.certain

@@ -112,7 +112,7 @@ class _Repository:
             if is_own_branch and not result.failure and result.at > last.entry.at:
                 return result.at <= ended_at  # then the agent has landed it
         branch = self._branches.get(self._root_of(last.worktree))
-        return branch is not None and (branch.is_main or bool(branch.ahead))
+        return branch is not None and (branch.is_long_lived or bool(branch.ahead))
 
     def _read_commit_times(self, agent: str) -> list[float]:
         facts = self._store.facts_of_author(agent)

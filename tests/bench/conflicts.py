@@ -9,12 +9,14 @@ from __future__ import annotations
 import os
 import sys
 import tempfile
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from itertools import pairwise
 from pathlib import Path
 
-from synapse_git.merging import conflicts
-from synapse_git.merging.conflicts import Side
+from synapse_git.merging.trials import search, sides
+from synapse_git.merging.trials.sides import Side
 from synapse_git.repo import checkout
 from tests.bench.measure import Row, medians, process
 from tests.box import Box
@@ -42,18 +44,18 @@ def rows(box: Box) -> list[Row]:
         box.write(f"lib/{number // 2}/{number // 2}", f"{number}\n", cwd=Path(roots[-1]))
         box.done("git", "status", cwd=Path(roots[-1]))
     here = checkout.find(roots[0], os.environ)
-    main = conflicts.main_branch(here)
-    looked = [conflicts.worktree(root) for root in roots]
+    main = Side("main", commit=box.done("git", "rev-parse", "main").strip())
+    looked = [sides.worktree(root) for root in roots]
     states = [process(["git", "--no-optional-locks", "status", "--porcelain"], box.env, Path(root)) for root in roots]
 
     def look() -> None:
         with ThreadPoolExecutor(8) as pool:
-            conflicts.find(here, main, [*pool.map(conflicts.worktree, roots)])
+            search.find(here, main, [*pool.map(sides.worktree, roots)])
 
     def look_again() -> None:
         box.write("lib/1/1", f"{os.urandom(8).hex()}\n", cwd=Path(roots[3]))
-        sides = [*looked[:3], conflicts.worktree(roots[3]), *looked[4:]]
-        conflicts.find(here, main, sides, lambda side: side.root == roots[3])
+        now = [*looked[:3], sides.worktree(roots[3]), *looked[4:]]
+        search.find(here, main, now, lambda side: side.root == roots[3])
 
     found = medians({"all": look, "one": look_again, "status": lambda: [one() for one in states]}, ROUNDS)
     floor = found["status"] * 1e3
@@ -65,7 +67,27 @@ def rows(box: Box) -> list[Row]:
             4,
         ),
         Row("the same after one edit", found["one"] * 1e3, floor, 2),
+        _crowded(box, "apart", "at distant lines", lambda number: number * 3),
+        _crowded(box, "together", "at one line", lambda _: 5),
     ]
+
+
+def _crowded(box: Box, name: str, where: str, line_of: Callable[[int], int]) -> Row:
+    """The whole command, where all branches change one file."""
+    commands = {}
+    for count in (20, 200):
+        root = box.init(f"{name}-{count}")
+        lines = [f"line {number}\n" for number in range(1000)]
+        box.write("crowded", "".join(lines), cwd=root)
+        box.done("sh", "-ec", "git add .; git commit -qm crowded", cwd=root)
+        for number in range(count):
+            at = line_of(number)
+            box.write("crowded", "".join([*lines[:at], f"branch {number}\n", *lines[at + 1 :]]), cwd=root)
+            box.done("sh", "-ec", f"git switch -qc b{number}; git commit -qam b; git switch -q main", cwd=root)
+        commands[str(count)] = partial(box.synapse, "conflicts", cwd=root)
+    found = medians(commands, 3)
+    what = f"`conflicts` with 200 branches that change one file {where}; baseline: with 20"
+    return Row(what, found["200"] * 1e3, found["20"] * 1e3, 15)
 
 
 # ---- how true ----
@@ -105,10 +127,8 @@ def replay(box: Box, repository: str, most: int) -> None:
     chosen = [*pairwise(merges)][:: max(len(merges) // most, 1)][:most]
     with_main, with_each_other = Score(), Score()
     for (_, later), (main, branch) in chosen:
-        found = conflicts.find(here, Side("main", commit=main), [Side("a", commit=branch), Side("b", commit=later)])
-        foretold = {
-            "".join(side.branch for side in one.sides): {file.path for file in one.files} for one in found.conflicts
-        }
+        found = search.find(here, Side("main", commit=main), [Side("a", commit=branch), Side("b", commit=later)])
+        foretold = {one.ours.branch + one.theirs.branch: {file.path for file in one.files} for one in found.conflicts}
         alone = _merge(box, main, later)
         with_main.add(foretold.get("bmain", set()), alone)
         happened = _merge(box, main, branch)

@@ -13,7 +13,6 @@ import msgspec
 from starlette.requests import Request
 from starlette.responses import Response
 
-from synapse_git.base.repo_paths import ROOT
 from synapse_hub.api import requests, responses
 from synapse_hub.api.messages import stranger
 from synapse_hub.core import path_index
@@ -88,28 +87,22 @@ def decided(verb: str, kind: type[TaskCommand]) -> Handler:
 
 async def _claim_in_checkout(services: Services, request: Request, command: TakeClaim, decide: _Decide) -> Response:
     """Have a claim decided once the others in its checkout allow it. ``?typed_in=`` names that for a shared claim."""
-    key, began = (command.namespace, command.task_id), services.hub.now()
-    if refusal := typed_claims.refusal_by_team_claims(services, command):
-        return responses.problem(refusal, services.hub.state.seq, began)
-    probe = typed_claims.probe_for(services, command, request.query_params.get("typed_in", ""))
-    if probe is None:
-        response = await decide(services, request, command)
-        if response.status_code == 200 and command.paths is not None:
-            await services.claims.note_taken(key, "", command.paths or (ROOT,))
-        return response
-    wait_s = command.wait_s
-    answered = await (_transact_patiently(services, request, probe, wait_s) if wait_s else services.transact(probe))
-    if isinstance(answered.outcome, Refusal):
-        return responses.of(answered)
-    if wait_s and (waited_s := int(answered.now - began)):
-        command = msgspec.structs.replace(command, wait_s=max(0.0, wait_s - waited_s))
-        body = json.loads(request.scope[requests.RAW]) | {"wait_s": command.wait_s}
-        request.scope[requests.RAW] = json.dumps(body).encode()
-    before = services.claims.state().claims.get(key)
-    response = await decide(services, request, command)
-    if response.status_code == 200 and (refused := await typed_claims.confirm(services, probe, before)):
-        return responses.of(refused)
-    return response
+    answers = []
+
+    async def grant(asked: TakeClaim) -> bool:
+        if asked.wait_s != command.wait_s:  # the owner gets the body as it came
+            body = json.loads(request.scope[requests.RAW]) | {"wait_s": asked.wait_s}
+            request.scope[requests.RAW] = json.dumps(body).encode()
+        answers.append(await decide(services, request, asked))
+        return answers[-1].status_code == 200
+
+    def check(probe: Command) -> Awaitable[Answered]:
+        if command.wait_s:
+            return _transact_patiently(services, request, probe, command.wait_s)
+        return services.transact(probe)
+
+    refused = await typed_claims.take(services, command, request.query_params.get("typed_in", ""), check, grant)
+    return responses.of(refused) if refused else answers[-1]
 
 
 async def heartbeat(services: Services, request: Request) -> Response:

@@ -35,7 +35,7 @@ async def predicted(host: Host, services: Services, request: Request) -> Respons
 
 
 async def outlines(services: Services, request: Request) -> Response:
-    """``GET /v2/outlines?namespace=NAME``: `{machines, own, unheard}`, what the others and this machine have sent."""
+    """``GET /v2/outlines?namespace=NAME``: `{machines, own, unheard, silent}`, what each machine has sent."""
     wanted = requests.filters(services, request, "namespace").get("namespace")
     namespaces = [name for name in sorted(services.team.settings.namespaces) if wanted in (None, name)]
     await services.peer_feeds.wait_for_news()
@@ -45,6 +45,7 @@ async def outlines(services: Services, request: Request) -> Response:
         "machines": [machine for name in namespaces for machine in board.machines(name)],
         "own": {name: board.own(name) for name in namespaces},
         "unheard": unheard,
+        "silent": [machine for name in namespaces if name not in unheard for machine in board.silent(name)],
     }
     return responses.current(services.hub, document)
 

@@ -154,7 +154,7 @@ def _by_pair(conflicts: Sequence[Conflict], ids: Mapping[str, str]) -> dict[tupl
     pairs = {}
     for found in conflicts:
         ours = ids.get(from_wire(found.ours.worktree))
-        theirs = "" if found.theirs.kind == "main" else ids.get(from_wire(found.theirs.worktree))
+        theirs = "" if found.theirs.is_base else ids.get(from_wire(found.theirs.worktree))
         if ours and theirs is not None and found.certain:
             pairs[min(ours, theirs), max(ours, theirs)] = [from_wire(clash.path) for clash in found.certain]
     return pairs

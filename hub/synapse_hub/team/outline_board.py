@@ -16,6 +16,7 @@ from synapse_git.base import texts
 from synapse_git.merging.outlines import outline
 from synapse_git.merging.outlines.outline import MAX_PER_MACHINE, Machine, Outline, OutlineId
 from synapse_git.repo.branch_refs import RECENT_S
+from synapse_hub import hub_config
 from synapse_hub.team.membership import Membership
 
 _MAX_MACHINES = 1000
@@ -52,6 +53,7 @@ class OutlineBoard:
         self._team = team
         self._machines: dict[str, tuple[Machine, ...]] = {}
         self._own: dict[str, dict[str, Sequence[Outline]]] = {}
+        self._listed: dict[str, Collection[str]] = {}
         self._subscribers: list[Callable[[], None]] = []
 
     def subscribe(self, on_change: Callable[[], None]) -> None:
@@ -60,6 +62,20 @@ class OutlineBoard:
     def machines(self, namespace: str) -> tuple[Machine, ...]:
         """The other machines of a team, by name. It is the same tuple until one of them reports."""
         return self._machines.get(namespace, ())
+
+    def silent(self, namespace: str) -> list[str]:
+        """The other machines of a team that have not reported since this hub started, or for two weeks."""
+        entry = self._team.settings.namespaces.get(namespace)
+        if entry is None or not entry.edits:
+            return []
+        # Only the owner knows the members, and lists them in its feed.
+        names = entry.members if entry.owner == self._team.id else (entry.owner, *self._listed.get(namespace, ()))
+        return sorted({*names} - {self._team.id, *(machine.name for machine in self.machines(namespace))})
+
+    def set_members(self, namespace: str, names: Collection[str]) -> None:
+        """The owner has listed the team's machines."""
+        self._listed[namespace] = [name for name in names if hub_config.names_a_hub(name)]
+        self.keep_only(namespace, names)
 
     def own(self, namespace: str) -> tuple[Outline, ...]:
         """This machine's newest outlines, from all its clones."""

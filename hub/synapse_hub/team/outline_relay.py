@@ -81,7 +81,7 @@ def receive(board: OutlineBoard, team: Membership, peer: str, raw: msgspec.Raw) 
     if entry is None or entry.owner != peer:
         return
     if isinstance(update, Members):
-        board.keep_only(namespace, update.machines)
+        board.set_members(namespace, update.machines)
     elif hub_config.names_a_hub(update.machine) and update.machine != team.id:
         board.receive(update.machine, update.report, update.age_s)
     else:

@@ -23,7 +23,7 @@ from synapse_git.isolation.alone import places as private_copies
 from synapse_git.isolation.prepare import prepared_state
 from synapse_git.landing.model import state as landing_state
 from synapse_git.merging import merged_cache
-from synapse_git.repo import checkout, checkout_ids, git, lfs, setup_scope
+from synapse_git.repo import checkout, checkout_ids, fork_points, git, lfs, setup_scope
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.setup_scope import LeftAlone
 from synapse_hooks.agents import install as agent_hooks
@@ -31,7 +31,7 @@ from synapse_hooks.agents.agent_settings import PLUGIN
 from synapse_hooks.git import install as git_hooks
 
 _IDS = ("worktree", "repository", checkout_ids.HUB, checkout_ids.LATER_HUBS)
-_SCRATCH_FILES = ("watching", "index-behind", prepared_state.NAME, merged_cache.NAME)
+_SCRATCH_FILES = ("watching", "index-behind", prepared_state.NAME, merged_cache.NAME, fork_points.NAME)
 
 
 @command()

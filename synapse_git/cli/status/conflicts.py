@@ -56,7 +56,7 @@ def local(conflicts: Sequence[Conflict], worktrees: Sequence[Worktree]) -> list[
     for conflict in conflicts:
         if conflict.theirs.is_remote:
             continue
-        other, name = "", conflict_items.MAIN
+        other, name = "", conflict_items.base_name(conflict)
         if root := conflict_items.root_of(conflict.theirs):
             other = ids.get(root) or repo_paths.show(root)
             name = texts.said(conflict.theirs.branch) or worktree_rows.short_names({root, *ids})[root]

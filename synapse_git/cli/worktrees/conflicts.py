@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any
 
 import click
-import msgspec
 
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
@@ -17,37 +15,31 @@ from synapse_git.cli.common import output
 from synapse_git.cli.common.command import command, text
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.worktrees import remote_conflicts
+from synapse_git.cli.worktrees.conflicts_report import Report
 from synapse_git.cli.worktrees.remote_conflicts import Remote
 from synapse_git.client import hub_client
-from synapse_git.merging import conflicts as merging
-from synapse_git.merging import wording
 from synapse_git.merging.conflict import Party
-from synapse_git.merging.conflicts import Conflict, File, Side
-from synapse_git.repo import checkout, git
-from synapse_git.views.reader import Reader
+from synapse_git.merging.trials import by_base, sides
+from synapse_git.merging.trials.sides import Side
+from synapse_git.repo import bases, checkout, git
+from synapse_git.repo.bases import Bases
 
-_KINDS = {
-    merging.CHANGED: "both change it",
-    merging.ADDED: "both add it",
-    merging.DELETED: "one deletes it, the other changes it",
-    merging.MOVED: "one moves it, or what is next to it",
-}
 _AT_ONCE = 8
-_SHOWN_FILES = 20
 _HUB_DEADLINE_S = 1.0
-_People = Mapping[str, list[str]]
 
 
 @command()
 @click.option("--refs", metavar="PATTERN", type=text, help="Compare these references instead of recent branches.")
 @click.option("--only", metavar="REF", type=text, help="Only what concerns this branch, reference or worktree.")
+@click.option("--into", metavar="REF", type=text, help="Take this for the base of all local sides.")
 @click.option("--all-hosts", is_flag=True, help="Also count fetched branches and other machines for the exit status.")
-def conflicts(context: Context, refs: str | None, only: str | None, all_hosts: bool) -> int:
+def conflicts(context: Context, refs: str | None, only: str | None, into: str | None, all_hosts: bool) -> int:
     """Show which worktrees and branches would conflict in a merge.
 
-    It compares all worktrees of this repository with their uncommitted changes, the local branches of the last two
-    weeks, and the main branch. It changes nothing. The exit status is 1 if they conflict, and 4 if some could not be
-    compared. It also lists their conflicts with fetched branches and with your team's other machines.
+    It compares this repository's worktrees, with their uncommitted changes, and the local branches of the last two
+    weeks: each with its base, such as main, and with the others that have that base. It changes nothing. The exit
+    status is 1 if they conflict, and 4 if some could not be compared. It also lists their conflicts with fetched
+    branches and with your team's other machines.
 
     \b
       synapse-git conflicts                             # in this repository
@@ -56,47 +48,67 @@ def conflicts(context: Context, refs: str | None, only: str | None, all_hosts: b
     """
     here = context.checkout
     with ThreadPoolExecutor(_AT_ONCE) as pool:
-        looking = pool.map(merging.worktree, checkout.all_of(here.root, context.env))
-        main = merging.main_branch(here)
-        branches = merging.branches(here, refs or "")
-        sides = [*looking]
-    known = {main.branch, *(side.branch for side in sides)}
-    sides += [side for side in branches if side.branch not in known]
-
-    only_root = os.path.realpath(os.path.join(context.directory, only)) if only and only not in known else None
+        reading = pool.map(sides.worktree, checkout.all_of(here.root, context.env))
+        known = bases.read(here.common_dir)
+        main = _named_base(here.root, into) if into else by_base.target(here, known, known.of("", "").line)
+        listed = sides.branches(here, refs or "")
+        worktrees = [*reading]
+    taken = {main.branch, *(side.branch for side in worktrees)}
+    given = [*worktrees, *(side for side in listed if side.branch not in taken and not _is_base(context, known, side))]
+    only_root = os.path.realpath(os.path.join(context.directory, only)) if only and only not in taken else None
 
     def is_wanted(side: Side) -> bool:
         return not only or side.root == only_root or f"{side.branch}/".startswith(f"{only}/")
 
-    remote = _remote(context, sides, is_required=all_hosts) if all_hosts or not refs else Remote()
+    named_refs = {side.branch for side in listed} if refs else set()
+
+    def is_named(side: Side) -> bool:
+        return side.branch in named_refs or (bool(only) and is_wanted(side))
+
+    remote = _remote(context, worktrees, is_named, is_required=all_hosts) if all_hosts or not refs else Remote()
     if remote.warning:
         output.message(f"note: {remote.warning}")
-    elsewhere = [one for one in remote.conflicts if any(is_wanted(_as_side(party)) for party in (one.ours, one.theirs))]
-    if only and not elsewhere and not any(map(is_wanted, (main, *sides))):
+    elsewhere = [one for one in remote.conflicts if is_wanted(_as_side(one.ours)) or is_wanted(_as_side(one.theirs))]
+    if only and not elsewhere and not any(map(is_wanted, (main, *given))):
         _check_exists(here.root, only)
+    given = by_base.without_copies(known, given, is_named)
     # `land` takes only local branches, so a forge will merge all others.
     are_remote = bool(refs) and not str(refs).startswith("refs/heads")
-    found = merging.find(here, main, sides, is_wanted, by_forge=are_remote or None)
-    people = _who_is_where(context)
-    document = {
-        "main": main.branch,
-        "looked_at": len(sides),
-        "conflicts": [_document(one, people) for one in found.conflicts],
-        "unknown": [{"branch": side.branch, "worktree": _place(side), "why": side.problem} for side in found.unknown],
-        "elsewhere": msgspec.to_builtins(elsewhere),
-    }
-    paragraphs = _paragraphs(context, found, people, len(sides), has_more=bool(elsewhere))
-    paragraphs += [remote_conflicts.paragraph(one, remote.machines) for one in elsewhere]
-    context.answer(document, "\n\n".join(paragraphs))
-    if found.conflicts or (all_hosts and any(one.certain for one in elsewhere)):
+    local = by_base.find(here, known, given, is_wanted, into=main if into else None, by_forge=are_remote or None)
+    report = Report(main.branch, len(given), local, remote._replace(conflicts=elsewhere), _who_is_where(context))
+    if context.json:
+        output.structure(report.document())
+    else:
+        output.result(report.text(context))
+    return _exit_status(report, all_hosts=all_hosts)
+
+
+def _exit_status(report: Report, *, all_hosts: bool) -> int:
+    local, remote = report.local, report.remote if all_hosts else Remote()
+    if any(conflict.certain for conflict in (*local.conflicts, *remote.conflicts)):
         return EXIT_REFUSED
-    return EXIT_CHECKOUT if found.unknown or (all_hosts and remote.warning) else 0
+    return EXIT_CHECKOUT if local.gaps or remote.gaps or remote.warning else 0
 
 
-def _remote(context: Context, sides: Sequence[Side], *, is_required: bool) -> Remote:
+def _named_base(root: str, name: str) -> Side:
+    """Raises: UsageError."""
+    commit = git.commit_id(root, name)
+    if not commit:
+        raise UsageError(f"--into: no branch here is called {texts.said(name)}. To list them: git branch --all")
+    return Side(name, commit=commit, is_base=True)
+
+
+def _is_base(context: Context, known: Bases, side: Side) -> bool:
+    line = known.mainlines.of_ref(side.ref)
+    return line is not None and side.ref in (line.published.name, by_base.target(context.checkout, known, line).ref)
+
+
+def _remote(
+    context: Context, worktrees: Sequence[Side], is_named: Callable[[Side], bool], *, is_required: bool
+) -> Remote:
     """Unless ``is_required``, a failure does not change the exit status."""
     try:
-        return remote_conflicts.find(context, sides)
+        return remote_conflicts.find(context, worktrees, lambda party: is_named(_as_side(party)))
     except SynapseError as error:
         if is_required:
             raise
@@ -114,7 +126,7 @@ def _check_exists(root: str, name: str) -> None:
         raise UsageError(f"no branch here is called {texts.said(name)}. To list them: git branch --all")
 
 
-def _who_is_where(context: Context) -> _People:
+def _who_is_where(context: Context) -> dict[str, list[str]]:
     """Who works in which worktree, by its root, as far as a hub that runs can tell."""
     try:
         answer = hub_client.ask_running(context.hub, "/v2/worktrees", _HUB_DEADLINE_S)
@@ -122,91 +134,3 @@ def _who_is_where(context: Context) -> _People:
         return {}
     known = answer.document["worktrees"] if answer else ()
     return {repo_paths.from_wire(one["root"]): agent_names.at_work(one["agents"], context.env) for one in known}
-
-
-def _name(side: Side) -> str:
-    return repo_paths.show(side.branch or os.path.basename(side.root))
-
-
-def _with_people(side: Side, people: _People, reader: Reader) -> str:
-    there = " and ".join(map(reader.name, people.get(side.root, ())))
-    return f"{_name(side)} (with {there})" if there else _name(side)
-
-
-def _document(conflict: Conflict, people: _People) -> dict[str, Any]:
-    return {
-        "sides": [
-            {
-                "branch": side.branch,
-                "worktree": _place(side),
-                "agents": people.get(side.root, []),
-                "uncommitted": side.uncommitted,
-            }
-            for side in conflict.sides
-        ],
-        "files": [*map(_file_document, conflict.files)],
-    }
-
-
-def _file_document(file: File) -> dict[str, Any]:
-    other = {"other": repo_paths.to_wire(file.other)} if file.other else {}
-    return {"path": repo_paths.to_wire(file.path), "kind": file.kind, "lines": file.lines, **other}
-
-
-def _place(side: Side) -> object:
-    return repo_paths.to_wire(side.root) if side.root else None
-
-
-def _paragraphs(
-    context: Context, found: merging.Found, people: _People, looked_at: int, *, has_more: bool
-) -> list[str]:
-    """``has_more``: conflicts with remote sides follow, so nothing is said to merge cleanly."""
-    paragraphs, reader = [], Reader.of(context)
-    for conflict in found.conflicts:
-        first, second = (_with_people(side, people, reader) for side in conflict.sides)
-        names = [*map(_name, conflict.sides)]
-        count = len(conflict.files)
-        lines = [f"{first} and {second} conflict in {count} file{'s' * (count > 1)}"]
-        width = max(len(repo_paths.show(one.path)) for one in conflict.files[:_SHOWN_FILES])
-        lines += [
-            f"  {repo_paths.show(one.path):<{width}}  {_what(one, names)}" for one in conflict.files[:_SHOWN_FILES]
-        ]
-        if count > _SHOWN_FILES:
-            lines.append(f"  and {count - _SHOWN_FILES} more: synapse-git conflicts --json")
-        paragraphs.append("\n".join([*lines, f"  {_advice(context, found.main, conflict, people)}"]))
-    if found.unknown:
-        rows = [f"  {_with_people(side, people, reader)}: {side.problem}" for side in found.unknown]
-        paragraphs.append("\n".join(["Could not compare", *rows]))
-    concerned = {side[:2] for conflict in found.conflicts for side in conflict.sides if side is not found.main}
-    clean = looked_at - len(found.unknown) - len(concerned)
-    if not has_more and (clean or not paragraphs):
-        other = " other" if paragraphs else ""
-        one = "1 other worktree or branch merges" if other else "The only worktree merges"
-        several = f"{'' if other else 'All '}{clean}{other} worktrees and branches merge"
-        paragraphs.append(f"{one if clean == 1 else several} cleanly")
-    return paragraphs
-
-
-def _what(file: File, names: Sequence[str]) -> str:
-    """``lines 41–47 of ana, 44–46 of ben``."""
-    if file.kind == merging.NUMBERED:
-        return f"has the same number as {repo_paths.show(os.path.basename(file.other))} of {names[1]}"
-    if not all(file.lines):
-        return _KINDS[file.kind]
-    parts = [f"{wording.ranges(lines)} of {name}" for lines, name in zip(file.lines, names, strict=True)]
-    return f"lines {', '.join(parts)}"
-
-
-def _advice(context: Context, main: Side, conflict: Conflict, people: _People) -> str:
-    first, second = conflict.sides
-    if all(one.kind == merging.NUMBERED for one in conflict.files):
-        return f"give the file of {_name(first if second is main else second)} another number; Git will not notice"
-    if second is main:
-        if not first.root:
-            return f"merge {repo_paths.show(main.branch)} into it"
-        before = "commit, then " if first.uncommitted else ""
-        place = texts.shell(os.path.relpath(first.root, context.directory))
-        return f"{before}merge it now: git -C {place} merge {texts.shell_operand(main.branch)}"
-    others = [agent for side in (second, first) for agent in people.get(side.root, ()) if agent != context.agent]
-    then = f"; agree now: synapse-git send --to {texts.shell(others[0])} TEXT" if others else ""
-    return f"whoever merges second resolves it{then}"

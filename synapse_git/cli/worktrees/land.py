@@ -20,7 +20,7 @@ from synapse_git.landing.model.outcome import Status
 from synapse_git.landing.stages import checks, permission, remarks
 from synapse_git.landing.stages.combine import Method
 from synapse_git.landing.stages.destination import Destinations
-from synapse_git.repo import guard_settings, remotes, settings
+from synapse_git.repo import guard_settings, mainlines, remotes, settings
 from synapse_git.repo.checkout import Checkout
 
 
@@ -127,8 +127,9 @@ def _destinations(
 ) -> Destinations:
     """``options``: None for a local landing."""
     if options is None:
-        main = land_options.local_base(context, known, into) if into else branches.main_name(context.checkout, known)
-        return LocalMain(invocation, main)
+        if into:
+            return LocalMain(invocation, land_options.local_base(context, known, into), is_named=True)
+        return LocalMain(invocation, mainlines.read(context.checkout.common_dir).required_local_main(), is_named=False)
     from synapse_git.landing.destinations.pull_request import PullRequests  # a local landing starts sooner without it
 
     return PullRequests(invocation, land_options.remote_base(context, known, into) if into else None, options)

@@ -11,9 +11,9 @@ from synapse_git.base.errors import UsageError
 from synapse_git.cli.common.context import Context
 from synapse_git.landing import selection
 from synapse_git.landing.destinations import proposal
-from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Branch
-from synapse_git.repo import remotes
+from synapse_git.repo import mainlines, remotes
+from synapse_git.repo.branch_refs import LOCAL
 from synapse_git.repo.remotes import RemoteBranch
 
 
@@ -28,13 +28,14 @@ def local_base(context: Context, known: dict[str, Branch], into: str) -> str:
 def remote_base(context: Context, known: dict[str, Branch], into: str) -> RemoteBranch:
     """The remote's branch that ``--into`` means. It need not exist here."""
     common_dir = context.checkout.common_dir
-    main = branches.remote_main(context.checkout, known)
+    lines = mainlines.read(common_dir)
+    main = lines.remote_main
     name = into
     if selection.find(known, into, context.directory):
         name = local_base(context, known, into)
         upstream = remotes.upstream(common_dir, name)
         # A branch that was created from origin/main tracks that, without being main.
-        if upstream and upstream.remote != "." and (upstream != main or name in branches.USUAL_MAINS):
+        if upstream and upstream.remote != "." and (upstream != main or lines.of_ref(LOCAL + name) == lines.main):
             return upstream
     elif named := remotes.parse(common_dir, into):
         return named

@@ -14,13 +14,15 @@ from synapse_git.cli.common import output
 from synapse_git.cli.common.command import command
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.worktrees import land_report
+from synapse_git.landing.destinations import missing_objects
 from synapse_git.landing.destinations.network import Network
-from synapse_git.landing.model import activity, branches, set_aside, state
+from synapse_git.landing.model import activity, set_aside, state
 from synapse_git.landing.model.invocation import Invocation
 from synapse_git.landing.model.steps import Steps
 from synapse_git.landing.stages.people import people_in
-from synapse_git.landing.tidy import merged, removal, tidying
+from synapse_git.landing.tidy import removal, tidying
 from synapse_git.landing.tidy.removal import Verdict
+from synapse_git.repo import git, partial_clones
 
 
 @command()
@@ -28,7 +30,7 @@ from synapse_git.landing.tidy.removal import Verdict
 def tidy(context: Context, dry_run: bool) -> None:
     """Remove merged worktrees and their branches.
 
-    It fetches the remote's main first. A squashed or rebased pull request counts as merged. A worktree stays if it is
+    It fetches their bases first. A squashed or rebased pull request counts as merged. A worktree stays if it is
     in use, has files that exist nowhere else, or has had no commit of its own. Ignored build output and logs are
     moved aside for 14 days. Nothing on the remote changes.
 
@@ -74,18 +76,20 @@ def _say_waiting(common_dir: str) -> None:
 
 
 def _fetch(invocation: Invocation) -> list[str]:
-    """Returns a note if that fails: what was merged at the last fetch still is."""
-    here = invocation.checkout
-    remote = merged.remote_main(here, branches.read(here))
-    if remote is None:
-        return []
-    shown = repo_paths.show(remote.short)
-    output.message(f"fetching {shown}")
-    done = Network(invocation.caller.env, attended=invocation.attended).fetch(here.root, remote)
-    if done.ok:
-        return []
-    why = "".join(done.errors[:1]).removeprefix("fatal: ")
-    return [f"Git could not fetch {shown}, so the last fetch is used: {why}"]
+    """Returns a note for each fetch that fails: what was merged at the last one still is."""
+    here, network = invocation.checkout, Network(invocation.caller.env, attended=invocation.attended)
+    notes = []
+    for remote, members in tidying.remote_bases(here).items():
+        shown = repo_paths.show(remote.short)
+        output.message(f"fetching {shown}")
+        done = network.fetch(here.root, remote)
+        if not done.ok:
+            why = "".join(done.errors[:1]).removeprefix("fatal: ")
+            notes.append(f"Git could not fetch {shown}, so the last fetch is used: {why}")
+        elif partial_clones.is_partial(here.common_dir):
+            for branch in members:
+                missing_objects.fetch(network, here, remote.remote, branch.commit, git.commit_id(here.root, remote.ref))
+    return notes
 
 
 def _line(verdict: Verdict, *, dry_run: bool) -> str:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterator
 
 from synapse_git.base import texts
@@ -12,9 +11,9 @@ from synapse_git.changes.work.checkout_work import Work, by
 from synapse_git.isolation.alone import own_changes
 from synapse_git.isolation.split import rebased_changes
 from synapse_git.isolation.split.moving import Obstacle
-from synapse_git.repo import git
+from synapse_git.repo import bases, checkout, git, refs
+from synapse_git.repo.branch_refs import LOCAL
 
-_REMOTE_MAINS = ("refs/remotes/*/HEAD", "refs/remotes/*/main", "refs/remotes/*/master")
 _MOST_NAMED = 3
 
 
@@ -32,8 +31,8 @@ def obstacles(work: Work, writer: str, start: str, shown: str) -> Iterator[Obsta
 
 
 def commits_along(root: str, start: str) -> str:
-    """A note on the commits up to ``start`` that the remote's main lacks, '' for none. Raises: CheckoutError."""
-    main = _remote_main(root)
+    """A note on the commits up to ``start`` that the remote's base lacks, '' for none. Raises: CheckoutError."""
+    main = _remote_base(root, start)
     if not main:
         return ""
     options = ("--format=%h %s", "-z", "--no-show-signature", f"refs/remotes/{main}..{start}", "--")
@@ -49,9 +48,10 @@ def commits_along(root: str, start: str) -> str:
     )
 
 
-def _remote_main(root: str) -> str:
-    """Such as ``origin/main``, '' if there is none. Origin comes before other remotes."""
-    listed = git.output(root, "for-each-ref", "--format=%(refname) %(symref)", *_REMOTE_MAINS).splitlines()
-    rows = [row.partition(" ") for row in listed]
-    rows.sort(key=lambda row: os.path.dirname(row[0]) != "refs/remotes/origin")
-    return next(((target or ref).removeprefix("refs/remotes/") for ref, _, target in rows), "")
+def _remote_base(root: str, start: str) -> str:
+    """The remote's branch that the checkout at ``root`` leads to, such as ``origin/main``; '' if there is none."""
+    git_dir = checkout.at(root)
+    branch = refs.branch(git_dir)
+    known = bases.read(refs.common_dir(git_dir))
+    remote = known.of(branch and LOCAL + branch, start).line.remote if known.mainlines.main else None
+    return remote.short if remote else ""

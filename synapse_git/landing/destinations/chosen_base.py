@@ -5,10 +5,10 @@ It is kept in the branch's section of Git's configuration, which Git renames and
 
 from __future__ import annotations
 
-from synapse_git.landing.model import branches, results
+from synapse_git.landing.model import results
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.steps import Steps
-from synapse_git.repo import git, remotes
+from synapse_git.repo import bases, git, mainlines, remotes
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.remotes import RemoteBranch
 
@@ -26,14 +26,14 @@ def write(here: Checkout, steps: Steps, branch: str, base: RemoteBranch | None) 
 
 
 def _key(branch: str) -> str:
-    return f"branch.{branch}.synapseBase"
+    return f"branch.{branch}.{bases.REMEMBERED_KEY}"
 
 
 def _of_last_landing(here: Checkout, branch: Branch) -> str:
     """The fallback for a detached worktree, a sandbox that protects the configuration, and a push by release 0.5.0."""
     for result in reversed(results.read(here.common_dir)):
         if result.branch == branch.name and result.by_pr and result.into:
-            if result.into.partition("/")[2] in branches.USUAL_MAINS:
+            if result.is_inferred or result.into.partition("/")[2] in mainlines.MAIN_NAMES:
                 return ""
             earlier_tips = git.output(here.common_dir, "rev-list", "--walk-reflogs", branch.ref, "--").split()
             return result.into if result.tip in earlier_tips else ""

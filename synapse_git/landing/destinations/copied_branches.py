@@ -23,7 +23,7 @@ def why_not_own(here: Checkout, branch: Branch, main: Branch, target: Target, en
         return ""
     log = reflogs.of(here.common_dir, branch.ref)
     beginning = own_commits.before_first_commit(log)
-    if own_commits.created_from(log) == "HEAD":
+    if reflogs.created_from(log) == "HEAD":
         beginning += own_commits.start_of_head(here.common_dir, branch)
     for remote in remotes.names(here.common_dir):
         namesake = remotes.RemoteBranch(remote, branch.name)
@@ -38,7 +38,7 @@ def why_not_own(here: Checkout, branch: Branch, main: Branch, target: Target, en
         # A colleague's commits that are on a remote branch are the lower part of a stack.
         if is_fetched or pushed_commits.by_others(here, env, unmerged, "--not", "--remotes"):
             return "it began as a copy of a fetched branch or pull request"
-    if target.tip and not own_commits.created_from(log):
+    if target.tip and not reflogs.created_from(log):
         return f"it may be a copy of {repo_paths.show(target.short)}, since its reflog does not show that it began here"
     return ""
 

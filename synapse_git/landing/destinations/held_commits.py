@@ -1,11 +1,10 @@
-"""Refuse to rewrite commits that a tag, a release branch or another unmerged remote branch holds."""
+"""Refuse to rewrite commits that a tag or another unmerged remote branch holds."""
 
 from __future__ import annotations
 
 from contextlib import suppress
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.landing.destinations.push_target import Target
 from synapse_git.landing.destinations.remote_view import RemoteView
 from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Branch
@@ -21,14 +20,6 @@ def check_tags(here: Checkout, branch: Branch, main: Branch) -> None:
         tag = repo_paths.show(tags[0].removeprefix("refs/tags/"))
         detail = f"the tag {tag} holds commits of it that {main.shown} lacks, so it may belong to a release"
         raise NotLanded(Reason.REMOTE, detail, _fix(branch, main, "BRANCH"))
-
-
-def check_release(branch: Branch, main: Branch, target: Target) -> None:
-    """Refuse to bring main into what looks like a published release branch. Raises: NotLanded."""
-    if target.tip and branches.is_release_name(target.name):
-        detail = f"{repo_paths.show(target.short)} looks like a release branch, and would get all of {main.shown}"
-        command = f"synapse-git land --pr --into {texts.shell(main.name)} {texts.shell_operand(branch.name)}"
-        raise NotLanded(Reason.REMOTE, detail, f"Push it with Git. If it is meant for {main.shown}: {command}")
 
 
 def check_remote_branches(here: Checkout, branch: Branch, main: Branch, pushed_as: str, view: RemoteView) -> None:

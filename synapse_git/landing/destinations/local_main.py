@@ -8,7 +8,7 @@ from contextlib import suppress
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError, SynapseError
 from synapse_git.base.interruptions import uninterrupted
-from synapse_git.landing.destinations import move_main
+from synapse_git.landing.destinations import local_base, move_main
 from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.invocation import Invocation
@@ -19,30 +19,37 @@ from synapse_git.landing.stages.checks import check_main
 from synapse_git.landing.stages.combine import Method
 from synapse_git.landing.stages.destination import Candidate
 from synapse_git.landing.stages.people import people_in, tell
+from synapse_git.repo import mainlines
 
 
 class LocalMain:
-    """It is the same for all branches, and so is its own `Destinations`."""
+    """It is the same for all branches, and so is its own `Destinations`. ``is_named``: by ``--into``."""
 
     by_pr = False
     notes = ()
+    is_inferred = False
 
-    def __init__(self, invocation: Invocation, name: str) -> None:
+    def __init__(self, invocation: Invocation, name: str, *, is_named: bool) -> None:
         self._invocation = invocation
         self._here = invocation.checkout
+        self._is_named = is_named
         self.local_name = name
 
     def main(self) -> Branch:
         return branches.current(self._here, self.local_name)
 
-    def plan(self, branch: Branch) -> LocalMain:  # noqa: ARG002
+    def plan(self, branch: Branch) -> LocalMain:
+        if not self._is_named:
+            local_base.check(self._here.common_dir, branch, self.local_name)
         return self
 
     def fetch(self, branch: Branch, steps: Steps) -> LocalMain:  # noqa: ARG002
-        return self
+        return self.plan(branch)
 
-    def why_only_by_name(self, branch: Branch) -> None:
-        """``--all`` may take any branch."""
+    def why_only_by_name(self, branch: Branch) -> NotLanded | None:
+        if mainlines.read(self._here.common_dir).of_ref(branch.ref):
+            return NotLanded(Reason.BASE, "it is a long-lived branch. To land it, name it, and its base with --into")
+        return None
 
     def check_branch(self, branch: Branch) -> None:
         """Any branch may land."""

@@ -82,6 +82,12 @@ class Network:
         """Fetch the commits of ``ref`` from an address. No local ref changes."""
         return self._fetch(directory, url, ref)
 
+    def fetch_objects(self, directory: str, remote: str, ids: Sequence[str]) -> Done:
+        """Fetch trees or blobs into a partial clone, as Git does when it misses one."""
+        options = ("--quiet", "--no-tags", "--no-write-fetch-head", "--recurse-submodules=no", "--filter=blob:none")
+        fetch = ("-c", "fetch.negotiationAlgorithm=noop", "fetch", "--no-auto-maintenance", *options)
+        return self._git(directory, _FETCH_TIMEOUT_S, *fetch, "--", remote, *ids)
+
     def list_refs(self, directory: str, remote: str, *refs: str) -> Done:
         return self._git(directory, _FETCH_TIMEOUT_S, "ls-remote", "--symref", "--", remote, *refs)
 

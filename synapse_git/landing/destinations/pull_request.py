@@ -14,11 +14,13 @@ from synapse_git.landing.destinations import (
     forge_address,
     forges,
     held_commits,
+    missing_objects,
     proposal,
     pushed_commits,
     pushing,
     rival_branches,
 )
+from synapse_git.landing.destinations.network import Network
 from synapse_git.landing.destinations.push_target import Target
 from synapse_git.landing.destinations.remote_view import LiveRemoteView, RemoteView
 from synapse_git.landing.destinations.routing import Route, Router
@@ -31,7 +33,8 @@ from synapse_git.landing.stages import combine, remarks
 from synapse_git.landing.stages.combine import Method
 from synapse_git.landing.stages.destination import Candidate
 from synapse_git.merging import merged_branches
-from synapse_git.repo import git, remotes
+from synapse_git.repo import git, mainlines, remotes
+from synapse_git.repo.mainlines import Mainlines
 from synapse_git.repo.remotes import RemoteBranch
 
 _MAX_NAME_WORDS = 6
@@ -59,16 +62,15 @@ class PullRequests:
         self._invocation = invocation
         self._into = into
         self._options = options
-        known = branches.read(here)
-        self._usual = into or branches.remote_main(here, known)
-        self.local_name = _local_name(self._usual, known) if self._usual else ""
+        lines = mainlines.read(here.common_dir)
+        self._usual = into or lines.remote_main
+        self.local_name = _local_name(self._usual, lines) if self._usual else ""
 
     def main(self) -> Branch:
         here, usual = self._invocation.checkout, self._usual
         if usual and (commit := git.commit_id(here.common_dir, usual.ref)):
             return Branch(usual.short, commit, "", "", usual.ref)
-        known = branches.read(here)
-        return known[branches.main_name(here, known)]._replace(upstream="")
+        return branches.current(here, mainlines.read(here.common_dir).required_local_main())._replace(upstream="")
 
     def plan(self, branch: Branch) -> PullRequest:
         view = RemoteView(self._invocation.checkout.common_dir)
@@ -79,6 +81,8 @@ class PullRequests:
         here = self._invocation.checkout
         view = LiveRemoteView(self._invocation, steps.env)
         route = Router(here, branch, self._into, view).route()
+        network = Network(steps.env, attended=self._invocation.attended)
+        missing_objects.fetch(network, here, route.base.remote, branch.commit, view.fetch(route.base))
         if not branch.is_detached:  # before the tests, so that a second attempt has the same base
             chosen_base.write(here, steps, branch.name, route.base if route.is_chosen else None)
         return PullRequest(self._invocation, route, view, self._options)
@@ -93,6 +97,7 @@ class PullRequest:
         self._view = view
         self._options = options
         self.notes = route.notes
+        self.is_inferred = not route.is_chosen
 
     def main(self) -> Branch:
         base = self._route.base
@@ -101,6 +106,8 @@ class PullRequest:
     def why_only_by_name(self, branch: Branch) -> NotLanded | None:
         target = self._route.target
         command = f"synapse-git land --pr {texts.shell_operand(branch.name)}"
+        if self._route.is_long_lived:
+            return NotLanded(Reason.REMOTE, "it is a long-lived branch. To land it, name it, and its base with --into")
         if target.tip and not branches.count(self._here, f"{target.tip}..{branch.commit}"):
             return NotLanded(Reason.REMOTE, f"it has nothing to push. To update it anyway, name it: {command}")
         if why := copied_branches.why_not_own(self._here, branch, self.main(), target, self._env):
@@ -116,10 +123,11 @@ class PullRequest:
             return None
         if wanted is Method.MERGE:
             return Method.MERGE_MAIN
-        held_commits.check_tags(self._here, branch, main)
         target = self._route.target
-        if not self._route.is_chosen:
-            held_commits.check_release(branch, main, target)
+        if target.tip and self._route.is_long_lived:
+            notes.append("it is a long-lived branch, so its commits are not rewritten")
+            return Method.MERGE_MAIN if apart.behind else None
+        held_commits.check_tags(self._here, branch, main)
         if target.tip and pushed_commits.by_others(self._here, self._env, target.tip, *self._merged(branch, main)):
             notes.append("somebody else has pushed to it, so its commits are not rewritten")
             return Method.MERGE_MAIN if apart.behind else None
@@ -179,12 +187,10 @@ class PullRequest:
         return [f"^{main.commit}", f"^{last}"]
 
 
-def _local_name(base: RemoteBranch, known: dict[str, Branch]) -> str:
+def _local_name(base: RemoteBranch, lines: Mainlines) -> str:
     """What ``base`` is called here. A local ``master`` may track ``origin/main``."""
-    for name in (base.name, *branches.USUAL_MAINS):
-        if name in known and known[name].upstream == base.ref:
-            return name
-    return base.name
+    line = lines.of_ref(base.ref)
+    return line.local.short if line and line.local else base.name
 
 
 def _new_name(message: str, commit: str) -> str:

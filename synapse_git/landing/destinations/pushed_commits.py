@@ -10,7 +10,7 @@ from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.landing.destinations.push_target import Target
 from synapse_git.landing.destinations.routing import Route
-from synapse_git.landing.model import branches, own_commits
+from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.outcome import NotLanded, Reason
 from synapse_git.landing.stages import combine
@@ -41,7 +41,7 @@ def check_replaceable(here: Checkout, branch: Branch, main: Branch, route: Route
     moves = continuation.moves_since(here.common_dir, log, target.tip)
     lacking = ("--cherry-pick", "--right-only", f"{branch.commit}...{target.tip}", f"^{main.commit}")
     # Without the pushed tip in a whole reflog, the remote branch has moved on by itself, or is an earlier namesake.
-    never_had_it = not moves and bool(own_commits.created_from(log))
+    never_had_it = not moves and bool(reflogs.created_from(log))
     is_namesake = never_had_it and merged_branches.has_changes_of(here.common_dir, main.commit, target.tip)
     if is_namesake:
         detail = f"{_shown(target)} is an earlier branch of that name, which is merged"

@@ -26,18 +26,22 @@ def notes(here: Checkout, hub: Mapping[str, str], branch: Branch, commit: str) -
     try:
         project = here.project()
         reported = from_hub.reported(hub, project.namespace) if project else from_hub.Reported()
-        with git.deadline(_TIMEOUT_S), closing(Survey(here)) as survey:
+        with git.deadline(_TIMEOUT_S), closing(Survey(here, is_named=lambda party: party == pushed.party)) as survey:
             survey.refresh(here, reported.machines)
-            conflicts = survey.conflicts(pushed)
+            conflicts, gaps = survey.conflicts(pushed), [*survey.gaps(pushed), *reported.gaps]
     except (SynapseError, OSError) as error:
         return [f"it was not compared with other branches: {texts.said(error)}"]
     lines = []
     for found in conflicts:
-        if found.certain and found.theirs.kind != "main":
-            paths = texts.few([*map(wording.path_of, found.certain)])
-            lines.append(f"it will conflict with {wording.name(found.theirs)} in {paths}")
+        files = found.certain or found.with_driver
+        if files and not found.theirs.is_base:
+            verb, paths = "will" if found.certain else "may", texts.few([*map(wording.path_of, files)])
+            lines.append(f"it {verb} conflict with {wording.name(found.theirs)} in {paths}")
     if len(lines) > _MAX_NAMED:
         lines[_MAX_NAMED:] = [f"and with {len(lines) - _MAX_NAMED} more: synapse-git conflicts"]
+    if gaps:
+        names = texts.few([wording.name(gap.side) for gap in gaps])
+        lines.append(f"it was not compared with all of {names}. To see why: synapse-git conflicts")
     if reported.warning:
         lines.append(reported.warning)
     return lines

@@ -10,21 +10,29 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.landing.destinations import chosen_base, push_target
 from synapse_git.landing.destinations.push_target import Target
 from synapse_git.landing.destinations.remote_view import RemoteView
-from synapse_git.landing.model import branches, own_commits
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.outcome import NotLanded, Reason
 from synapse_git.merging import merged_branches
-from synapse_git.repo import git, reflogs, remotes
+from synapse_git.repo import bases, git, mainlines, reflogs, remotes
+from synapse_git.repo.bases import Why
+from synapse_git.repo.branch_refs import LOCAL
 from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.mainlines import Mainline
 from synapse_git.repo.remotes import RemoteBranch
+
+_MAX_NAMED = 3
 
 
 class Route(NamedTuple):
-    """``is_chosen``: ``base`` is particular to this branch, and is to be remembered. ``notes``: for the report."""
+    """``is_chosen``: ``base`` was stated for this branch, and is to be remembered. ``notes``: for the report.
+
+    ``is_long_lived``: the branch itself is, so what was pushed of it is never rewritten.
+    """
 
     base: RemoteBranch
     target: Target
     is_chosen: bool
+    is_long_lived: bool
     notes: Sequence[str]
 
 
@@ -32,12 +40,13 @@ class Router:
     """Finds the route of one branch. ``into``: the value of ``--into``. Raises: NotLanded, CheckoutError."""
 
     def __init__(self, here: Checkout, branch: Branch, into: RemoteBranch | None, view: RemoteView) -> None:
-        self._here = here
         self._common_dir = here.common_dir
         self._branch = branch
         self._into = into
         self._view = view
-        self._known = branches.read(here)
+        self._bases = bases.read(here.common_dir)
+        self._mainlines = self._bases.mainlines
+        self._assumed_main = self._mainlines.remote_main
         self._upstream = remotes.upstream(here.common_dir, branch.name)
         self._remembered = chosen_base.read(here, branch)
         self._pushed = push_target.earlier(here.common_dir, branch)
@@ -45,12 +54,29 @@ class Router:
 
     def route(self) -> Route:
         target = self._target()
-        base = self._chosen_base(target)
-        route = Route(base or self._main(), target, base is not None, self._notes)
-        if target.name == route.base.name or self._is_main(target.branch):
-            fix = f"Put its commits on another branch: git branch NEW_NAME {texts.shell(self._branch.name)}"
-            raise NotLanded(Reason.REMOTE, "it is a main branch, and land never pushes one", fix)
-        return route
+        if self._is_main(target.branch):
+            raise self._is_a_main_branch()
+        is_long_lived = any(map(self._mainlines.is_long_lived, (self._branch.name, target.name)))
+        of_open = self._open_bases(target)
+        base = self._named_base(of_open)
+        if base is None and is_long_lived:
+            detail = "it is a long-lived branch, and nobody has said that it goes into another"
+            fix = f"Push it with Git. For a pull request, name its base: {self._command(None)}"
+            raise NotLanded(Reason.REMOTE, detail, fix)
+        base = base or self._upstream_as_base(target)
+        is_chosen = base is not None
+        if base is None:
+            base = self._inferred_base()
+            if of_open is None and (other := self._other_possible_base(base, target)):
+                detail = f"the lookup of its pull request failed, and it may go into {_shown(other)}"
+                raise self._doubt_about(other, detail)
+        if target.name == base.name:
+            raise self._is_a_main_branch()
+        return Route(base, target, is_chosen, is_long_lived, self._notes)
+
+    def _is_a_main_branch(self) -> NotLanded:
+        fix = f"Put its commits on another branch: git branch NEW_NAME {texts.shell(self._branch.name)}"
+        return NotLanded(Reason.REMOTE, "it is a main branch, and land never pushes one", fix)
 
     def _target(self) -> Target:
         """The name under which the branch was pushed before, or else its own."""
@@ -79,7 +105,7 @@ class Router:
 
     def _is_pushed_copy(self, remote_branch: RemoteBranch) -> bool:
         """Was the branch pushed under this other name? A local branch of that name has the better right to it."""
-        if remote_branch.name in self._known or remote_branch in (self._into, self._remembered):
+        if LOCAL + remote_branch.name in self._mainlines.refs or remote_branch in (self._into, self._remembered):
             return False
         is_address = remote_branch.remote not in (".", *remotes.names(self._common_dir))
         return (is_address or remote_branch in self._pushed) and not self._is_main(remote_branch)
@@ -88,14 +114,13 @@ class Router:
         return bool(target.tip) and not self._is_main(target.branch) and not self._is_in_main(target.tip)
 
     def _is_main(self, remote_branch: RemoteBranch) -> bool:
-        names = {*branches.USUAL_MAINS, self._view.known_default(remote_branch.remote)}
+        names = {*mainlines.MAIN_NAMES, self._view.known_default(remote_branch.remote)}
         if self._assumed_main:
             names.add(self._assumed_main.name)
         return remote_branch.name in names
 
-    def _chosen_base(self, target: Target) -> RemoteBranch | None:
-        """The base that is particular to this branch, fetched. None if it goes into main."""
-        of_open = self._open_bases(target)
+    def _named_base(self, of_open: Sequence[RemoteBranch] | None) -> RemoteBranch | None:
+        """The base that somebody has named, now or earlier, fetched. ``of_open``: see `_open_bases`."""
         if self._into:
             if not self._view.fetch(self._into):
                 fix = f"See the branches that it has: git ls-remote --heads {texts.shell(self._into.remote)}"
@@ -107,29 +132,54 @@ class Router:
             detail = f"it has open pull requests into {' and '.join(map(_shown, of_open))}"
             raise NotLanded(Reason.REMOTE, detail, f"Name one: {self._command(of_open[0])}")
         if of_open and self._view.fetch(of_open[0]):
-            return of_open[0]
+            return self._because(of_open[0], "its open pull request goes there")
         if self._remembered and self._is_usable(self._remembered):
-            return self._remembered
-        base = self._upstream_as_base(target)
-        if base is None and of_open is None and (other := self._other_possible_base(target)):
-            raise self._doubt_about(other, f"the lookup of its pull request failed, and it may go into {_shown(other)}")
+            return self._because(self._remembered, Why.REMEMBERED)
+        return None
+
+    def _inferred_base(self) -> RemoteBranch:
+        """The long-lived branch that the branch's history leads to, fetched."""
+        main = self._fetched_main
+        found = self._bases.of(self._branch.ref, self._branch.commit)
+        options = [self._on_remote(line) for line in found.lines]
+        if not found.is_clear:
+            fix = "Name the branch to merge into: " + "    Or: ".join(map(self._command, options[:_MAX_NAMED]))
+            detail = f"its base is not clear: it forks from a commit of {texts.few([*map(_shown, options)])}"
+            raise NotLanded(Reason.REMOTE, detail, fix)
+        if found.line.is_main or options[0] == main:
+            return self._because(self._main(), found.why)
+        if not self._view.fetch(options[0]):
+            detail = f"its base is {texts.said(found.line.name)}, since {found.why}, but the remote has no such branch"
+            fix = f"Push that first, or name another base: {self._command(main)}"
+            raise NotLanded(Reason.REMOTE, detail, fix)
+        return self._because(options[0], found.why)
+
+    def _on_remote(self, line: Mainline) -> RemoteBranch:
+        fetched = self._mainlines.remote_branch(line.remote.name) if line.remote else None
+        return fetched or RemoteBranch(self._base_remote, line.name)
+
+    def _because(self, base: RemoteBranch, why: str) -> RemoteBranch:
+        """Say why it is the base, unless there is nothing but main to choose."""
+        if base != self._assumed_main or len(self._mainlines.by_name) > 1:
+            self._notes.append(f"its base is {_shown(base)}, since {why}")
         return base
 
-    def _other_possible_base(self, target: Target) -> RemoteBranch | None:
-        """A long-lived branch from which this one may have started, and which lacks commits of main.
+    def _other_possible_base(self, base: RemoteBranch, target: Target) -> RemoteBranch | None:
+        """A long-lived branch from which this one may have started, and which lacks commits of ``base``.
 
-        Bringing main in would add those commits to a pull request into that branch.
+        Bringing ``base`` in would add those commits to a pull request into that branch.
         """
-        main = self._view.fetch(self._main())
+        main = self._view.fetch(base)
         start = git.output(self._common_dir, "merge-base", main, self._branch.commit, ok=(0, 1))
-        if not start or self._is_main(target.branch):
+        if not start:
             return None
         filters = [f"--contains={start}", f"--no-contains={main}", f"refs/remotes/{self._base_remote}"]
         for ref in git.output(self._common_dir, "for-each-ref", "--format=%(refname)", *filters).splitlines():
             other = remotes.parse(self._common_dir, ref)
             if other is None or other.name == target.name:
                 continue
-            if (self._is_main(other) or branches.is_release_name(other.name)) and self._view.fetch(other):
+            is_rival = self._mainlines.is_long_lived(other.name) and other.name not in mainlines.DEPLOY_NAMES
+            if is_rival and self._view.fetch(other):
                 return other
         return None
 
@@ -144,7 +194,7 @@ class Router:
             return None
         if not self._is_main(base) and not self._began_at_upstream:
             raise self._doubt_about(base, f"it tracks {_shown(base)}, but was not created from that branch")
-        return base
+        return self._because(base, Why.UPSTREAM)
 
     def _is_usable(self, base: RemoteBranch) -> bool:
         """Fetch a possible base. False, with a note, if it is deleted or merged."""
@@ -159,7 +209,7 @@ class Router:
 
     def _is_long_lived(self, base: RemoteBranch, tip: str) -> bool:
         """A release branch stays in use although main has all of it, be it newly cut or made of backports."""
-        if self._is_main(base) or branches.is_release_name(base.name) or self._fetched_main is None:
+        if self._is_main(base) or self._mainlines.is_long_lived(base.name) or self._fetched_main is None:
             return True
         if git.output(self._common_dir, "tag", "--points-at", tip):
             return True
@@ -189,10 +239,6 @@ class Router:
             yield RemoteBranch(self._base_remote, default)
 
     @cached_property
-    def _assumed_main(self) -> RemoteBranch | None:
-        return branches.remote_main(self._here, self._known)
-
-    @cached_property
     def _base_remote(self) -> str:
         """The remote that has the pull request, if there is one."""
         known = remotes.names(self._common_dir)
@@ -208,7 +254,7 @@ class Router:
 
     @cached_property
     def _began_at_upstream(self) -> bool:
-        start = own_commits.created_from(reflogs.of(self._common_dir, self._branch.ref))
+        start = reflogs.created_from(reflogs.of(self._common_dir, self._branch.ref))
         return bool(start) and self._branch.upstream in (start, f"refs/remotes/{start}", f"refs/heads/{start}")
 
     def _open_bases(self, target: Target) -> list[RemoteBranch] | None:

@@ -1,4 +1,4 @@
-"""The local branches of a repository: which one is main, and where each is checked out.
+"""The local branches of a repository, and where each is checked out.
 
 A worktree with a detached HEAD counts as a branch whose name is its absolute path. No real branch can have such a name.
 """
@@ -6,7 +6,6 @@ A worktree with a detached HEAD counts as a branch whose name is its absolute pa
 from __future__ import annotations
 
 import os
-import re
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import NamedTuple
@@ -15,14 +14,11 @@ from synapse_git.base import files, repo_paths
 from synapse_git.base.errors import CheckoutError
 from synapse_git.landing.model import state
 from synapse_git.merging import merged_branches
-from synapse_git.repo import checkout, git, refs, remotes
+from synapse_git.repo import checkout, git, reflogs, refs
+from synapse_git.repo.branch_refs import Ref
 from synapse_git.repo.checkout import Checkout
-from synapse_git.repo.remotes import RemoteBranch
 
 _HEADS = "refs/heads/"
-_ORIGIN = "refs/remotes/origin/"
-USUAL_MAINS = ("main", "master", "trunk", "develop")
-_RELEASE_NAME = re.compile(r"(releases?|stable|maint|maintenance|support)($|[-_/]v?\d)|v?\d+\.(\d+|x)\b")
 _MAX_REF_BYTES = 8192
 
 
@@ -66,7 +62,7 @@ def read(here: Checkout) -> dict[str, Branch]:
     taken = {branch.root for branch in found.values()}
     for root, git_dir in detached.items():
         if root not in taken and (commit := refs.head(git_dir)):
-            found[root] = Branch(root, commit, root, "", _head_ref(here.common_dir, git_dir))
+            found[root] = Branch(root, commit, root, "", reflogs.head_ref(here.common_dir, git_dir))
     return found
 
 
@@ -98,11 +94,7 @@ def git_dirs(common_dir: str) -> dict[str, str]:
 
 def head_refs(common_dir: str) -> dict[str, str]:
     """By the root of each worktree: the name under which all worktrees find its HEAD."""
-    return {root: _head_ref(common_dir, git_dir) for root, git_dir in git_dirs(common_dir).items()}
-
-
-def _head_ref(common_dir: str, git_dir: str) -> str:
-    return "main-worktree/HEAD" if git_dir == common_dir else f"worktrees/{os.path.basename(git_dir)}/HEAD"
+    return {root: reflogs.head_ref(common_dir, git_dir) for root, git_dir in git_dirs(common_dir).items()}
 
 
 def tip(common_dir: str, name: str) -> str:
@@ -125,43 +117,11 @@ def pick(branches: dict[str, Branch], name: str) -> Branch:
     raise CheckoutError(f"the branch {repo_paths.show(name)} was deleted meanwhile")
 
 
-def main_name(here: Checkout, branches: dict[str, Branch]) -> str:
-    """Origin's default branch, else one with a usual name, else that of the first checkout. Raises: CheckoutError.
-
-    Among usual names, that of the first checkout wins.
-    """
-    default = git.output(here.common_dir, "symbolic-ref", "--quiet", f"{_ORIGIN}HEAD", ok=(0, 1))
-    first = refs.branch(here.common_dir)
-    usual = sorted(USUAL_MAINS, key=lambda name: name != first)
-    for name in (default.removeprefix(_ORIGIN), *usual, first):
-        if name in branches:
-            return name
-    raise CheckoutError("there is no main branch. Name the branch to land on: synapse-git land --into BRANCH")
-
-
-def remote_main(here: Checkout, branches: dict[str, Branch]) -> RemoteBranch | None:
-    """The remote's main as far as it is known offline: main's upstream, else the remote's default branch.
-
-    Unlike `main_name`, it never takes a branch for main only because it is checked out. Raises: CheckoutError.
-    """
-    remote = remotes.primary(here.common_dir)
-    default = remotes.default_branch(here.common_dir, remote) if remote else ""
-    first = refs.branch(here.common_dir)
-    for name in (default, *sorted(USUAL_MAINS, key=lambda name: name != first)):
-        found = remotes.counterpart(here.common_dir, name) if name in branches else None
-        if found and default in ("", name, found.name):
-            return found
-    if default:
-        return RemoteBranch(remote, default)
-    for name in USUAL_MAINS if remote else ():
-        if git.commit_id(here.common_dir, RemoteBranch(remote, name).ref):
-            return RemoteBranch(remote, name)
-    return None
-
-
-def is_release_name(name: str) -> bool:
-    """Does it look like ``release/2.1``, ``stable`` or ``1.x``? That is only ever a reason to leave a branch alone."""
-    return bool(_RELEASE_NAME.match(name))
+def of_ref(ref: Ref, known: Mapping[str, Branch]) -> Branch:
+    """A local or fetched branch, such as one side of a `Mainline`."""
+    if ref.name.startswith(_HEADS) and ref.short in known:
+        return known[ref.short]
+    return Branch(ref.short, ref.commit, "", "", ref.name)
 
 
 def is_merged(here: Checkout, branch: Branch, main: Branch) -> bool:

@@ -33,6 +33,7 @@ class Reason(StrEnum):
     BUSY = "busy"
     GIT = "git"
     REMOTE = "remote"
+    BASE = "base"
 
 
 class NotLanded(Exception):
@@ -59,6 +60,7 @@ class Outcome:
 
     ``pushed_to``: such as ``origin/one``. ``pull_request``: its URL. ``opened``: it is new.
     ``into``: the branch that it goes into, '' if that was not found out. ``set_aside``: what its removal has kept.
+    ``is_inferred``: nobody has stated ``into``; it follows from the branch's history.
     """
 
     branch: str
@@ -71,6 +73,7 @@ class Outcome:
     pull_request: str = ""
     opened: bool = False
     into: str = ""
+    is_inferred: bool = False
     set_aside: Entry | None = None
     failure: NotLanded | None = None
     notes: list[str] = field(default_factory=list)

@@ -10,8 +10,6 @@ from synapse_git.landing.model.branches import Branch
 from synapse_git.repo import reflogs
 from synapse_git.repo.reflogs import RefMove
 
-_COMMITS = ("commit", "cherry-pick", "revert", "am:")
-_CREATED = "branch: Created from "
 _JUMPS = ("reset:", "checkout:", "branch:")
 
 
@@ -28,22 +26,12 @@ def having_any(common_dir: str, candidates: Collection[Branch]) -> set[str]:
 
 def made_on(common_dir: str, branch: Branch) -> set[str]:
     """The commits that were made on the branch, and not only reached by a reset or a pull. Raises: CheckoutError."""
-    made = set()
-    for commit, _, message in reflogs.of(common_dir, branch.ref):
-        is_rebased = "(finish)" in message and not message.endswith(commit)
-        if is_rebased or message.startswith((*_COMMITS, "land: Merge")) or ": Merge made by " in message:
-            made.add(commit)
-    return made
-
-
-def created_from(log: Sequence[RefMove]) -> str:
-    """What the branch with this reflog was created from, as it was typed; '' if that is not known."""
-    return log[-1].message.removeprefix(_CREATED) if log and log[-1].message.startswith(_CREATED) else ""
+    return {move.commit for move in reflogs.of(common_dir, branch.ref) if move.is_new_commit}
 
 
 def before_first_commit(log: Sequence[RefMove]) -> list[RefMove]:
     """The entries of a branch's reflog from before any commit was made on it, oldest first."""
-    return [*takewhile(lambda move: not move.message.startswith(_COMMITS), reversed(log))]
+    return [*takewhile(lambda move: not move.message.startswith(reflogs.COMMITTING), reversed(log))]
 
 
 def start_of_head(common_dir: str, branch: Branch) -> list[RefMove]:
@@ -55,7 +43,7 @@ def start_of_head(common_dir: str, branch: Branch) -> list[RefMove]:
     log = reflogs.of(common_dir, head) if head else []
     switches = [at for at, move in enumerate(log) if move.message.startswith("checkout:")]
     created_at = max((at for at in switches if log[at].message.endswith(f" to {branch.name}")), default=len(log))
-    return [move for move in log[created_at + 1 :] if not move.message.startswith(_COMMITS)][:1]
+    return [move for move in log[created_at + 1 :] if not move.message.startswith(reflogs.COMMITTING)][:1]
 
 
 def _leads_to_commit(log: Sequence[RefMove]) -> bool:
@@ -64,7 +52,7 @@ def _leads_to_commit(log: Sequence[RefMove]) -> bool:
     for entry in log:
         if sought and entry.commit != sought:
             continue
-        if entry.message.startswith(_COMMITS):
+        if entry.message.startswith(reflogs.COMMITTING):
             return True
         sought = entry.commit if entry.message.startswith(_JUMPS) else ""
     return False

@@ -25,6 +25,7 @@ class Result(NamedTuple):
     """``tip``: the branch's commit afterwards. ``failure``: why it did not land, '' if it did. ``at``: Unix seconds.
 
     ``by_pr``: it was pushed instead, or was to be. ``pull_request``: the URL, if it is known.
+    ``is_inferred``: see `Outcome`.
     """
 
     branch: str
@@ -34,6 +35,7 @@ class Result(NamedTuple):
     failure: str = ""
     by_pr: bool = False
     pull_request: str = ""
+    is_inferred: bool = False
 
 
 def path(common_dir: str) -> str:
@@ -50,7 +52,11 @@ def read(common_dir: str) -> list[Result]:
 
 def _result(row: Mapping[str, Any]) -> Result:
     result = Result(str(row["branch"]), str(row["into"]), str(row["tip"]), float(row["at"]), str(row["failure"]))
-    return result._replace(by_pr=bool(row.get("by_pr")), pull_request=str(row.get("pull_request", "")))
+    return result._replace(
+        by_pr=bool(row.get("by_pr")),
+        pull_request=str(row.get("pull_request", "")),
+        is_inferred=bool(row.get("is_inferred")),
+    )
 
 
 def record(common_dir: str, outcome: Outcome, *, by_pr: bool = False) -> None:
@@ -61,7 +67,7 @@ def record(common_dir: str, outcome: Outcome, *, by_pr: bool = False) -> None:
     with suppress(CheckoutError, OSError):
         tip = branches.tip(common_dir, outcome.branch)
         latest = Result(outcome.branch, outcome.into, tip, time.time(), failure, by_pr, outcome.pull_request)
-        results = [*read(common_dir), latest]
+        results = [*read(common_dir), latest._replace(is_inferred=outcome.is_inferred)]
         _FORMAT.write(path(common_dir), {"results": [result._asdict() for result in results[-_MAX_RESULTS:]]})
 
 

@@ -52,6 +52,10 @@ class Destination(Protocol):
     def notes(self) -> Sequence[str]:
         """What the user should know about this choice."""
 
+    @property
+    def is_inferred(self) -> bool:
+        """Does `main` only follow from the branch's history?"""
+
     def main(self) -> Branch:
         """The branch to combine with, such as ``main`` or ``origin/main``."""
 

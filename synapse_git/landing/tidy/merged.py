@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import NamedTuple
 
-from synapse_git.landing.model import branches, own_commits
+from synapse_git.landing.model import own_commits
 from synapse_git.landing.model.branches import Branch
 from synapse_git.merging import merged_branches
-from synapse_git.repo import git, remotes
-from synapse_git.repo.checkout import Checkout
-from synapse_git.repo.remotes import RemoteBranch
+from synapse_git.repo import git
+from synapse_git.repo.bases import Bases, Why
+from synapse_git.repo.mainlines import Mainline
 
 
 class Commit(NamedTuple):
@@ -55,9 +55,18 @@ class Graph:
         return any(self.base in self.commits[commit].parents for commit in self.ahead(head))
 
 
-def remote_main(here: Checkout, known: dict[str, Branch]) -> RemoteBranch | None:
-    """`branches.remote_main`, or else the counterpart of a local main with an unusual name. Raises: CheckoutError."""
-    return branches.remote_main(here, known) or remotes.counterpart(here.common_dir, branches.main_name(here, known))
+def by_base(known: Bases, candidates: Collection[Branch]) -> dict[Mainline, list[Branch]]:
+    """Group branches by the long-lived branch that they lead to. Raises: CheckoutError.
+
+    A branch whose base is not clear is in several groups. A long-lived branch is in none.
+    """
+    known.preload([(branch.ref, branch.commit) for branch in candidates])
+    groups: dict[Mainline, list[Branch]] = {}
+    for branch in candidates:
+        base = known.of(branch.ref, branch.commit)
+        for line in base.lines if base.why is not Why.ITSELF else ():
+            groups.setdefault(line, []).append(branch)
+    return groups
 
 
 def find(common_dir: str, candidates: Collection[Branch], graph: Graph) -> set[str]:

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from synapse_git.base import repo_paths, texts
@@ -11,38 +12,82 @@ from synapse_git.landing.model import branches, own_commits
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.tidy import merged, removal
 from synapse_git.landing.tidy.removal import Verdict
-from synapse_git.repo import git
+from synapse_git.repo import bases
 from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.mainlines import Mainline
+from synapse_git.repo.remotes import RemoteBranch
 
 
 class Merged(NamedTuple):
-    """The worktrees that ``into`` has, such as ``origin/main``.
+    """``branches``: those that their bases have. ``into``: main as they were compared with it, such as ``origin/main``.
 
-    ``begun``: the names of those with a commit of their own. ``main``: the local one.
-    ``landed``: the worktrees that only the local main has.
+    ``begun``: the names of those with a commit of their own. ``main_root``: the checkout of main, or ''.
+    ``held_back``: the ones that are merged somewhere, but perhaps not where they belong.
     """
 
     into: str
     branches: list[Branch]
     begun: set[str]
-    main: Branch
-    landed: list[Branch]
+    main_root: str
+    held_back: list[Verdict]
+
+
+def remote_bases(here: Checkout) -> dict[RemoteBranch, list[Branch]]:
+    """What to fetch before `find`: main and the other bases, each with its branches. Raises: CheckoutError."""
+    known = bases.read(here.common_dir)
+    lines = known.mainlines
+    found: dict[RemoteBranch, list[Branch]] = {lines.remote_main: []} if lines.remote_main else {}
+    if lines.main is None:
+        return found
+    groups = {lines.main: list[Branch]()} | merged.by_base(known, _candidates(branches.read(here)))
+    for line, members in groups.items():
+        if line.remote and (remote := lines.remote_branch(line.remote.name)):
+            found[remote] = members
+    return found
 
 
 def find(here: Checkout) -> Merged:
-    """By the remote's main as last fetched. Without one, by the local main. Raises: CheckoutError."""
-    known = branches.read(here)
-    main = known[branches.main_name(here, known)]
-    into, base = main.name, main.commit
-    remote = merged.remote_main(here, known)
-    if remote and (fetched := git.commit_id(here.common_dir, remote.ref)):
-        into, base = remote.short, fetched
-    long_lived = (remote.name if remote else main.name, main.name, *branches.USUAL_MAINS)
-    others = [branch for branch in known.values() if branch.root and branch.name not in long_lived]
-    found = _merged_into(here, others, base)
-    rest = [branch for branch in others if branch not in found]
-    landed = _merged_into(here, rest, main.commit) if base != main.commit else []
-    return Merged(into, found, own_commits.having_any(here.common_dir, found), main, landed)
+    """By each branch's base on the remote, as last fetched. Without one, by the local base. Raises: CheckoutError."""
+    local, known = branches.read(here), bases.read(here.common_dir)
+    main = known.of("", "").line
+    found, held_back = {}, {}
+    merged_in = defaultdict[Branch, list[Mainline]](list)
+    for line, members in merged.by_base(known, _candidates(local)).items():
+        published = _merged_into(here, members, line.published.commit)
+        for branch in published:
+            merged_in[branch].append(line)
+        if line.local and line.local.commit != line.published.commit:
+            rest = [branch for branch in members if branch not in published]
+            for branch in _merged_into(here, rest, line.local.commit):
+                held_back[branch] = _only_landed(branch, line, line.local.short)
+    for branch, lines in merged_in.items():
+        if others := [line for line in known.of(branch.ref, branch.commit).lines if line not in lines]:
+            held_back[branch] = _in_doubt(branch, lines[0], others[0])
+        else:
+            found[branch.name] = branch
+    main_root = branches.of_ref(main.local, local).root if main.local else ""
+    begun = own_commits.having_any(here.common_dir, found.values())
+    return Merged(main.published.short, [*found.values()], begun, main_root, [*held_back.values()])
+
+
+def _candidates(local: Mapping[str, Branch]) -> list[Branch]:
+    return [branch for branch in local.values() if branch.root]
+
+
+def _only_landed(branch: Branch, base: Mainline, local_name: str) -> Verdict:
+    local = repo_paths.show(local_name)
+    why = f"it has landed on {local}, but {repo_paths.show(base.published.short)} lacks it"
+    into = "" if base.is_main else f" --into {texts.shell(local_name)}"
+    command = f"synapse-git land --no-pr{into} --remove {texts.shell_operand(branch.name)}"
+    return Verdict(branch, f"{why}. Push {local} first, or remove it now: {command}")
+
+
+def _in_doubt(branch: Branch, having: Mainline, lacking: Mainline) -> Verdict:
+    name = having.published.short
+    why = f"{repo_paths.show(name)} has it, but it may be meant for {repo_paths.show(lacking.published.short)}"
+    way = "--pr" if having.remote else "--no-pr"
+    command = f"synapse-git land {way} --into {texts.shell(name)} --remove {texts.shell_operand(branch.name)}"
+    return Verdict(branch, f"{why}. If it is not: {command}")
 
 
 def _merged_into(here: Checkout, candidates: Sequence[Branch], base: str) -> list[Branch]:
@@ -59,14 +104,11 @@ def judge(here: Checkout, found: Merged, people_in: Callable[[str], Sequence[str
             yield Verdict(branch, "it has had no commit of its own")
             continue
         try:
-            verdict = removal.judge(here, branch, found.main.root, people_in(branch.root))
+            verdict = removal.judge(here, branch, found.main_root, people_in(branch.root))
         except (CheckoutError, OSError) as error:
             verdict = Verdict(branch, texts.said(error))
         yield verdict
-    for branch in found.landed:
-        why = f"it has landed on {found.main.shown}, but {repo_paths.show(found.into)} lacks it"
-        command = f"synapse-git land --no-pr --remove {texts.shell_operand(branch.name)}"
-        yield Verdict(branch, f"{why}. Push {found.main.shown} first, or remove it now: {command}")
+    yield from found.held_back
 
 
 def foreseen(verdicts: Sequence[Verdict]) -> Iterator[Verdict]:

@@ -6,17 +6,20 @@ import os
 import re
 import tempfile
 from collections.abc import Collection, Iterable, Sequence
+from contextlib import suppress
 from functools import lru_cache
 
+from synapse_git.base import files
 from synapse_git.base.bounded import trim
-from synapse_git.merging import merged_branches, trial_merge
+from synapse_git.merging import merged_branches, trial_merge, unmerged_history
 from synapse_git.merging.outlines.outline import MAX_COMMITS
+from synapse_git.merging.unmerged_history import Beginning
 from synapse_git.repo import git
 from synapse_git.repo.git_objects import GitObjects
 
 _MAX_ANSWERS = 3000
+_NONE = frozenset[str]()
 _MAX_COMMIT_BYTES = 1 << 20
-_MAX_EARLIER_TIPS = 200
 _COMMITTER = re.compile(rb"^committer .*> (\d{1,10}) ", re.MULTILINE)
 
 
@@ -28,17 +31,30 @@ class CommitGraph:
         self._objects = objects
         self._bases: dict[tuple[str, str], str] = {}
         self._changes: dict[tuple[str, str], dict[str, str]] = {}
+        self._oldest: dict[tuple[str, str], frozenset[str]] = {}
+        self._failures: dict[tuple[str, str], str] = {}
+        self._shallow: object = None
+        self._packs: object = None
         self.committed_at = lru_cache(_MAX_ANSWERS)(self._committed_at)
         self.last_merged = lru_cache(_MAX_ANSWERS)(self._last_merged)
         self.between = lru_cache(_MAX_ANSWERS)(self._between)
-        self.earlier_tips = lru_cache(_MAX_EARLIER_TIPS)(self._earlier_tips)
 
     def has(self, commit: str) -> bool:
         """Is a commit that a peer names in this repository? Call `forget_missing` after a fetch."""
         return self.committed_at(commit) is not None
 
     def forget_missing(self) -> None:
+        """Forget the answers that a fetch may have changed."""
         self.committed_at.cache_clear()
+        shallow, packs = (files.stamp(f"{self._common_dir}/{name}") for name in ("shallow", "objects/pack"))
+        if shallow != self._shallow:
+            self._bases.clear()
+            self._oldest.clear()
+            self.last_merged.cache_clear()
+            self.between.cache_clear()
+        if packs != self._packs:
+            self._failures.clear()
+        self._shallow, self._packs = shallow, packs
 
     def base(self, tip: str, other: str) -> str:
         """The merge base, '' if there is none."""
@@ -53,33 +69,38 @@ class CommitGraph:
         """The paths in which two commits differ, each with Git's letter. A rename is a ``D`` and an ``A``."""
         if old == new:
             return {}
-        self._load_changes([(old, new)])
+        if (old, new) in self._failures:
+            raise git.GitFailed(self._failures[old, new])
+        try:
+            self._load_changes([(old, new)])
+        except git.GitFailed as error:  # a partial clone lacks a tree
+            self._failures[old, new] = str(error)
+            trim(self._failures, _MAX_ANSWERS)
+            raise
         return self._changes[old, new]
+
+    def share_commits(self, tip: str, other: str, main: str) -> bool:
+        """Do two branches have a commit in common that ``main`` lacks?"""
+        self.preload([tip, other], main)
+        return not self._oldest.get((tip, main), _NONE).isdisjoint(self._oldest.get((other, main), _NONE))
 
     def preload(self, tips: Collection[str], main: str) -> None:
         """Find the bases and changes of many branches with two processes, instead of two for each branch."""
-        unknown = {tip for tip in tips if tip != main and (tip, main) not in self._bases}
+        unknown = {tip for tip in tips if tip != main and (tip, main) not in self._oldest}
         if not unknown:
             return
         trim(self._bases, _MAX_ANSWERS)
-        listed = self._run(["rev-list", "--parents", "--topo-order", "--reverse"], [f"^{main}", *unknown])
-        # For each commit that main lacks: the commits of main at which its history enters main's.
-        forks: dict[str, set[str]] = {}
-        for row in listed.decode("ascii").splitlines():
-            commit, *parents = row.split()
-            forks[commit] = set()
-            for parent in parents:
-                forks[commit] |= forks.get(parent, {parent})
-            if len(forks[commit]) > 2:  # only "one or several" matters
-                forks[commit] = set(sorted(forks[commit])[:2])
+        trim(self._oldest, _MAX_ANSWERS)
+        beginnings = unmerged_history.parse(self._run(unmerged_history.LISTING, [f"^{main}", *unknown]))
         pairs = []
         for tip in unknown:
-            candidates = forks.get(tip, {tip})
-            if len(candidates) <= 1:
-                self._bases[tip, main] = min(candidates, default="")
+            forks, self._oldest[tip, main] = beginnings.get(tip, Beginning(frozenset([tip])))
+            if len(forks) <= 1:
+                self._bases[tip, main] = min(forks, default="")
             if (base := self.base(tip, main)) not in ("", tip):
                 pairs.append((base, tip))
-        self._load_changes(pairs)
+        with suppress(git.GitFailed):  # `changes` then finds out which of them fails
+            self._load_changes([pair for pair in pairs if pair not in self._failures])
 
     def _load_changes(self, pairs: Sequence[tuple[str, str]]) -> None:
         unknown = [pair for pair in pairs if pair not in self._changes]
@@ -122,8 +143,3 @@ class CommitGraph:
             return ()
         options = ("--topo-order", f"--max-count={MAX_COMMITS}")
         return tuple(git.output(self._common_dir, "rev-list", *options, f"{base}..{tip}", "--").split())
-
-    def _earlier_tips(self, directory: str, ref: str, _tip: str) -> frozenset[str]:
-        """The commits in a reflog. ``_tip`` is for the cache."""
-        options = ("--walk-reflogs", "--ignore-missing", f"--max-count={_MAX_EARLIER_TIPS}")
-        return frozenset(git.output(directory or self._common_dir, "rev-list", *options, ref, "--").split())

@@ -1,50 +1,60 @@
 """Compare one of this machine's sides with any other side.
 
-The first pass starts no process, and nearly always finds nothing. Only if it does is Git asked what is merged already
-and which commits the two share, and they are compared again without those.
+The first pass starts no process, and nearly always finds nothing. Only if it does, or if the two share commits, is Git
+asked what is merged already, and they are compared again without that.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 
 import msgspec
 
 from synapse_git.base.repo_paths import from_wire, to_wire
 from synapse_git.merging import numbered_files
-from synapse_git.merging.conflict import Clash
+from synapse_git.merging.attributes import FileRules
+from synapse_git.merging.conflict import Clash, Party
 from synapse_git.merging.outlines import file_clashes, ranges
 from synapse_git.merging.outlines.commit_graph import CommitGraph
-from synapse_git.merging.outlines.contents import Contents
+from synapse_git.merging.outlines.contents import Contents, MissingBlob
 from synapse_git.merging.outlines.outline import File, Span
 from synapse_git.merging.outlines.sides import LocalSide, PeerSide, Side
+from synapse_git.repo.branch_origins import BranchOrigins
 
 
 class Comparison:
-    """``main``: the commit into which all sides will be merged. Methods may raise `CheckoutError`."""
+    """``main``: the commit into which all sides will be merged. Methods may raise `CheckoutError`.
 
-    def __init__(self, graph: CommitGraph, contents: Contents, main: str) -> None:
+    ``root``: the checkout whose attributes count for a side that has none.
+    ``incomplete``: the sides of which a partial clone lacked a file. That file is reported as ``unknown``.
+    """
+
+    def __init__(self, graph: CommitGraph, contents: Contents, origins: BranchOrigins, main: str, root: str) -> None:
         self.main = main
+        self.incomplete = set[Party]()
         self._graph = graph
         self._contents = contents
+        self._origins = origins
+        self._root = root
+
+    def may_conflict(self, ours: LocalSide, theirs: Side) -> bool:
+        """A quick check. Sides that share a commit conflict also if one takes back what the other changes."""
+        return ours.meets(theirs) or self._share_commits(ours, theirs)
 
     def clashes(self, ours: LocalSide, theirs: Side) -> Iterator[Clash]:
         """The files in which the two conflict."""
-        if not any(self._compare(ours, theirs)):
+        if not self._share_commits(ours, theirs) and not any(self._compare(ours, theirs)):
             return
         ours = self.unmerged(ours)
         if isinstance(theirs, PeerSide):
-            known = next(filter(self._graph.has, (theirs.tip, *theirs.outline.commits)), "")
-            shared = known if self._was_tip_of(ours, known) else self._shared_commit(ours, known)
-            for clash in self._compare(ours, theirs, shared):
-                if not (known and self._is_merged(theirs, known, from_wire(clash.path))):
-                    yield clash
-        elif theirs.party.kind == "main":
+            yield from self._with_peer(ours, theirs)
+        elif theirs.party.is_base:
             yield from self._compare(ours, theirs.since(ours.base))
-        elif self._is_copy_of(ours, theirs) or self._is_copy_of(theirs, ours):
+        elif self._is_backup_of(ours, theirs) or self._is_backup_of(theirs, ours):
             return
         elif shared := self._shared_commit(ours, theirs.tip):
-            yield from self._compare(ours.since(shared), theirs.since(shared))
+            yield from self._compare(ours.since(shared), theirs.since(shared), shared)
         else:
             yield from self._compare(ours, self.unmerged(theirs))
 
@@ -61,30 +71,63 @@ class Comparison:
         diff = self._contents.diff(old, new)
         return msgspec.structs.replace(file, spans=None if diff is None else ranges.mapped(file.spans, diff))
 
+    def _share_commits(self, ours: LocalSide, theirs: Side) -> bool:
+        if ours.base == ours.tip or theirs.party.is_base:
+            return False
+        if isinstance(theirs, PeerSide):
+            return not theirs.commits.isdisjoint(ours.commits)
+        return self._graph.share_commits(ours.tip, theirs.tip, self.main)
+
+    def _with_peer(self, ours: LocalSide, peer: PeerSide) -> Iterator[Clash]:
+        known = next(filter(self._graph.has, (peer.tip, *peer.outline.commits)), "")
+        shared = known if self._was_tip_of(ours, known) else self._shared_commit(ours, known)
+        if shared and (later := peer.since(shared)):
+            found = self._compare(ours.since(shared), later, shared)
+        else:
+            found = self._compare(ours, peer, shared)
+        for clash in found:
+            if not (known and self._is_merged(peer, known, from_wire(clash.path))):
+                yield clash
+
     def _compare(self, ours: LocalSide, theirs: Side, shared: str = "") -> Iterator[Clash]:
-        for path in sorted(ours.paths & theirs.paths):
-            our_file = self._pending_file(ours, path, ours.base)
-            their_file = our_file and self._pending_file(theirs, path, ours.base)
-            if not our_file or not their_file:
-                continue
-            kinds = {our_file.kind, their_file.kind}
-            if (
-                shared
-                and kinds & {"deleted", "moved"}
-                and len(kinds) > 1
-                and not self._contents.in_commit(shared, path)
-            ):
-                continue  # a shared commit has removed it, and one side has brought it back
-            shared_spans = self._edits(ours.base, shared, path) if shared else ()
-            if verdict := file_clashes.judge(our_file, their_file, shared_spans):
-                lines = ours.lines(our_file, verdict.spans) if verdict.spans else ()
-                shown_path = our_file.renamed if our_file.kind == "moved" else our_file.path
-                yield Clash(shown_path, verdict.kind, lines, verdict.ours_first)
+        """``shared``: the newest unmerged commit that both have. The sides may begin there, or at their bases."""
+        common = sorted(ours.paths & theirs.paths)
+        rules = self._contents.attributes.of_all(ours.source.root or self._root, common) if common else {}
+        for path in common:
+            try:
+                clash = self._compare_file(ours, theirs, path, shared, rules[path])
+            except MissingBlob:
+                self.incomplete.add(theirs.party)
+                clash = Clash(to_wire(path), "unknown")
+            if clash:
+                yield clash
         for path in _files_in_the_way(ours, theirs):
             yield Clash(to_wire(path), "moved")
         if ours.numbered:
             for path, other in numbered_files.taken_twice(ours.numbered, theirs.numbered):
                 yield Clash(to_wire(path), "numbered", other=to_wire(other))
+
+    def _compare_file(self, ours: LocalSide, theirs: Side, path: str, shared: str, rules: FileRules) -> Clash | None:
+        if shared == ours.base:
+            our_file, their_file, shared = ours.file(path), theirs.file(path), ""
+        else:
+            our_file = self._pending_file(ours, path, ours.base)
+            their_file = our_file and self._pending_file(theirs, path, ours.base)
+        if not our_file or not their_file:
+            return None
+        kinds = {our_file.kind, their_file.kind}
+        if shared and kinds & {"deleted", "moved"} and len(kinds) > 1 and not self._contents.in_commit(shared, path):
+            return None  # a shared commit has removed it, and one side has brought it back
+        shared_spans = self._edits(ours.base, shared, path) if shared else ()
+        verdict = file_clashes.judge(our_file, their_file, shared_spans, is_whole=rules.merge == "binary")
+        sources = [side.source for side in (ours, theirs) if isinstance(side, LocalSide)]
+        is_uncommitted = any(path in source.uncommitted for source in sources)
+        kind = verdict and rules.kind_of(verdict.kind, is_uncommitted=is_uncommitted)
+        if not verdict or not kind:
+            return None
+        lines = ours.lines(our_file, verdict.spans) if verdict.spans and kind != "unknown" else ()
+        shown_path = our_file.renamed if our_file.kind == "moved" else our_file.path
+        return Clash(shown_path, kind, lines, verdict.ours_first)
 
     def _pending_file(self, side: Side, path: str, base: str) -> File | None:
         """The part of a side's change that main lacks, in the lines of ``base``."""
@@ -99,7 +142,7 @@ class Comparison:
     def _not_in_main(self, side: Side, path: str) -> File | None:
         """A peer may sleep while its branch is merged, and then its outline is out of date."""
         file = side.file(path)
-        if file is None or side.party.kind == "main":
+        if file is None or side.party.is_base:
             return file
         if file.kind == "deleted" and isinstance(side, PeerSide):
             return file if self._contents.in_commit(self.main, path) else None
@@ -113,20 +156,22 @@ class Comparison:
         file, last = peer.file(path), self._graph.last_merged(known, self.main)
         if not (file and file.spans and last and self._graph.has(peer.base)):
             return False
-        return not ranges.without(file.spans, self._edits(peer.base, last, path))
+        with suppress(MissingBlob):
+            return not ranges.without(file.spans, self._edits(peer.base, last, path))
+        return False
 
     def _edits(self, old: str, new: str, path: str) -> Sequence[Span]:
         diff = self._contents.diff(self._contents.in_commit(old, path), self._contents.in_commit(new, path))
         return diff.spans if diff else ()
 
-    def _is_copy_of(self, original: LocalSide, copy: LocalSide) -> bool:
+    def _is_backup_of(self, original: LocalSide, copy: LocalSide) -> bool:
         """Is ``copy`` a backup or a push of ``original``, from before an amend or a rebase?"""
         return not copy.source.root and not original.party.is_remote and self._was_tip_of(original, copy.tip)
 
     def _was_tip_of(self, side: LocalSide, commit: str) -> bool:
         if not commit or self._graph.base(commit, self.main) == commit:
             return False
-        return commit in self._graph.earlier_tips(side.source.root, side.source.ref, side.tip)
+        return self._origins.was_made_as_tip(side.source.ref, side.source.head, commit)
 
     def _shared_commit(self, ours: LocalSide, theirs: str) -> str:
         """The newest unmerged commit that both sides have, or ''. ``theirs``: their newest one that we know."""

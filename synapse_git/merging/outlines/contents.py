@@ -5,13 +5,16 @@ from __future__ import annotations
 import os
 import stat
 import time
+from contextlib import suppress
 from functools import lru_cache
 from typing import NamedTuple
 
 from synapse_git.base import files, repo_paths
 from synapse_git.base.bounded import trim
+from synapse_git.merging.attributes import Attributes
 from synapse_git.merging.outlines import ranges
 from synapse_git.merging.outlines.outline import Span
+from synapse_git.repo import git
 from synapse_git.repo.git_objects import GITLINK, GitObjects
 
 MAX_FILE_BYTES = 4 << 20
@@ -25,6 +28,8 @@ _RACY_S = 0.02
 class OnDisk(NamedTuple):
     """A file in a worktree. ``stamp`` changes with its content."""
 
+    root: str
+    path: str
     full_path: str
     is_link: bool
     written_at: float
@@ -46,22 +51,32 @@ def on_disk(root: str, path: str) -> Version:
         return ""
     now = time.time()
     unique = now if abs(now - found.st_ctime) < _RACY_S else 0.0
-    return OnDisk(full_path, is_link, found.st_ctime, (found.st_ino, found.st_size, found.st_mtime_ns, unique))
+    stamp = found.st_ino, found.st_size, found.st_mtime_ns, unique
+    return OnDisk(root, path, full_path, is_link, found.st_ctime, stamp)
+
+
+class MissingBlob(git.GitFailed):
+    """A partial clone lacks a version of a file."""
 
 
 class Contents:
     """For one repository, and one thread at a time. Methods may raise `CheckoutError`."""
 
-    def __init__(self, objects: GitObjects) -> None:
+    def __init__(self, objects: GitObjects, attributes: Attributes) -> None:
+        self.attributes = attributes
         self._objects = objects
+        self._missing = set[str]()
         self._written_at: dict[tuple[str, str, tuple[int, int, int]], float] = {}
         self.in_commit = lru_cache(_MAX_DIFFS)(self._in_commit)
         self.diff = lru_cache(_MAX_DIFFS)(self._diff)
 
     def read(self, version: Version, *, like: bytes | None = None) -> bytes | None:
-        """None if it is missing or too large. Git converts a worktree's CRLF unless the blob ``like`` has it too."""
+        """None for no file, or one that is too large. Raises: MissingBlob.
+
+        A worktree's file gets the line ends that Git would commit. ``like``: its committed version.
+        """
         if isinstance(version, str):
-            return self._objects.read(version, MAX_FILE_BYTES) if version else None
+            return self._read_blob(version) if version else None
         try:
             if version.is_link:
                 return os.fsencode(os.readlink(version.full_path))
@@ -70,9 +85,13 @@ class Contents:
             content = files.read(version.full_path, MAX_FILE_BYTES)
         except OSError:
             return None
-        if like is not None and b"\r\n" not in like:
-            return content.replace(b"\r\n", b"\n")
+        if b"\r\n" in content:
+            return self.attributes.of(version.root, version.path).as_committed(content, like)
         return content
+
+    def forget_missing(self) -> None:
+        """Call this after a fetch."""
+        self._missing.clear()
 
     def dated(self, side: str, path: str, spans: tuple[Span, ...], written_at: float) -> tuple[Span, ...]:
         """Give each span the time that its file had when the span was first seen."""
@@ -82,6 +101,15 @@ class Contents:
             result.append(Span(*span.edit, first_seen))
         trim(self._written_at, _MAX_TIMES)
         return tuple(result)
+
+    def _read_blob(self, blob: str) -> bytes | None:
+        if blob not in self._missing:
+            with suppress(git.GitFailed):
+                content = self._objects.read(blob, MAX_FILE_BYTES)
+                if content is not None or self._objects.has(blob):
+                    return content
+            self._missing.add(blob)
+        raise MissingBlob(f"the object {blob[:10]} is missing")
 
     def _in_commit(self, commit: str, path: str) -> str:
         """The id of the blob at ``path``; '' also for a directory or a submodule."""

@@ -18,8 +18,11 @@ class Verdict(NamedTuple):
     ours_first: bool = False
 
 
-def judge(ours: File, theirs: File, shared: Sequence[Span] = ()) -> Verdict | None:
-    """None if the two merge. All count lines in the same base. ``shared``: the edits of commits that both have."""
+def judge(ours: File, theirs: File, shared: Sequence[Span] = (), *, is_whole: bool = False) -> Verdict | None:
+    """None if the two merge. All count lines in the same base. ``shared``: the edits of commits that both have.
+
+    ``is_whole``: Git does not merge this file's lines.
+    """
     kinds = {ours.kind, theirs.kind}
     if kinds == {"deleted"} or (theirs.kind == "changed" and theirs.spans == ()):
         return None
@@ -33,10 +36,18 @@ def judge(ours: File, theirs: File, shared: Sequence[Span] = ()) -> Verdict | No
         return None if is_all_shared else Verdict("deleted")
     if ours.spans is None or theirs.spans is None:
         return Verdict("unknown")
-    verdict = _judge_lines(ranges.without(ours.spans, shared), ranges.without(theirs.spans, shared), shared)
+    our_spans, their_spans = ranges.without(ours.spans, shared), ranges.without(theirs.spans, shared)
+    verdict = _judge_whole(our_spans, their_spans) if is_whole else _judge_lines(our_spans, their_spans, shared)
     if verdict and verdict.kind == "changed" and "added" in kinds:
         return Verdict("added", ours_first=verdict.ours_first)
     return verdict
+
+
+def _judge_whole(ours: Sequence[Span], theirs: Sequence[Span]) -> Verdict | None:
+    if not ours or not theirs or [span.edit for span in ours] == [span.edit for span in theirs]:
+        return None
+    ours_first = min(span.written_at for span in ours) < min(span.written_at for span in theirs)
+    return Verdict("changed", ours_first=ours_first)
 
 
 def _judge_lines(ours: Sequence[Span], theirs: Sequence[Span], shared: Sequence[Span]) -> Verdict | None:

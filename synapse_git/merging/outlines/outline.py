@@ -19,6 +19,7 @@ MAX_FILES = 1000
 MAX_PER_MACHINE = 50
 MAX_AGENTS = 20
 MAX_COMMITS = 50
+MAX_BASES = 50
 MAX_NAME_CHARACTERS = 200
 END_OF_FILE = 1 << 30
 """Where the range of a file ends that is compared whole, such as a binary one."""
@@ -33,7 +34,7 @@ _Time = Annotated[float, msgspec.Meta(ge=0, le=1e11)]
 class Span(NamedTuple):
     """The base's lines from ``first`` up to ``after`` are replaced. They count from 0, and are equal for an insertion.
 
-    ``digest``: of the new text. It has only 16 bits, so that it cannot confirm a guess of that text.
+    ``digest``: 16 bits of the new text's hash. It rules out nearly all wrong guesses, so it can reveal a short secret.
     ``written_at``: in Unix seconds. It tells which of two writers was the later one.
     """
 
@@ -74,6 +75,8 @@ class Outline(msgspec.Struct, frozen=True, kw_only=True):
     ``commits``: the newest ones between ``base`` and ``tip``, by which a peer finds those that it shares.
     ``files_total`` also counts the files that did not fit. ``changed_at``: in Unix seconds.
     ``other_bases``: for peers that may lack ``base``, the files whose line numbers are different in their base.
+    ``leads_to``: the name of the branch's base, or of each that it may have. Hubs before 0.6.6 drop this and the next.
+    ``since``: for commits that peers may share, the changes after each.
     """
 
     id: OutlineId
@@ -86,6 +89,13 @@ class Outline(msgspec.Struct, frozen=True, kw_only=True):
     files_total: _Line = 0
     changed_at: _Time = 0.0
     other_bases: dict[_Commit, tuple[File, ...]] = {}
+    leads_to: Annotated[tuple[_Name, ...], msgspec.Meta(max_length=MAX_BASES)] = ()
+    since: dict[_Commit, tuple[File, ...]] = {}
+
+    @property
+    def left_out(self) -> int:
+        """How many files did not fit."""
+        return max(self.files_total - len(self.files), 0)
 
 
 class Machine(msgspec.Struct, frozen=True):
@@ -97,16 +107,24 @@ class Machine(msgspec.Struct, frozen=True):
     outlines: tuple[Outline, ...]
 
 
-def within_limit(outline: Outline) -> Outline:
-    """Make an outline fit into `MAX_BYTES`: first without the other bases, then with only paths, then with fewer."""
-    if _fits(outline):
-        return outline
-    outline = msgspec.structs.replace(outline, other_bases={})
+def within_limit(outline: Outline, tracked: int) -> Outline:
+    """Make an outline fit into `MAX_BYTES`. Its first ``tracked`` files are the last to lose their lines, or to go."""
+    return next(filter(_fits, _ever_smaller(outline, tracked)))
+
+
+def _ever_smaller(outline: Outline, tracked: int) -> Iterator[Outline]:
+    yield outline
+    yield msgspec.structs.replace(outline, since={})
+    outline = msgspec.structs.replace(outline, since={}, other_bases={})
+    yield outline
     paths = tuple(File(file.path, file.kind, None, file.renamed) for file in outline.files)
-    while not _fits(outline):
-        outline = msgspec.structs.replace(outline, files=paths)
-        paths = paths[: len(paths) * 3 // 4]
-    return outline
+    # With the lines of the tracked files if those fit, and else with paths alone.
+    for whole in (outline.files[:tracked], ()):
+        rest = paths[len(whole) :]
+        while rest:
+            yield msgspec.structs.replace(outline, files=whole + rest)
+            rest = rest[: len(rest) * 3 // 4]
+        yield msgspec.structs.replace(outline, files=whole)
 
 
 def decode(raw: msgspec.Raw) -> Outline:
@@ -115,7 +133,7 @@ def decode(raw: msgspec.Raw) -> Outline:
         raise ValueError(f"it has {len(raw)} bytes, and the limit is {MAX_BYTES}")
     try:
         outline = msgspec.json.decode(raw, type=Outline)
-        for files in (outline.files, *outline.other_bases.values()):
+        for files in (outline.files, *outline.other_bases.values(), *outline.since.values()):
             for file in files:
                 _check_file(file)
     except (msgspec.MsgspecError, InvalidScope, RecursionError) as error:
@@ -133,6 +151,7 @@ def _fits(outline: Outline) -> bool:
 
 def _names(outline: Outline) -> Iterator[str]:
     yield outline.branch
+    yield from outline.leads_to
     for agent in outline.agents:
         yield from (agent.name, agent.state, agent.task)
 

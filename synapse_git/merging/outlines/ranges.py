@@ -9,10 +9,9 @@ from operator import attrgetter
 from typing import NamedTuple
 
 from synapse_git.merging import hunks
+from synapse_git.merging.attributes import is_binary
 from synapse_git.merging.outlines.outline import END_OF_FILE, Span
 
-# Git takes a file for binary if it finds a NUL within this many bytes.
-_BINARY_PROBE_BYTES = 8000
 _FIRST, _AFTER = attrgetter("first"), attrgetter("after")
 
 
@@ -29,14 +28,10 @@ def diff(old: bytes | None, new: bytes) -> Diff:
         return Diff()
     found = [] if old is None or is_binary(old) or is_binary(new) else hunks.between(old, new)
     if not found:
-        return Diff((Span(0, END_OF_FILE, _digest(new.replace(b"\r\n", b"\n"))),))
+        return Diff((Span(0, END_OF_FILE, _digest(new)),))
     spans = tuple(Span(hunk.first, hunk.after, _digest(b"".join(hunk.text))) for hunk in found)
     places = tuple((hunk.starts, hunk.starts + len(hunk.text)) for hunk in found)
     return Diff(spans, places)
-
-
-def is_binary(content: bytes) -> bool:
-    return b"\0" in content[:_BINARY_PROBE_BYTES]
 
 
 def touching(span: Span, others: Sequence[Span]) -> Sequence[Span]:

@@ -19,9 +19,10 @@ _LETTERS = {"changed": "M", "added": "A", "deleted": "D", "moved": "D"}
 
 
 class Source(NamedTuple):
-    """A branch or a worktree at one time. ``ref``: its branch's full name, or ``HEAD``.
+    """A branch or a worktree at one time. ``ref``: its branch's full name, or `reflogs.head_ref`.
 
     ``uncommitted``: the paths in a worktree that differ from ``tip``. ``version`` changes with their contents.
+    ``left_out``: how many more of them there are. ``head``: for a worktree, the name of its HEAD.
     """
 
     party: Party
@@ -29,6 +30,8 @@ class Source(NamedTuple):
     tip: str
     uncommitted: frozenset[str] = frozenset()
     version: object = None
+    left_out: int = 0
+    head: str = ""
 
     @property
     def root(self) -> str:
@@ -91,6 +94,23 @@ class LocalSide(_Changes):
         if base not in self._on_other_bases:
             self._on_other_bases[base] = LocalSide(self._graph, self._contents, self.source, base)
         return self._on_other_bases[base]
+
+    @cached_property
+    def commits(self) -> tuple[str, ...]:
+        """The newest ones after the base, newest first."""
+        return self._graph.between(self.base, self.tip)
+
+    def is_untracked(self, path: str) -> bool:
+        """Does no commit of the side have that file, and not the base either?"""
+        return path not in self._committed and not self._contents.in_commit(self.base, path)
+
+    def filtered(self, paths: Iterable[str]) -> set[str]:
+        """Those of ``paths`` that are uncommitted, and have a clean filter."""
+        uncommitted = self.source.uncommitted.intersection(paths)
+        attributes = self._contents.attributes
+        if not uncommitted or not attributes.has_filters():
+            return set()
+        return {path for path, rules in attributes.of_all(self.source.root, uncommitted).items() if rules.has_filter}
 
     def version(self, path: str) -> Version:
         if path not in self.source.uncommitted:
@@ -163,14 +183,19 @@ class LocalSide(_Changes):
 
 
 class PeerSide(_Changes):
-    """Another machine's outline."""
+    """Another machine's outline. ``shared``: a commit in `Outline.since`, for only the changes after that."""
 
-    def __init__(self, machine: str, outline: Outline) -> None:
+    def __init__(self, machine: str, outline: Outline, shared: str = "") -> None:
         agents = tuple(agent.name for agent in outline.agents)
         party = Party("outline", f"{machine}/{outline.id}", outline.branch, machine=machine, agents=agents)
         self.outline = outline
-        self._files = {from_wire(file.path): file for file in outline.files}
-        super().__init__(party, outline.base, outline.tip, frozenset(self._files))
+        self.commits = frozenset(outline.commits)
+        self._files = {from_wire(file.path): file for file in (outline.since[shared] if shared else outline.files)}
+        super().__init__(party, shared or outline.base, outline.tip, frozenset(self._files))
+
+    def since(self, shared: str) -> PeerSide | None:
+        """None if its machine has not sent the changes after that commit."""
+        return PeerSide(self.party.machine, self.outline, shared) if shared in self.outline.since else None
 
     def file(self, path: str) -> File | None:
         return self._files.get(path)

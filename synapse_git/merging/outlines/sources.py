@@ -7,17 +7,20 @@ import os
 import time
 from collections.abc import Callable, Collection, Iterator
 from contextlib import suppress
-from typing import Literal, NamedTuple
+from functools import cache
+from typing import NamedTuple
 
 from synapse_git.base import files, repo_paths
 from synapse_git.base.errors import CheckoutError
 from synapse_git.merging import worktree_changes
-from synapse_git.merging.conflict import Party
+from synapse_git.merging.conflict import MAIN_ID, Party
 from synapse_git.merging.outlines.contents import on_disk
 from synapse_git.merging.outlines.sides import Source
-from synapse_git.repo import branch_refs, checkout, refs
+from synapse_git.repo import branch_refs, checkout, guard_settings, reflogs, refs, remotes
+from synapse_git.repo.bases import Bases
 from synapse_git.repo.branch_refs import Ref
 from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.mainlines import Mainline, Mainlines
 
 MAX_BRANCHES = 1000
 MAX_UNCOMMITTED = 10_000
@@ -42,14 +45,38 @@ Records = Callable[[str], Recorded | None]
 """By a worktree's root. None if it is not being recorded."""
 
 
-class Branches(NamedTuple):
-    """``local``, ``fetched``: the recent ones. ``remote_main``: ``main``, unless the local one is ahead."""
+class Branches:
+    """All branches at one time. ``local``, ``fetched``: the recent ones, without those that others are merged into.
 
-    main: Source
-    remote_main: Source
-    local: list[Source]
-    fetched: list[Source]
-    refs: dict[str, Ref]
+    Methods may raise `CheckoutError`.
+    """
+
+    def __init__(self, lines: Mainlines, *, by_pr: bool) -> None:
+        self.bases = Bases(lines)
+        self.local: list[Source] = []
+        self.fetched: list[Source] = []
+        self.pushed_commits = {ref.commit for ref in lines.refs.values() if ref.name.startswith(branch_refs.FETCHED)}
+        self.target = cache(self._target)
+        self._lines = lines
+        self._by_pr = by_pr
+        for ref in sorted(lines.refs.values(), key=lambda ref: -ref.committed_at)[:MAX_BRANCHES]:
+            if not ref.is_recent or ref.leads_to or self._is_base(ref):
+                continue
+            identity, name = _id_of(f"{lines.common_dir}/{ref.name}"), repo_paths.show(ref.short)
+            if ref.name.startswith(branch_refs.LOCAL):
+                self.local.append(Source(Party("branch", identity, name), ref.name, ref.commit))
+            else:
+                self.fetched.append(Source(Party("fetched", identity, name), ref.name, ref.commit))
+
+    def _target(self, line: Mainline) -> Source:
+        """What the branches that lead to ``line`` are merged with."""
+        ref = self._lines.target(line, by_pr=self._by_pr)
+        identity = MAIN_ID if line.is_main else _id_of(f"{self._lines.common_dir}/{line.name}")
+        return Source(Party("main", identity, repo_paths.show(ref.short)), ref.name, ref.commit)
+
+    def _is_base(self, ref: Ref) -> bool:
+        line = self._lines.of_ref(ref.name)
+        return line is not None and (ref == line.remote or ref.name == self.target(line).ref)
 
 
 class _Reading(NamedTuple):
@@ -102,37 +129,25 @@ class Sources:
         """Is there nothing but one worktree at the tip of main?"""
         if branches.local or branches.fetched or len(checkout.every(self._common_dir)) > 1:
             return False
-        return refs.head(self._common_dir) == branches.main.tip
+        main = branches.bases.mainlines.main
+        return main is not None and refs.head(self._common_dir) == branches.target(main).tip
 
     def _refs_stamp(self, here: Checkout) -> object:
         return [*map(files.stamp, self._ref_files)], here.settings, time.monotonic() // _BRANCHES_KEPT_S
 
     def _find_ref_files(self) -> Iterator[str]:
         """Git writes a ref by a rename, which changes the time of its directory."""
-        for name in ("packed-refs", "reftable/tables.list", "refs", "config"):
+        for name in ("packed-refs", "reftable/tables.list", "refs", "config", "shallow", "objects/pack"):
             yield f"{self._common_dir}/{name}"
+        yield f"{self._main_root}/{guard_settings.FILE}"
         for name in (branch_refs.LOCAL, branch_refs.FETCHED):
             for directory, _, _ in os.walk(f"{self._common_dir}/{name}"):
                 yield directory
 
     def _read_branches(self, here: Checkout) -> Branches | None:
         known = branch_refs.read(self._common_dir, branch_refs.LOCAL, branch_refs.FETCHED)
-        mains = branch_refs.mains(here, known)
-        if mains is None:
-            return None
-        local, fetched = [], []
-        for ref in sorted(known.values(), key=lambda ref: -ref.committed_at)[:MAX_BRANCHES]:
-            if not ref.is_recent or ref.leads_to or ref in mains:
-                continue
-            if ref.name.startswith(branch_refs.LOCAL):
-                local.append(self._of_ref(ref, "branch"))
-            else:
-                fetched.append(self._of_ref(ref, "fetched"))
-        return Branches(self._of_ref(mains.target, "main"), self._of_ref(mains.remote, "main"), local, fetched, known)
-
-    def _of_ref(self, ref: Ref, kind: Literal["branch", "main", "fetched"]) -> Source:
-        identity = "main" if kind == "main" else _id_of(f"{self._common_dir}/{ref.name}")
-        return Source(Party(kind, identity, repo_paths.show(ref.short)), ref.name, ref.commit)
+        lines = Mainlines(self._common_dir, known)
+        return Branches(lines, by_pr=remotes.uses_pull_requests(here.settings)) if lines.main else None
 
     def _read_worktree(self, root: str, git_dir: str) -> _Reading:
         recorded, began = self._records(root), time.monotonic()
@@ -142,7 +157,7 @@ class Sources:
         if known and known.stamp == stamp and began < known.expires_at:
             return known
         try:
-            source = _worktree(root, git_dir, recorded)
+            source = _worktree(root, git_dir, reflogs.head_ref(self._common_dir, git_dir), recorded)
         except CheckoutError:  # `status` and `conflicts` name a worktree that Git cannot read
             source = None
         changed_at = known.changed_at if known and known.source == source and not recorded else began
@@ -151,19 +166,20 @@ class Sources:
         return _Reading(source, stamp, changed_at, began + kept_s)
 
 
-def _worktree(root: str, git_dir: str, recorded: Recorded | None) -> Source | None:
+def _worktree(root: str, git_dir: str, head_ref: str, recorded: Recorded | None) -> Source | None:
     head = refs.head(git_dir)
     if not head or worktree_changes.is_merging(git_dir):
         return None
-    if recorded and recorded.head == head:
-        paths = [*recorded.paths()][:MAX_UNCOMMITTED]
+    if recorded and recorded.head == head and len(paths := [*recorded.paths()]) <= MAX_UNCOMMITTED:
         version = recorded.version
     else:
-        paths = [change.path for change in worktree_changes.find(root)][:MAX_UNCOMMITTED]
-        version = hash(tuple(on_disk(root, path) for path in paths))
+        paths = [change.path for change in worktree_changes.find(root)]  # tracked files first
+        version = hash(tuple(on_disk(root, path) for path in paths[:MAX_UNCOMMITTED]))
     branch = refs.branch(git_dir)
     party = Party("worktree", _id_of(root), branch and repo_paths.show(branch), repo_paths.to_wire(root))
-    return Source(party, branch_refs.LOCAL + branch if branch else "HEAD", head, frozenset(paths), version)
+    ref = branch_refs.LOCAL + branch if branch else head_ref
+    kept, left_out = paths[:MAX_UNCOMMITTED], paths[MAX_UNCOMMITTED:]
+    return Source(party, ref, head, frozenset(kept), version, len(left_out), head_ref)
 
 
 def _id_of(path: str) -> str:

@@ -2,28 +2,30 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from functools import lru_cache
+from collections.abc import Callable, Iterator, Sequence
 from itertools import islice
 
 from synapse_git.base.repo_paths import from_wire
 from synapse_git.history import sharing
-from synapse_git.merging import changelogs
-from synapse_git.merging.conflict import Clash, Conflict
+from synapse_git.merging import changelogs, gaps
+from synapse_git.merging.attributes import Attributes
+from synapse_git.merging.conflict import Caveat, Clash, Conflict, Gap, Party
 from synapse_git.merging.outlines.commit_graph import CommitGraph
 from synapse_git.merging.outlines.comparison import Comparison
 from synapse_git.merging.outlines.contents import Contents
 from synapse_git.merging.outlines.outline import Machine
+from synapse_git.merging.outlines.rivals import Rivals, name_on_remote
+from synapse_git.merging.outlines.side_cache import SideCache
 from synapse_git.merging.outlines.sides import LocalSide, PeerSide, Side, Source
 from synapse_git.merging.outlines.sources import Branches, Records, Sources
-from synapse_git.repo import branch_refs, git, remotes
+from synapse_git.repo import git, remotes
+from synapse_git.repo.bases import Base
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_objects import GitObjects
+from synapse_git.repo.mainlines import Mainline
 
 MAX_FILES = 100
 """More files of one conflict are not reported."""
-
-_MAX_CACHED = 1000
 
 
 class Survey:
@@ -32,21 +34,25 @@ class Survey:
     ``version`` grows with each change. For one thread at a time. Methods may raise `CheckoutError` and `OSError`.
     """
 
-    def __init__(self, here: Checkout, records: Records = lambda _: None) -> None:
+    def __init__(
+        self, here: Checkout, records: Records = lambda _: None, is_named: Callable[[Party], bool] = lambda _: False
+    ) -> None:
+        """``is_named``: has the user asked for this side? Then it counts even as a copy of a remote's branch."""
+        self._is_named = is_named
         self.version = 0
         self.peers: list[PeerSide] = []
         self._here = here
         self._objects = GitObjects(here.common_dir)
         self.graph = CommitGraph(here.common_dir, self._objects)
-        self._contents = Contents(self._objects)
+        self._contents = Contents(self._objects, Attributes(here.common_dir))
         self._sources = Sources(here.common_dir, records)
         self._branches: Branches | None = None
         self._worktrees: list[Source] = []
         self._machines: Sequence[Machine] | None = None
-        self._sides: dict[tuple[str, str], LocalSide] = {}
-        self._fetched: list[LocalSide] | None = None
+        self._sides = SideCache(here.common_dir, self.graph, self._contents)
+        self._rivals: Rivals | None = None
         self._conflicts: dict[str, list[Conflict]] = {}
-        self._ask_git = lru_cache(_MAX_CACHED)(git.output)
+        self._gaps: dict[str, dict[str, Gap]] = {}
 
     def close(self) -> None:
         """End the Git process that reads objects. The next question starts another."""
@@ -65,13 +71,15 @@ class Survey:
             return
         if branches is not self._branches:
             self.graph.forget_missing()
-            self._ask_git.cache_clear()
-            self._fetched = None
-            self._drop_old_sides(branches)
+            self._contents.forget_missing()
+            self._contents.attributes.forget()
+            self._sides.update(branches)
         if machines is not self._machines:
             self.peers = [*self._peer_sides(machines or ())]
         self._branches, self._worktrees, self._machines = branches, worktrees, machines
+        self._rivals = Rivals(branches, self.own(), self.peers, self._sides, self.graph) if branches else None
         self._conflicts.clear()
+        self._gaps.clear()
         self.version += 1
 
     def own(self) -> list[Source]:
@@ -87,48 +95,38 @@ class Survey:
             self._conflicts[source.party.id] = self._find(source)
         return self._conflicts[source.party.id]
 
-    def remote_conflicts(self) -> list[Conflict]:
-        """The conflicts of all of `own` with fetched branches and other machines."""
-        if not self.peers and not self._fetched_sides():
-            return []
-        return [found for source in self.own() for found in self.conflicts(source) if found.theirs.is_remote]
+    def gaps(self, source: Source) -> list[Gap]:
+        """The sides that `conflicts` could not compare with ``source``, or not wholly. It may be one itself."""
+        self.conflicts(source)
+        return [*self._gaps[source.party.id].values()]
 
-    def as_others_see_it(self, source: Source) -> tuple[Comparison, LocalSide]:
-        """One of `own`, for other machines. To them, the commits of a local main are unmerged until they are pushed."""
-        branches = self._known_branches()
-        main = branches.remote_main if source.ref == branches.main.ref else branches.main
-        return Comparison(self.graph, self._contents, main.tip), self._side(source, main.tip)
+    def has_remote_sides(self) -> bool:
+        return bool(self.peers or (self._branches and self._branches.fetched))
 
-    # ---- the sides ----
+    def base_of(self, source: Source) -> Base:
+        return self._known()[1].base_of(source)
 
-    def _known_branches(self) -> Branches:
-        if self._branches is None:
+    def is_copy(self, source: Source) -> bool:
+        return not self._is_named(source.party) and self._known()[1].is_copy(source)
+
+    def pushed_commits(self) -> set[str]:
+        """The tips of all fetched branches."""
+        return self._known()[0].pushed_commits
+
+    def as_others_see_it(self, source: Source, line: Mainline | None = None) -> tuple[Comparison, LocalSide]:
+        """One of `own`, for other machines. To them, the commits of a local base are unmerged until they are pushed."""
+        line = line or self.base_of(source).line
+        target = self._known()[0].target(line)
+        main = line.published.commit if source.ref == target.ref else target.tip
+        return self._comparison(main), self._sides.of(source, main)
+
+    def _known(self) -> tuple[Branches, Rivals]:
+        if self._branches is None or self._rivals is None:
             raise git.GitFailed("there is no main branch to compare with")
-        return self._branches
+        return self._branches, self._rivals
 
-    def _side(self, source: Source, main: str) -> LocalSide:
-        """A source that shares no history with main has only its uncommitted changes."""
-        return self._side_since(source, self.graph.base(source.tip, main) or source.tip)
-
-    def _side_since(self, source: Source, base: str) -> LocalSide:
-        side = self._sides.get((source.party.id, base))
-        if side is None or side.source != source:
-            side = self._sides[source.party.id, base] = LocalSide(self.graph, self._contents, source, base)
-        return side
-
-    def _drop_old_sides(self, branches: Branches | None) -> None:
-        if branches is None or self._branches is None or branches.main != self._branches.main:
-            self._sides = {}
-            return
-        current = {branches.main, *branches.local, *branches.fetched}
-        self._sides = {key: side for key, side in self._sides.items() if side.source in current}
-
-    def _fetched_sides(self) -> list[LocalSide]:
-        if self._fetched is None and self._branches:
-            main = self._branches.main.tip
-            self.graph.preload([source.tip for source in self._branches.fetched], main)
-            self._fetched = [self._side(source, main) for source in self._branches.fetched]
-        return self._fetched or []
+    def _comparison(self, main: str) -> Comparison:
+        return Comparison(self.graph, self._contents, self._known()[0].bases.origins, main, self._here.root)
 
     def _peer_sides(self, machines: Sequence[Machine]) -> Iterator[PeerSide]:
         known = {(side.party.machine, side.outline.id): side for side in self.peers}
@@ -140,70 +138,87 @@ class Survey:
     # ---- the conflicts ----
 
     def _find(self, source: Source) -> list[Conflict]:
-        found = []
+        found: dict[str, Conflict] = {}
+        self._gaps[source.party.id] = {}
+        for line in self.base_of(source).lines:
+            try:
+                for conflict in self._find_towards(source, line):
+                    found.setdefault(conflict.theirs.id, conflict)
+            except git.GitFailed as error:
+                self._note(source, self._sides.gap(source, self._known()[0].target(line), str(error)))
+        if (found or self._gaps[source.party.id]) and self.is_copy(source):
+            self._gaps[source.party.id] = {}
+            return []
+        return [*found.values()]
+
+    def _find_towards(self, source: Source, line: Mainline) -> Iterator[Conflict]:
+        branches, rivals = self._known()
         listed = set[str]()
-        for comparison, ours, theirs in self._pairs(source):
-            candidates = islice(comparison.clashes(ours, theirs), MAX_FILES)
-            clashes = [clash for clash in candidates if not self._is_resolved(clash, ours, theirs)]
-            if not clashes:
+        for comparison, ours, theirs in self._pairs(source, line):
+            if not comparison.may_conflict(ours, theirs) or not rivals.counts(source, theirs):
                 continue
             # A branch is often there twice: as a worktree or an outline, and as its pushed copy.
-            names = {_name_on_remote(theirs), theirs.tip}
-            if theirs.party.kind == "fetched" and (names & listed or self._is_base(source, theirs)):
+            names = {name_on_remote(theirs), theirs.tip}
+            if theirs.party.kind == "fetched" and names & listed:
                 continue
-            listed |= names
-            found.append(Conflict(source.party, theirs.party, tuple(clashes)))
-        return found
+            clashes, problem = self._clashes(comparison, ours, theirs)
+            if not (clashes or problem) or (isinstance(theirs, LocalSide) and self.is_copy(theirs.source)):
+                continue
+            if problem:
+                base = branches.target(line).party.branch
+                party = source.party if theirs.party.is_base else theirs.party
+                self._note(source, gaps.after_failure(self._here.common_dir, party, base, theirs.tip, problem))
+            if clashes:
+                listed |= names
+                yield Conflict(source.party, theirs.party, tuple(clashes), caveat=self._caveat(ours, theirs))
 
-    def _pairs(self, source: Source) -> Iterator[tuple[Comparison, LocalSide, Side]]:
-        """The sides whose paths meet those of ``source``: main, this machine's, other machines', and fetched ones."""
-        main, own = self._known_branches().main, self.own()
-        comparison, ours = Comparison(self.graph, self._contents, main.tip), self._side(source, main.tip)
-        if ours.paths:
-            self.graph.preload([other.tip for other in own], main.tip)
-            local = [self._side(other, main.tip) for other in own if other.party.id != source.party.id]
-            for side in (self._side_since(main, ours.base), *local):
-                if ours.meets(side):
-                    yield comparison, ours, side
-        if not self.peers and not self._known_branches().fetched:
-            return
-        comparison, ours = self.as_others_see_it(source)
-        if not ours.paths:
-            return
-        for peer in filter(ours.meets, self.peers):
-            yield comparison, ours, peer
-        tips = {peer.party.branch: peer.tip for peer in self.peers}
-        tips |= {other.party.branch: other.tip for other in own}
-        for side in filter(ours.meets, self._fetched_sides()):
-            name = _name_on_remote(side)
-            if name != source.party.branch and (name not in tips or self._is_ahead(side.tip, tips[name])):
+    def _pairs(self, source: Source, line: Mainline) -> Iterator[tuple[Comparison, LocalSide, Side]]:
+        """The sides that lead to ``line``: that itself, this machine's, other machines', and fetched ones."""
+        branches, rivals = self._known()
+        target = branches.target(line)
+        own, missing = self._sides.of_all([source], target)
+        self._note(source, *missing)
+        if own and _has_work(ours := own[0]):
+            comparison, (local, missing) = self._comparison(target.tip), rivals.local(line)
+            self._note(source, *missing)
+            for side in (self._sides.since(target, ours.base), *local):
                 yield comparison, ours, side
+        if not own or not self.has_remote_sides():
+            return
+        comparison, ours = self.as_others_see_it(source, line)
+        if _has_work(ours):
+            remote = rivals.remote(line)
+            self._note(source, *remote.gaps)
+            for other in remote.sides:
+                yield comparison, ours, other
 
-    def _is_ahead(self, pushed: str, original: str) -> bool:
-        """A pushed copy counts only if somebody has added to it. Otherwise the original is the newer one."""
-        return pushed != original and self.graph.has(original) and self.graph.base(pushed, original) == original
+    def _clashes(self, comparison: Comparison, ours: LocalSide, theirs: Side) -> tuple[list[Clash], str]:
+        """The files that conflict, and why some or all could not be compared."""
+        try:
+            candidates = islice(comparison.clashes(ours, theirs), MAX_FILES)
+            clashes = [clash for clash in candidates if not self._is_resolved(clash, ours, theirs)]
+        except git.GitFailed as error:
+            return [], str(error)
+        return clashes, "a version of a file is missing" if clashes and theirs.party in comparison.incomplete else ""
 
-    def _is_base(self, source: Source, fetched: Side) -> bool:
-        """Does ``source`` track that branch, or will its pull request go there?"""
-        ref = self._known_branches().refs.get(source.ref)
-        if ref is None:
-            return False
-        key = f"branch.{ref.short}.synapseBase"
-        chosen = self._ask_git(self._here.common_dir, "config", "--get", key, ok=(0, 1))
-        return fetched.party.branch in (ref.upstream.removeprefix(branch_refs.FETCHED), chosen)
+    def _note(self, source: Source, *found: Gap) -> None:
+        for gap in found:
+            self._gaps[source.party.id].setdefault(gap.side.id, gap)
+
+    def _caveat(self, ours: LocalSide, theirs: Side) -> Caveat:
+        if theirs.party.is_base and not self.base_of(ours.source).is_clear:
+            return "unclear_base"
+        is_pushed = ours.tip != ours.base and ours.tip in self.pushed_commits()
+        if isinstance(theirs, PeerSide) and is_pushed and not self.graph.has(theirs.base):
+            return "unfetched"
+        return ""
 
     def _is_resolved(self, clash: Clash, ours: LocalSide, theirs: Side) -> bool:
-        """Will a merge driver take care of it, or `land`, which keeps both sides' entries of a changelog?"""
-        path, settings = from_wire(clash.path), self._here.settings
-        if clash.kind not in ("changed", "inserted", "added", "unknown"):
+        """Will `land` take care of it, which keeps both sides' entries of a changelog?"""
+        path = from_wire(clash.path)
+        if clash.kind not in ("changed", "inserted") or not sharing.is_changelog(path):
             return False
-        root = ours.source.root or self._here.root
-        driver = self._ask_git(root, "check-attr", "-z", "merge", "--", f"./{path}").split("\0")[2]
-        if driver == "union" or f"merge.{driver}.driver" in settings:
-            return True
-        if isinstance(theirs, PeerSide) or theirs.party.is_remote or remotes.uses_pull_requests(settings):
-            return False
-        if not sharing.is_changelog(path):
+        if isinstance(theirs, PeerSide) or theirs.party.is_remote or remotes.uses_pull_requests(self._here.settings):
             return False
         older = self.graph.base(ours.base, theirs.base)
         base = self._contents.read(self._contents.in_commit(older, path))
@@ -213,8 +228,5 @@ class Survey:
         return changelogs.with_both_entries(base, our_text, their_text) is not None
 
 
-def _name_on_remote(side: Side) -> str:
-    """``cart`` for ``origin/cart`` too."""
-    if side.party.kind == "fetched":
-        return side.party.branch.partition("/")[2]
-    return side.party.branch
+def _has_work(side: LocalSide) -> bool:
+    return bool(side.paths) or side.base != side.tip

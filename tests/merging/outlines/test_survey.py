@@ -179,10 +179,10 @@ def test_squashed_work_is_no_rival_even_while_its_machine_sleeps(clones, was_pus
 def test_old_branches_and_the_base_are_left_out(clones):
     ours, theirs = clones
     theirs.sh("put 'line 5' five; export GIT_COMMITTER_DATE=2020-01-01T00:00; save; git push -q origin HEAD:old")
-    theirs.sh("save; git push -q origin HEAD:develop")
+    theirs.sh("save; git push -q origin HEAD:lower")
     ours.sh("git fetch -q; put 'line 5' cinq")
-    assert [*ours.conflicts()] == ["origin/develop"]
-    ours.sh("git branch -qu origin/develop")
+    assert [*ours.conflicts()] == ["origin/lower"]
+    ours.sh("git branch -qu origin/lower")
     assert ours.conflicts() == {}
 
 

@@ -150,7 +150,7 @@ def fast_forward(moved: CheckedOutBranch) -> str:
     if not moved.to:
         return "To see who has it checked out:  git worktree list"
     way = f"Move it together with its files:  git -C {texts.shell(moved.root)} merge --ff-only {texts.shell(moved.to)}"
-    return f"To test your branch and land it:  synapse-git land\n{way}" if moved.branch in ("main", "master") else way
+    return f"To test your branch and land it:  synapse-git land\n{way}" if moved.is_main else way
 
 
 def past_the_guard(command: str, left: str) -> str:

@@ -242,6 +242,7 @@ class CheckedOutBranch:
     branch: str
     to: str
     root: str
+    is_main: bool = False
 
 
 @dataclass(frozen=True)

@@ -7,9 +7,8 @@ from collections.abc import Iterator, Sequence
 from synapse_git.base.errors import CheckoutError, UsageError
 from synapse_git.landing import selection
 from synapse_git.landing.model import branches
-from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.stages import permission
-from synapse_git.repo import git, guard_settings, remotes
+from synapse_git.repo import git, guard_settings, mainlines, remotes
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules import ref_lookups
 from synapse_hub.guard.rules.facts import Landing
@@ -30,7 +29,7 @@ def landed(scene: Scene, here: Checkout, directory: str, effect: Lands) -> Itera
 def _against_branches(scene: Scene, here: Checkout, directory: str, effect: Lands) -> str:
     known = branches.read(here)
     try:
-        main = branches.main_name(here, known)
+        main = mainlines.read(here.common_dir).required_local_main()
         chosen = [selection.named(known, name, directory) for name in effect.names if name is not None]
         if not effect.names:
             chosen = [known[selection.own_branch(here, known, main)]]
@@ -53,7 +52,7 @@ def merged_by_hand(scene: Scene, here: Checkout, effect: Effect) -> Iterator[Lan
     if not moved or guard_settings.read(here).policy.land_agents != "ask":
         return
     known = branches.read(here)
-    if not known or moved != _main_name(here, known):
+    if not known or moved != mainlines.read(here.common_dir).local_main:
         return
     if sources and all(_is_remote(here, source) for source in sources):
         return
@@ -79,13 +78,6 @@ def _movement(scene: Scene, here: Checkout, effect: Effect) -> tuple[str, Sequen
         case _:
             return "", []
     return ref_lookups.foreseen_branch(scene, here), sources
-
-
-def _main_name(here: Checkout, known: dict[str, Branch]) -> str:
-    try:
-        return branches.main_name(here, known)
-    except CheckoutError:
-        return ""
 
 
 def _is_remote(here: Checkout, revision: str) -> bool:

@@ -7,8 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from synapse_git.landing.model import branches
-from synapse_git.repo import git, refs, remotes
+from synapse_git.repo import git, mainlines, refs, remotes
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules import own_commands, ref_lookups
 from synapse_hub.guard.rules.facts import PushToMain
@@ -54,7 +53,7 @@ def _mains(here: Checkout, remote: str) -> list[str]:
     names = set()
     if remote in remotes.names(here.root):
         names.add(remotes.default_branch(here.root, remote))
-    if main := branches.remote_main(here, branches.read(here)):
+    if main := mainlines.read(here.common_dir).remote_main:
         names.add(main.name)
     return sorted(names - {""})
 

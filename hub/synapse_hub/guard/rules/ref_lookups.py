@@ -10,7 +10,7 @@ from typing import NamedTuple
 from synapse_git.agents import agent_names
 from synapse_git.merging import dropped_commits, merged_branches
 from synapse_git.merging.dropped_commits import Commit, Remains
-from synapse_git.repo import git, refs, remotes
+from synapse_git.repo import git, mainlines, refs, remotes
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import merge_conflicts
 from synapse_hub.guard.rules import file_lookups, git_dir_lookups, unbranched_commits
@@ -187,7 +187,8 @@ def branch_moved(scene: Scene, here: Checkout, effect: MovesBranch) -> Iterator[
     for there in scene.checkouts.worktrees(here) if effect.unchecked else ():
         if refs.branch(there.git_dir) == effect.branch and there.root != there.git_dir:
             if there.root != here.root or not effect.to:
-                yield CheckedOutBranch(effect.branch, to, there.root)
+                is_main = effect.branch == mainlines.read(there.common_dir).local_main
+                yield CheckedOutBranch(effect.branch, to, there.root, is_main)
                 return
             yield from rewound(scene, here, Rewinds(effect.to))
             yield HeadMove(MovesHead("switch"), scene.place(here), scene.at_work(here, _out_of_the_way(scene, here)))
@@ -294,8 +295,8 @@ def _authors(scene: Scene, here: Checkout, commits: Sequence[str]) -> frozenset[
 
 
 def _integration_tips(here: Checkout, besides: str, *more: str) -> list[str]:
-    """Where a branch is likely to have been merged: the current branch, and the main ones here and on remotes."""
-    tips = [*more, refs.head(here.git_dir), *merged_branches.main_tips(here.root)]
+    """Where a branch is likely to have been merged: the current branch, its base, and the main branches."""
+    tips = [*more, refs.head(here.git_dir), *merged_branches.likely_targets(here.root, besides)]
     return [tip for tip in dict.fromkeys(tips) if tip not in ("", besides)]
 
 

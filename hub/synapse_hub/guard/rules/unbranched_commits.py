@@ -43,7 +43,9 @@ def left_behind(scene: Scene, here: Checkout, target: str = "") -> Iterator[Fact
     log = refs.head_log(here.git_dir, _MAX_LOG_ENTRIES) if alone else []
     made = [entry.commit for entry in log if entry.commit in alone and Action.parse(entry.message).commits]
     authors = frozenset(scene.maker(here, "commit", commit) for commit in made)
-    if not authors <= {OWN} and not merged_branches.is_merged(here.root, head, merged_branches.main_tips(here.root)):
+    if authors <= {OWN}:
+        return
+    if not merged_branches.is_merged(here.root, head, merged_branches.likely_targets(here.root, head)):
         yield DroppedCommits("", authors, tip=head)
 
 

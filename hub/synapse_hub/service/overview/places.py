@@ -197,7 +197,7 @@ def _for_display(root: str) -> str:
 
 
 def _conflict(conflict: Conflict, names: Mapping[str, str]) -> PlaceConflict:
-    place = name = conflict_items.MAIN
+    place = name = conflict_items.base_name(conflict)
     if root := conflict_items.root_of(conflict.theirs):
         place, name = _for_display(root), names.get(root) or wording.name(conflict.theirs)
     paths = [wording.path_of(clash) for clash in conflict.certain[:SHOWN_PATHS]]

@@ -118,14 +118,15 @@ class ConflictNotices:
 
     def _describe(self, agent: str, subject: str, found: Conflict) -> list[str]:
         other = self._other_side(agent, found.theirs)
-        if not found.certain:
+        if not found.certain and not found.with_driver:
             paths = texts.few([*map(wording.path_of, found.files)])
             return [f"synapse-git: The work of {other} also changes {paths}. The lines cannot be compared yet."]
-        lines = [f"synapse-git: {subject} will conflict with {other} when they are merged:"]
+        verb = "will" if found.certain else "may"
+        lines = [f"synapse-git: {subject} {verb} conflict with {other} when they are merged:"]
         to_act_on = _to_act_on(found)
         for clash in sorted(found.files, key=lambda clash: clash not in to_act_on)[:_MAX_FILES]:
             line = f"  {wording.place(clash)}: {wording.what(clash)}"
-            if clash.kind != "unknown" and clash not in to_act_on:
+            if clash.is_certain and clash not in to_act_on:
                 line += ". Yours came first"
             lines.append(line)
         if len(found.files) > _MAX_FILES:
@@ -148,11 +149,15 @@ def _to_act_on(found: Conflict) -> list[Clash]:
 def _advice(conflicts: Sequence[Conflict]) -> list[str]:
     sentences = []
     for found in conflicts:
+        if found.with_driver and not found.certain:
+            sentences.append("Go on, and tell the user that it may conflict.")
         for clash in _to_act_on(found):
-            if clash.kind == "numbered":
+            if found.caveat == "unfetched":
+                sentences.append(wording.MAY_BE_MERGED)
+            elif clash.kind == "numbered":
                 sentences.append(wording.RENUMBER)
-            elif found.theirs.kind == "main":
-                sentences.append(f"Commit, then merge or rebase on {wording.name(found.theirs)}.")
+            elif found.theirs.is_base:
+                sentences.append(f"Go on, and tell the user. {wording.update_from_base(found)}")
             elif clash.kind == "inserted":
                 sentences.append(f"Where you only add lines: {wording.MOVE_LINES}")
             else:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 
 from synapse_git.landing.destinations import forges
-from synapse_git.repo import checkout, guard_settings, remotes, settings
+from synapse_git.repo import checkout, guard_settings, mainlines, remotes, settings
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.sessions.notices import Notices
 
@@ -14,7 +14,8 @@ def mention_land(notices: Notices, agent: str, here: Checkout) -> None:
     """Once for each agent. Raises: CheckoutError."""
     if here.git_dir == here.common_dir or notices.has_told(agent, "land"):
         return
-    if (advice := _landing_advice(here)) and checkout.branch(here.git_dir) not in ("main", "master"):
+    advice = _landing_advice(here)
+    if advice and not mainlines.read(here.common_dir).is_long_lived(checkout.branch(here.git_dir)):
         notices.say(agent, f"synapse-git: You are in a worktree. {advice}", ["land"])
 
 

@@ -1,0 +1,136 @@
+"""What ``conflicts`` prints: its paragraphs, and its JSON."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any
+
+import msgspec
+
+from synapse_git.base import texts
+from synapse_git.cli.common.context import Context
+from synapse_git.cli.worktrees.remote_conflicts import Remote
+from synapse_git.merging import wording
+from synapse_git.merging.conflict import Clash, Conflict, Gap, Party
+from synapse_git.merging.trials.by_base import Result
+from synapse_git.views.reader import Reader
+
+# A machine that is online reports twice a minute.
+_STALE_S = 90.0
+_SHOWN_GAPS = 10
+
+
+@dataclass(frozen=True)
+class Report:
+    """``looked_at``: how many local sides there are. ``people``: who works in each worktree, by its root."""
+
+    main: str
+    looked_at: int
+    local: Result
+    remote: Remote
+    people: Mapping[str, list[str]]
+
+    # ---- JSON ----
+
+    def document(self) -> dict[str, Any]:
+        conflicts, uncertain = [], []
+        for conflict in self.local.conflicts:
+            if conflict.certain:
+                conflicts.append(self._conflict_document(conflict, conflict.certain))
+            if others := [clash for clash in conflict.files if not clash.is_certain]:
+                uncertain.append(self._conflict_document(conflict, others))
+        return {
+            "main": self.main,
+            "looked_at": self.looked_at,
+            "conflicts": conflicts,
+            "uncertain": uncertain,
+            "unknown": [{**self._place(gap.side), "why": gap.why} for gap in self.local.gaps],
+            "elsewhere": msgspec.to_builtins(self.remote.conflicts),
+            "unknown_elsewhere": [*map(_remote_gap_document, self.remote.gaps)],
+        }
+
+    def _conflict_document(self, conflict: Conflict, files: list[Clash]) -> dict[str, Any]:
+        sides = []
+        for party in (conflict.ours, conflict.theirs):
+            side = self.local.sides[party]
+            agents = self.people.get(side.root, [])
+            sides.append({**self._place(party), "agents": agents, "uncommitted": side.uncommitted})
+        return {"sides": sides, "files": [*map(_file_document, files)]}
+
+    def _place(self, party: Party) -> dict[str, Any]:
+        return {"branch": self.local.sides[party].branch, "worktree": party.worktree or None}
+
+    # ---- text ----
+
+    def text(self, context: Context) -> str:
+        reader = Reader.of(context)
+        names = {party: self._with_people(party, reader) for party in self.local.sides}
+        paragraphs = []
+        for conflict in self.local.conflicts:
+            lines = wording.paragraph(conflict, names[conflict.ours], names[conflict.theirs])
+            paragraphs.append([*lines, f"  {self._advice(context, conflict)}"])
+        paragraphs += map(self._remote_paragraph, self.remote.conflicts)
+        gaps = [f"  {names[gap.side]}: {gap.why}" for gap in self.local.gaps]
+        gaps += [f"  {wording.not_compared(gap)}" for gap in self.remote.gaps]
+        if len(gaps) > _SHOWN_GAPS:
+            gaps[_SHOWN_GAPS:] = [f"  and {len(gaps) - _SHOWN_GAPS} more: synapse-git conflicts --json"]
+        if gaps:
+            paragraphs.append(["Could not compare", *gaps])
+        if summary := self._summary(is_alone=not paragraphs):
+            paragraphs.append([summary])
+        return "\n\n".join("\n".join(lines) for lines in paragraphs)
+
+    def _summary(self, *, is_alone: bool) -> str:
+        """Only what was compared with everything is said to merge cleanly."""
+        if self.remote.conflicts:
+            return ""
+        named = {party for found in self.local.conflicts for party in (found.ours, found.theirs) if not party.is_base}
+        rest = self.looked_at - len(named | {gap.side for gap in self.local.gaps})
+        if self.local.gaps or self.remote.gaps or self.remote.warning:
+            return "No conflict was found in what could be compared" if rest and not named else ""
+        if is_alone:
+            return _all_is_clean(rest)
+        if rest == 1:
+            return "1 other worktree or branch merges cleanly"
+        return f"{rest} other worktrees and branches merge cleanly" if rest else ""
+
+    def _with_people(self, party: Party, reader: Reader) -> str:
+        there = " and ".join(map(reader.name, self.people.get(self.local.sides[party].root, ())))
+        return f"{wording.name(party)} (with {there})" if there else wording.name(party)
+
+    def _advice(self, context: Context, conflict: Conflict) -> str:
+        ours, theirs = self.local.sides[conflict.ours], self.local.sides[conflict.theirs]
+        if theirs.is_base:
+            is_elsewhere = ours.root and ours.root != context.checkout.root
+            return wording.advice(conflict, os.path.relpath(ours.root, context.directory) if is_elsewhere else "")
+        agents = [*self.people.get(theirs.root, ()), *self.people.get(ours.root, ())]
+        others = [agent for agent in agents if agent != context.agent]
+        if others and conflict.certain:
+            return f"{wording.advice(conflict)} To agree now: synapse-git send --to {texts.shell(others[0])} TEXT"
+        return wording.advice(conflict)
+
+    def _remote_paragraph(self, conflict: Conflict) -> list[str]:
+        lines = wording.paragraph(conflict)
+        for machine in self.remote.machines:
+            age_s = time.time() - machine.heard_at
+            if machine.name == conflict.theirs.machine and age_s > _STALE_S:
+                lines.append(f"  {texts.said(machine.name)} last reported {texts.span(age_s)} ago.")
+        return [*lines, f"  {wording.advice(conflict)}"]
+
+
+def _all_is_clean(sides: int) -> str:
+    if not sides:
+        return "No worktree or branch has work of its own"
+    return "The only worktree merges cleanly" if sides == 1 else f"All {sides} worktrees and branches merge cleanly"
+
+
+def _file_document(clash: Clash) -> dict[str, Any]:
+    other = {"other": clash.other} if clash.other else {}
+    return {"path": clash.path, "kind": clash.kind, "lines": [clash.lines, clash.their_lines], **other}
+
+
+def _remote_gap_document(gap: Gap) -> dict[str, Any]:
+    return {"branch": gap.side.branch, "machine": gap.side.machine or None, "why": gap.why}

@@ -1,0 +1,42 @@
+"""Refuse to land a branch on the local main if it leads somewhere else. It would bring its base's commits along."""
+
+from __future__ import annotations
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.landing.model.branches import Branch
+from synapse_git.landing.model.outcome import NotLanded, Reason
+from synapse_git.repo import bases
+from synapse_git.repo.bases import Why
+from synapse_git.repo.branch_refs import LOCAL
+from synapse_git.repo.mainlines import Mainline
+
+_MAX_NAMED = 3
+
+
+def check(common_dir: str, branch: Branch, main: str) -> None:
+    """``main``: the name of the local branch that would move. Raises: NotLanded, CheckoutError."""
+    known = bases.read(common_dir)
+    base = known.of(branch.ref, branch.commit)
+    if base.lines == (known.mainlines.of_ref(LOCAL + main) or known.mainlines.main,):
+        return
+    if base.why is Why.ITSELF:
+        fix = f"To land it all the same: {_into(main, branch)}"
+        raise NotLanded(Reason.BASE, "it is a long-lived branch, and nobody has said that it goes into another", fix)
+    commands = "    Or: ".join(_command(line, branch) for line in base.lines[:_MAX_NAMED])
+    names = texts.few([repo_paths.show(line.name) for line in base.lines])
+    if not base.is_clear:
+        detail = f"its base is not clear: it forks from a commit of {names}"
+        raise NotLanded(Reason.BASE, detail, f"Name the branch to land on: {commands}")
+    detail = f"its base is {names} and not {repo_paths.show(main)}, since {base.why}"
+    raise NotLanded(Reason.BASE, detail, f"To land it there: {commands}")
+
+
+def _command(line: Mainline, branch: Branch) -> str:
+    if line.local:
+        return _into(line.local.short, branch)
+    create = f"git branch {texts.shell(line.name)} {texts.shell(line.published.short)}"
+    return f"{create} && {_into(line.name, branch)}"
+
+
+def _into(name: str, branch: Branch) -> str:
+    return f"synapse-git land --no-pr --into {texts.shell(name)} {texts.shell_operand(branch.name)}"

@@ -1,0 +1,36 @@
+"""Fetch what a partial clone lacks for comparing a branch with its base.
+
+Our own Git calls never fetch. Git would also ask the remote once for each commit, where this takes two requests.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+
+from synapse_git.landing.destinations.network import Network
+from synapse_git.landing.model import branches
+from synapse_git.repo import git, partial_clones
+from synapse_git.repo.checkout import Checkout
+
+_IDS_PER_REQUEST = 2000
+
+
+def fetch(network: Network, here: Checkout, remote: str, tip: str, base: str) -> None:
+    """``tip``, ``base``: commits. After a failure, what needs the objects names it. Raises: CheckoutError."""
+    common_dir = here.common_dir
+    if not partial_clones.is_partial(common_dir):
+        return
+    fork = git.output(common_dir, "merge-base", tip, base, ok=(0, 1))
+    if not fork:
+        return
+
+    def download(ids: Sequence[str]) -> None:
+        for start in range(0, len(ids), _IDS_PER_REQUEST):
+            network.fetch_objects(here.root, remote, ids[start : start + _IDS_PER_REQUEST])
+
+    listed = git.output(common_dir, "rev-list", "--boundary", tip, base, f"^{fork}", "--")
+    commits = {fork, *listed.replace("-", "").split()}
+    with suppress(git.GitFailed):
+        download(partial_clones.missing_trees(common_dir, commits))
+        download(partial_clones.missing_files(common_dir, commits, branches.changes(here, fork, tip)))

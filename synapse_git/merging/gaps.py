@@ -1,0 +1,25 @@
+"""Say why a side could not be compared, and what helps."""
+
+from __future__ import annotations
+
+from synapse_git.base import texts
+from synapse_git.merging.conflict import Gap, Party
+from synapse_git.repo import partial_clones
+
+
+def without_merge_base(side: Party, base: str) -> Gap:
+    """In a shallow clone. ``base``: the name of the branch that it leads to."""
+    why = f"this shallow clone has no commit that it shares with {texts.said(base)}. Run: git fetch --unshallow"
+    return Gap(side, why)
+
+
+def after_failure(common_dir: str, side: Party, base: str, tip: str, problem: str) -> Gap:
+    """``problem``: what Git has said about the side at the commit ``tip``. Raises: CheckoutError."""
+    if "unrelated histories" in problem:
+        return without_merge_base(side, base) if partial_clones.is_shallow(common_dir) else Gap(side, problem)
+    if not partial_clones.is_partial(common_dir) or side.machine:
+        return Gap(side, texts.said(problem, most=None))
+    name = side.branch or tip
+    both_ways = (texts.shell_operand(f"{first}...{second}") for first, second in ((base, name), (name, base)))
+    fetch = " && ".join(f"git diff --shortstat {span}" for span in both_ways)
+    return Gap(side, f"this partial clone lacks some of its files. This fetches them: {fetch}")

@@ -1,0 +1,79 @@
+"""Find the conflicts of a repository's sides. Two are compared only if they lead to the same long-lived branch."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import NamedTuple
+
+import msgspec
+
+from synapse_git.merging.conflict import Conflict, Gap, Party
+from synapse_git.merging.trials import search, sides
+from synapse_git.merging.trials.sides import Side
+from synapse_git.repo import remotes
+from synapse_git.repo.bases import Bases
+from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.mainlines import Mainline
+
+
+class Result(NamedTuple):
+    """``sides``: each side and base, by the party that stands for it in ``conflicts`` and ``gaps``."""
+
+    conflicts: list[Conflict]
+    gaps: list[Gap]
+    sides: dict[Party, Side]
+
+
+def target(here: Checkout, known: Bases, line: Mainline) -> Side:
+    """What the branches that lead to ``line`` are merged with. Raises: CheckoutError."""
+    ref = known.mainlines.target(line, by_pr=remotes.uses_pull_requests(here.settings))
+    return sides.of_ref(ref)._replace(is_base=True)
+
+
+def without_copies(known: Bases, given: Sequence[Side], is_named: Callable[[Side], bool]) -> list[Side]:
+    """Leave out the branches that only show somebody else's. Raises: CheckoutError."""
+    doubtful = [side for side in given if not side.changes and not is_named(side) and known.mainlines.remotes]
+    known.origins.preload([side.ref for side in doubtful])
+    copies = {side.ref for side in doubtful if known.origins.is_copy(side.ref)}
+    return [side for side in given if side.changes or side.ref not in copies]
+
+
+def find(
+    here: Checkout,
+    known: Bases,
+    given: Sequence[Side],
+    concerns: Callable[[Side], bool],
+    *,
+    into: Side | None = None,
+    by_forge: bool | None = None,
+) -> Result:
+    """``into``: the base of all, instead of each one's own. The others are as for `search.find`."""
+    conflicts: dict[tuple[Party, Party], Conflict] = {}
+    gaps = {side.party: Gap(side.party, why) for side in given if (why := _why_incomplete(side))}
+    readable = [side for side in given if not side.problem]
+    groups = [(into, readable)] if into else _grouped(here, known, readable)
+    by_party = {side.party: side for side in (*given, *(base for base, _ in groups))}
+    for base, members in groups:
+        found = search.find(here, base, members, concerns, by_forge=by_forge)
+        for conflict in found.conflicts:
+            ours = by_party[conflict.ours]
+            is_guess = conflict.theirs.is_base and not into and not known.of(ours.ref, ours.commit).is_clear
+            marked = msgspec.structs.replace(conflict, caveat="unclear_base") if is_guess else conflict
+            conflicts.setdefault((conflict.ours, conflict.theirs), marked)
+        gaps |= {gap.side: gap for gap in found.gaps}
+    return Result([*conflicts.values()], [*gaps.values()], by_party)
+
+
+def _grouped(here: Checkout, known: Bases, given: Sequence[Side]) -> list[tuple[Side, list[Side]]]:
+    known.preload([(side.ref, side.commit) for side in given])
+    groups: dict[Mainline, list[Side]] = {}
+    for side in given:
+        for line in known.of(side.ref, side.commit).lines:
+            groups.setdefault(line, []).append(side)
+    return [(target(here, known, line), members) for line, members in groups.items()]
+
+
+def _why_incomplete(side: Side) -> str:
+    if side.left_out:
+        return f"{side.left_out:,} of its untracked files are past the limit. If they are build output, ignore them"
+    return side.problem

@@ -1,0 +1,245 @@
+"""A repository's mainlines, or long-lived branches, and which of them is main. Nothing here uses the network."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Mapping
+from fnmatch import fnmatchcase
+from functools import cached_property
+from typing import NamedTuple
+
+from synapse_git.base.errors import CheckoutError
+from synapse_git.repo import branch_refs, checkout, git, git_config, guard_settings, refs, settings
+from synapse_git.repo.branch_refs import FETCHED, LOCAL, Ref
+from synapse_git.repo.remotes import RemoteBranch
+
+DEVELOP = "develop"
+MAIN_NAMES = ("main", "master", "trunk", DEVELOP)
+DEPLOY_NAMES = ("staging", "production")
+
+_ORIGIN = "origin"
+_WORD = r"(?:releases?|rel|stable|maint|maintenance|support|lts)"
+_VERSION = r"v?\d+(?:[._-](?:\d+|x))*(?:[._-]?(?:alpha|beta|rc)[._-]?\d*)?"
+_RELEASE_NAME = re.compile(
+    rf"(?:releases?|stable|maint|maintenance|support)"  # stable
+    rf"|{_WORD}[-_/]{_VERSION}(?:[-_]{_WORD})?"  # release/2.1, REL_16_STABLE
+    rf"|{_VERSION}[-_/]{_WORD}"  # 2-3-stable
+    rf"|v?\d+(?:\.(?:\d+|x))+",  # 1.x
+    re.IGNORECASE | re.ASCII,
+)
+
+
+class Mainline(NamedTuple):
+    """A long-lived branch, here and on the remote. At least one of the two exists.
+
+    ``name``: as the remote calls it, so that all machines agree on it.
+    """
+
+    name: str
+    local: Ref | None
+    remote: Ref | None
+    is_main: bool = False
+
+    @property
+    def refs(self) -> list[Ref]:
+        """The remote's comes first."""
+        return [ref for ref in (self.remote, self.local) if ref]
+
+    @property
+    def published(self) -> Ref:
+        """The remote's, or the local one if there is no other."""
+        return self.refs[0]
+
+
+class Mainlines:
+    """The branches of a repository at one time. ``refs``: all local and fetched ones, by their full names.
+
+    Methods may raise `CheckoutError`.
+    """
+
+    def __init__(self, common_dir: str, known: Mapping[str, Ref]) -> None:
+        self.common_dir = common_dir
+        self.refs = known
+        self._config = git_config.cached(common_dir)
+        self._values = {entry.key: entry.value for entry in self._config.entries}
+        self._first = refs.branch(common_dir)
+
+    # ---- main ----
+
+    @cached_property
+    def local_main(self) -> str:
+        """The local branch on which `land` lands, '' if there is none.
+
+        It is origin's default branch, else one with a usual name, else that of the first checkout.
+        """
+        for name in (self._default_of(_ORIGIN), *self._usual_names(), self._first):
+            if LOCAL + name in self.refs:
+                return name
+        return ""
+
+    def required_local_main(self) -> str:
+        if not self.local_main:
+            raise CheckoutError("there is no main branch. Name the branch to land on: synapse-git land --into BRANCH")
+        return self.local_main
+
+    @property
+    def remote_main(self) -> RemoteBranch | None:
+        """The upstream of main, else the remote's default branch. It may never have been fetched.
+
+        Unlike `local_main`, a branch is never taken for this only because it is checked out.
+        """
+        return self._main_pair[1]
+
+    @cached_property
+    def main(self) -> Mainline | None:
+        """None before the first commit."""
+        local_name, remote = self._main_pair
+        if remote is None and self.local_main:
+            local_name, remote = self.local_main, self._counterpart(self.local_main)
+        local = self.refs.get(LOCAL + local_name)
+        fetched = self.refs.get(remote.ref) if remote else None
+        if remote and fetched:
+            return Mainline(remote.name, local, fetched, is_main=True)
+        return Mainline(local_name, local, None, is_main=True) if local else None
+
+    @cached_property
+    def _main_pair(self) -> tuple[str, RemoteBranch | None]:
+        """The remote's main, and the name of the local branch that stands for it."""
+        remote = self._primary_remote
+        default = self._default_of(remote)
+        for name in (default, *self._usual_names()):
+            found = self._counterpart(name) if LOCAL + name in self.refs else None
+            if found and default in ("", name, found.name):
+                return name, found
+        if default:
+            return "", RemoteBranch(remote, default)
+        for name in MAIN_NAMES:
+            if RemoteBranch(remote, name).ref in self.refs:
+                return "", RemoteBranch(remote, name)
+        return "", None
+
+    def _usual_names(self) -> list[str]:
+        """That of the first checkout comes first."""
+        return sorted(MAIN_NAMES, key=lambda name: name != self._first)
+
+    # ---- all long-lived branches ----
+
+    def is_long_lived(self, name: str) -> bool:
+        """Would a branch of this name be one? It need not exist."""
+        if self.main and self.main.name == name:
+            return True
+        if name in (*MAIN_NAMES, *DEPLOY_NAMES) or _RELEASE_NAME.fullmatch(name):
+            return True
+        return any(fnmatchcase(name, pattern) for pattern in self._patterns)
+
+    @cached_property
+    def by_name(self) -> dict[str, Mainline]:
+        """Main comes first."""
+        if self.main is None:
+            return {}
+        found = {self.main.name: self.main}
+        for ref in self.refs.values():
+            name = self.name_of(ref.name)
+            if name not in found and not ref.leads_to and ref not in self.main.refs and self.is_long_lived(name):
+                found[name] = Mainline(name, self.refs.get(LOCAL + name), self._fetched(name))
+        return found
+
+    def of_ref(self, ref: str) -> Mainline | None:
+        """The long-lived branch that a full ref is, here or on any remote."""
+        if self.main and any(ref == own.name for own in self.main.refs):
+            return self.main
+        known = self.refs.get(ref)
+        return self.by_name.get(self.name_of(known.leads_to if known and known.leads_to else ref))
+
+    def of_typed(self, name: str) -> Mainline | None:
+        """The long-lived branch that a user means by ``develop``, ``origin/develop`` or a full ref."""
+        for ref in (name, LOCAL + name, FETCHED + name, f"{FETCHED}{name}/HEAD"):
+            if ref in self.refs:
+                return self.of_ref(ref)
+        # The local branch may have been deleted since.
+        return self.by_name.get(name)
+
+    def target(self, line: Mainline, *, by_pr: bool) -> Ref:
+        """What branches will be merged with: the remote's, or the local one if that is ahead and they land on it."""
+        local, remote = line.local, line.remote
+        if by_pr or local is None or remote is None:
+            return line.published
+        if local.commit == remote.commit:
+            return local
+        shared = git.output(self.common_dir, "merge-base", local.commit, remote.commit, ok=(0, 1))
+        return local if shared == remote.commit else remote
+
+    @cached_property
+    def _patterns(self) -> list[str]:
+        values = self._config.all_values(settings.LAND_BASES)
+        values.append(guard_settings.read_file(self._first_root(), [], []).get(settings.LAND_BASES, ""))
+        return " ".join(values).replace(",", " ").split()
+
+    def _first_root(self) -> str:
+        """A bare repository has no checkout of its own, so its first worktree stands in."""
+        if os.path.basename(self.common_dir) == ".git":
+            return os.path.dirname(self.common_dir)
+        return next(iter(checkout.all_of(self.common_dir, os.environ)), self.common_dir)
+
+    # ---- remotes ----
+
+    def setting(self, branch: str, key: str) -> str:
+        """A value in a branch's section of the configuration, '' if it is not set."""
+        return self._values.get(f"branch.{branch}.{key.lower()}", "")
+
+    def name_of(self, ref: str) -> str:
+        """``cart`` for ``refs/heads/cart`` and ``refs/remotes/origin/cart``; '' for any other kind of ref."""
+        if ref.startswith(LOCAL):
+            return ref.removeprefix(LOCAL)
+        fetched = self.remote_branch(ref)
+        return fetched.name if fetched else ""
+
+    def remote_branch(self, ref: str) -> RemoteBranch | None:
+        """Split a remote-tracking ref."""
+        for remote in sorted(self.remotes, key=len, reverse=True):
+            if ref.startswith(f"{FETCHED}{remote}/"):
+                return RemoteBranch(remote, ref.removeprefix(f"{FETCHED}{remote}/"))
+        return None
+
+    @cached_property
+    def remotes(self) -> list[str]:
+        sections = (key.rpartition(".")[0] for key in self._values)
+        return sorted({section.removeprefix("remote.") for section in sections if section.startswith("remote.")})
+
+    @cached_property
+    def _primary_remote(self) -> str:
+        if _ORIGIN in self.remotes:
+            return _ORIGIN
+        return self.remotes[0] if len(self.remotes) == 1 else ""
+
+    def _default_of(self, remote: str) -> str:
+        head = self.refs.get(f"{FETCHED}{remote}/HEAD")
+        return head.leads_to.removeprefix(f"{FETCHED}{remote}/") if head else ""
+
+    def _upstream(self, name: str) -> RemoteBranch | None:
+        remote, ref = self.setting(name, "remote"), self.setting(name, "merge")
+        if remote in ("", ".") or not ref.startswith(LOCAL):
+            return None
+        return RemoteBranch(remote, ref.removeprefix(LOCAL))
+
+    def _counterpart(self, name: str) -> RemoteBranch | None:
+        """The upstream of a local branch, else that name on origin or the only remote."""
+        if upstream := self._upstream(name):
+            return upstream
+        return RemoteBranch(self._primary_remote, name) if self._primary_remote else None
+
+    def _fetched(self, name: str) -> Ref | None:
+        """The remote's branch of this name. In a fork, the original's comes before the fork's own."""
+        remotes = [self._primary_remote, *self.remotes]
+        if (upstream := self._upstream(name)) and upstream.name == name:
+            remotes.insert(0, upstream.remote)
+        if self.remote_main:
+            remotes.insert(0, self.remote_main.remote)
+        candidates = (RemoteBranch(remote, name).ref for remote in remotes)
+        return next((self.refs[ref] for ref in candidates if ref in self.refs), None)
+
+
+def read(common_dir: str) -> Mainlines:
+    """Raises: CheckoutError."""
+    return Mainlines(common_dir, branch_refs.read(common_dir, LOCAL, FETCHED, dated=False))

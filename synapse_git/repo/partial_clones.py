@@ -1,0 +1,40 @@
+"""Clones that lack history or objects, and which objects they lack. Functions may raise `CheckoutError`."""
+
+from __future__ import annotations
+
+import os
+import tempfile
+from collections.abc import Collection
+
+from synapse_git.repo import git, git_config, settings, uncommitted
+
+
+def is_shallow(common_dir: str) -> bool:
+    return os.path.lexists(f"{common_dir}/shallow")
+
+
+def is_partial(common_dir: str) -> bool:
+    """Was it cloned with ``--filter``?"""
+    for entry in git_config.cached(common_dir).entries:
+        is_promisor = entry.key.startswith("remote.") and entry.key.endswith(".promisor")
+        if entry.key == "extensions.partialclone" or (is_promisor and settings.boolean(entry.value)):
+            return True
+    return False
+
+
+def missing_trees(common_dir: str, commits: Collection[str]) -> list[str]:
+    return _missing(common_dir, commits, "--filter=blob:none")
+
+
+def missing_files(common_dir: str, commits: Collection[str], paths: Collection[str]) -> list[str]:
+    """The blobs that ``commits`` have at ``paths``."""
+    return _missing(common_dir, commits, "--sparse", "--", *uncommitted.specs(paths)) if paths else []
+
+
+def _missing(common_dir: str, commits: Collection[str], *arguments: str) -> list[str]:
+    listing = ("rev-list", "--objects", "--missing=print", "--quiet", "--no-walk", "--stdin")
+    with tempfile.TemporaryFile() as file:
+        file.writelines(f"{commit}\n".encode() for commit in commits)
+        file.seek(0)
+        printed = git.Question(["-C", common_dir, *listing, *arguments], git.scrubbed(os.environ), stdin=file).result()
+    return [line[1:].split()[0].decode("ascii") for line in printed.splitlines() if line.startswith(b"?")]
