@@ -77,7 +77,7 @@ class Bases:
         self.origins.preload([ref for ref, _ in unknown])
         self._load_fork_points(self.origins.below_own_commits(ref, tip) for ref, tip in unknown)
 
-    def forked_from(self, commit: str) -> list[Mainline]:
+    def _forked_from(self, commit: str) -> list[Mainline]:
         """The long-lived branches that the first parents of ``commit`` meet first. Main comes first."""
         self._load_fork_points([commit])
         names = self._fork_points[commit].branches
@@ -109,7 +109,7 @@ class Bases:
 
     def _inferred(self, ref: str, tip: str, main: Mainline) -> Base:
         below = self.origins.below_own_commits(ref, tip)
-        met = self.forked_from(below)
+        met = self._forked_from(below)
         start = self.origins.start(ref)
         if start and self._still_begins_at(*start, below):
             return Base((start[0],), Why.CREATED)

@@ -7,6 +7,7 @@ import re
 from collections.abc import Collection, Iterator, Sequence
 from itertools import takewhile
 
+from synapse_git.base import files
 from synapse_git.repo import checkout, reflogs, refs
 from synapse_git.repo.branch_refs import FETCHED, LOCAL
 from synapse_git.repo.mainlines import Mainline, Mainlines
@@ -102,6 +103,9 @@ class BranchOrigins:
         """
         heads = {reflogs.head_ref(self._common_dir, git_dir): git_dir for git_dir in checkout.every(self._common_dir)}
         self.preload(heads)
+        # A reflog has whole seconds, and one command may both switch and add the worktree.
+        own = [git_dir for git_dir in heads.values() if refs.branch(git_dir) == branch]
+        added_at = max((files.written_at(f"{git_dir}/commondir") for git_dir in own), default=0.0)
         names = set[str]()
         for head, git_dir in heads.items():
             for move in reversed(self._logs[head]):
@@ -109,7 +113,9 @@ class BranchOrigins:
                 is_then = move.commit == creation.commit and abs(move.at - creation.at) <= 1
                 if switch and is_then and switch[2] == branch:
                     return self._mainlines.of_typed(switch[1])
-            names.update(_branches_at(self._logs[head], refs.branch(git_dir), creation))
+            candidates = [*_branches_at(self._logs[head], refs.branch(git_dir), creation)]
+            is_unswitched = files.written_at(f"{git_dir}/HEAD") <= added_at < creation.at + 2
+            names.update(candidates[:1] if is_unswitched and not refs.uses_reftable(git_dir) else candidates)
         lines = {line for name in names if (line := self._mainlines.of_typed(name))}
         return lines.pop() if len(lines) == 1 else None
 
@@ -124,7 +130,7 @@ def _is_rebase_step(move: RefMove) -> bool:
 
 
 def _branches_at(head_log: Sequence[RefMove], current: str, moment: RefMove) -> Iterator[str]:
-    """What a worktree had checked out while it was at the commit of ``moment``, in that second."""
+    """What a worktree had checked out while it was at the commit of ``moment``, in that second. Newest first."""
     branch, until = current, math.inf
     for move in head_log:
         if move.commit == moment.commit and move.at <= moment.at <= until:

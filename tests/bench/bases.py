@@ -2,7 +2,7 @@
 
 Each pull request that was merged by a merge commit since 2018 is a case. The right answer is the long-lived branch that
 has the merge among its first parents. The product sees only the pull request's last commit, as it does for a fetched
-branch, so no reflog helps. An unclear base counts as wrong. The repositories are only read.
+branch, so no reflog helps. An unclear base counts as not right. The repositories are only read.
 """
 
 import os
@@ -26,11 +26,10 @@ def measure(box, repository):
         for commit in box.done("git", "rev-list", "--first-parent", line.published.commit).split():
             merged_on.setdefault(commit, line)
     filters = ("--merges", "--since=2018-01-01", "--grep=^Merge pull request", "--grep=(#[0-9]*)$")
+    listed = box.done("git", "rev-list", "--parents", *filters, *(line.published.commit for line in lines))
     cases = []
-    for row in box.done("git", "rev-list", "--parents", *filters, *(line.published.commit for line in lines)).split(
-        "\n"
-    ):
-        merge, _, head = (row.split() or [""] * 3)[:3]
+    for row in listed.splitlines():
+        merge, _, head, *_ = row.split()
         # One long-lived branch that is merged into another is no pull request of a feature.
         if merge in merged_on and head not in merged_on:
             cases.append((head, merged_on[merge]))
@@ -39,19 +38,21 @@ def measure(box, repository):
     for head, line in cases:
         kind = "main" if line.is_main else "other"
         counts[kind] += 1
-        counts[f"{kind} right"] += known.of("", head).lines == (line,)
+        base = known.of("", head)
+        counts[f"{kind} right"] += base.lines == (line,)
+        counts["unclear"] += not base.is_clear
     return counts
 
 
 def main(repositories):
-    print("| repository | long-lived branches | into main | right | into another | right |")
-    print("|---|---|---|---|---|---|")
+    print("| repository | long-lived branches | into main | right | into another | right | unclear |")
+    print("|---|---|---|---|---|---|---|")
     total = Counter()
     for repository in repositories:
         with tempfile.TemporaryDirectory(prefix="bench-") as place, Box(Path(place)) as box:
             counts = measure(box, repository)
         total += counts
-        figures = [counts[name] for name in ("lines", "main", "main right", "other", "other right")]
+        figures = [counts[name] for name in ("lines", "main", "main right", "other", "other right", "unclear")]
         print("|", " | ".join(map(str, [repository, *figures])), "|", flush=True)
     right, cases = total["main right"] + total["other right"], total["main"] + total["other"]
     print(f"\n{right} of {cases} are right: {right / max(cases, 1):.2%}")

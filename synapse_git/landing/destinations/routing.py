@@ -61,7 +61,7 @@ class Router:
         base = self._named_base(of_open)
         if base is None and is_long_lived:
             detail = "it is a long-lived branch, and nobody has said that it goes into another"
-            fix = f"Push it with Git. For a pull request, name its base: {self._command(None)}"
+            fix = f"Push it with Git. For a pull request, name its base: {self._command(self._fetched_main)}"
             raise NotLanded(Reason.REMOTE, detail, fix)
         base = base or self._upstream_as_base(target)
         is_chosen = base is not None

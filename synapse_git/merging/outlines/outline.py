@@ -109,7 +109,12 @@ class Machine(msgspec.Struct, frozen=True):
 
 def within_limit(outline: Outline, tracked: int) -> Outline:
     """Make an outline fit into `MAX_BYTES`. Its first ``tracked`` files are the last to lose their lines, or to go."""
-    return next(filter(_fits, _ever_smaller(outline, tracked)))
+    fitting = next(filter(_fits, _ever_smaller(outline, tracked)))
+    return msgspec.structs.replace(fitting, files=tuple(sorted(fitting.files, key=_path_of)))
+
+
+def _path_of(file: File) -> str:
+    return repo_paths.from_wire(file.path)
 
 
 def _ever_smaller(outline: Outline, tracked: int) -> Iterator[Outline]:

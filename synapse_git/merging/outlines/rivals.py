@@ -79,8 +79,10 @@ class Rivals:
         if len(known) == 1:
             return True
         commit = next(filter(self._graph.has, (peer.tip, *peer.outline.commits, peer.base)), "")
-        met = self._bases.forked_from(commit) if commit else []
-        return not met or line in met
+        # Only the peer's reflog tells a branch of a release that was just cut from one of main.
+        if not commit or any(peer.base == ref.commit for ref in line.refs):
+            return True
+        return line in self._bases.of("", commit).lines
 
     def _is_other_mainline(self, name: str) -> bool:
         """A release branch that this clone has not fetched is none of the bases that it knows."""

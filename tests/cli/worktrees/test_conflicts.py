@@ -58,9 +58,9 @@ def test_the_same_lines_in_two_worktrees(three: Box) -> None:
     assert ended.code == 1
     assert ended.out.splitlines() == [
         "ana and ben conflict in 2 files",
-        "  a.txt    lines 10 of ana, 12 of ben",
-        "  new.txt  both add it",
-        "  whoever merges second resolves it",
+        "  a.txt, line 10 (12 in ben): both change the same or adjacent lines",
+        "  new.txt: both add this file",
+        "  Whoever merges second resolves it.",
         "",
         "1 other worktree or branch merges cleanly",
     ]
@@ -86,7 +86,7 @@ def test_who_conflicts_with_main_is_not_blamed_on_others(three: Box) -> None:
     (conflict,) = found["conflicts"]
     assert [side["branch"] for side in conflict["sides"]] == ["ana", "main"]
     assert conflict["files"] == [{"path": "a.txt", "kind": "changed", "lines": [[[10, 10]], [[11, 11]]]}]
-    assert "commit, then merge it now: git -C ../ana merge main" in three.synapse("conflicts").out
+    assert "once the work is committed: git -C ../ana merge main" in three.synapse("conflicts").out
 
 
 def test_branches_without_a_worktree(three: Box) -> None:
@@ -154,6 +154,7 @@ def test_no_program_of_the_repository_is_run(three: Box) -> None:
 
 def test_line_ends_that_git_converts(three: Box) -> None:
     """In the worktree they are CRLF, in commits they are not."""
+    three.done("git", "config", "core.autocrlf", "true")
     edit(three, "ana", "a.txt", 3)
     file = three.cwd.parent / "ben/a.txt"
     file.write_bytes(file.read_bytes().replace(b"line 20", b"ben").replace(b"\n", b"\r\n"))

@@ -76,20 +76,20 @@ def test_branches_that_add_entries_all_land_as_predicted(project):
     project.branch("a", add_entry("- Alpha"))
     reworded = project.branch("b", add_entry("- Bta"))
     project.sh("sed s/Bta/Beta/ NEWS.md >new; mv new NEWS.md; git commit -qam typo", reworded)
-    project.branch("release", add_entry("## 1.1"))
+    project.branch("heading", add_entry("## 1.1"))
 
     predicted = project.box.synapse("conflicts", "--json", cwd=project.root).out
     assert predicted.count('"NEWS.md"') == 2
     plan = {row["branch"]: row["notes"] for row in project.land("--all", "--dry-run", "--json").json()["branches"]}
-    assert plan == {"a": [], "b": [], "release": ["it will conflict with a and b"]}
+    assert plan == {"a": [], "b": [], "heading": ["it will conflict with a and b"]}
 
-    before = project.at("release")
+    before = project.at("heading")
     ended = project.land("--all")
     assert "kept both its new entries and those of main in NEWS.md" in ended.out
-    assert ended.out.endswith("\n2 landed, 1 failed (release)\n")
+    assert ended.out.endswith("\n2 landed, 1 failed (heading)\n")
     assert (project.root / "NEWS.md").read_text() == TOP + "- Alpha\n- Beta\n" + REST
     assert project.sh("git log -2 --format=%s") == "typo\nb"
-    assert project.at("release") == before
+    assert project.at("heading") == before
 
 
 def test_a_merge_keeps_both_entries_and_names_only_the_other_conflict(project):

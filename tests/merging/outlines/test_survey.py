@@ -53,9 +53,10 @@ class Clone:
 def clones(box):
     first = box.init("first")
     box.write("text", LINES, cwd=first)
+    box.write("whole", LINES, cwd=first)
     box.write("joined", "one\n", cwd=first)
     box.write("picture", "\0one", cwd=first)
-    box.write(".gitattributes", "joined merge=union\n", cwd=first)
+    box.write(".gitattributes", "joined merge=union\nwhole -merge\n", cwd=first)
     box.done("sh", "-ec", "git add .; git commit -qm text; git clone -q --bare . ../origin.git", cwd=first)
     return Clone(box, "ours"), Clone(box, "theirs")
 
@@ -79,6 +80,9 @@ def clones(box):
         ("echo a >place", "mkdir place; echo b >place/b", "moved"),
         ("chmod +x text", "put 'line 5' b", None),
         ("echo a >>picture", "echo b >>picture", "changed"),
+        ("put 'line 5' a whole", "put 'line 20' b whole", "changed"),
+        ("put 'line 5' a whole", "put 'line 5' a whole", None),
+        ("awk '{ print $0 \"\\r\" }' text >new; mv new text", "put 'line 9' b", "changed"),
         ("echo a >>joined", "echo b >>joined", None),
         (
             "git config core.autocrlf true; put 'line 5' a; save; rm text; git checkout text; echo >>text",
@@ -199,3 +203,82 @@ def test_a_large_outline_has_only_paths(box, clones):
     theirs.sh("save; git push -q origin HEAD:main; put '.*[02468]' even long")
     ours.sh("git pull -q origin main; put 2 two long")
     assert ours.conflicts(theirs.report()) == {"theirs": {"long": "unknown"}}
+
+
+@pytest.mark.parametrize(
+    ("our_change", "their_change", "kind"),
+    [
+        ("put b x", "put b y", "changed"),
+        ("put a x", "put e y", None),
+        ("git checkout -q HEAD~ text", "put c y", "changed"),
+        ("rm added", "echo more >>added", "deleted"),
+    ],
+)
+def test_edits_of_a_shared_commits_lines_conflict_as_in_git(clones, our_change, their_change, kind):
+    ours, theirs = clones
+    theirs.sh("printf '%s\\n' a b c d e >>text; echo one >added; save; git push -q origin HEAD")
+    ours.sh(f"git fetch -q; git reset -q --hard origin/theirs; {our_change}")
+    theirs.sh(their_change)
+    expected = [kind] if kind else []
+    assert [*ours.conflicts(theirs.report()).get("theirs", {}).values()] == expected
+    assert [*theirs.conflicts(ours.report()).get("ours", {}).values()] == expected
+    assert ours.merges_with(theirs) == (kind is None)
+
+
+def _as_relayed_by_an_old_owner(machine):
+    outlines = tuple(msgspec.structs.replace(item, leads_to=(), since={}) for item in machine.outlines)
+    return msgspec.structs.replace(machine, outlines=outlines)
+
+
+@pytest.mark.parametrize("relay", [lambda machine: machine, _as_relayed_by_an_old_owner])
+def test_a_backport_is_compared_only_with_other_backports(clones, relay):
+    ours, theirs = clones
+    theirs.sh("put 'line 1' old; save; git push -q origin HEAD:1.x; git switch -qc fix origin/1.x")
+    theirs.sh("git branch -qD theirs; put 'line 5' a")
+    ours.sh("git fetch -q; put 'line 2' two; put 'line 5' b")
+    assert ours.conflicts(relay(theirs.report())) == theirs.conflicts(relay(ours.report())) == {}
+    ours.sh("git reset -q --hard origin/1.x; put 'line 5' b")
+    assert ours.conflicts(relay(theirs.report())) == {"fix": {"text": "changed"}}
+
+
+def test_a_look_at_a_branch_does_not_make_it_a_backup(clones):
+    ours, theirs = clones
+    theirs.sh("put 'line 5' a; save; git push -q origin HEAD")
+    ours.sh("git fetch -q; git reset -q --hard origin/theirs; git reset -q --hard main; put 'line 5' b")
+    assert ours.conflicts() == {"origin/theirs": {"text": "changed"}}
+
+
+def test_an_untouched_copy_has_no_outline_and_no_conflict_with_its_author(clones):
+    ours, theirs = clones
+    theirs.sh("put 'line 5' a; save; git push -q origin HEAD; put a b; save --amend")
+    ours.sh("git fetch -q; git switch -q theirs")
+    assert (ours.report().outlines, ours.conflicts(theirs.report())) == ((), {})
+
+
+def test_an_outline_that_is_cut_keeps_the_tracked_files_and_is_named(box, clones):
+    ours, theirs = clones
+    for number in range(1200):
+        box.write(f"coverage/{number}.html", "x\n", cwd=theirs.root)
+    theirs.sh("put 'line 5' a")
+    ours.sh("put 'line 5' b")
+    report = theirs.report()
+    assert ours.conflicts(report) == {"theirs": {"text": "changed"}}
+    with ours.survey([report]) as survey:
+        (gap,) = survey.gaps(survey.own()[0])
+    assert gap.side.machine == "theirs" and "of its 1,201 changed files" in gap.why
+
+
+def test_a_merge_driver_may_resolve_a_conflict(box, clones):
+    ours, theirs = clones
+    box.write(".git/info/attributes", "* merge=own\n", cwd=ours.root)
+    ours.sh("git config merge.own.driver false; put 'line 5' a; put 'line 5' a whole")
+    theirs.sh("put 'line 5' b; put 'line 9' b whole")
+    assert ours.conflicts(theirs.report()) == {"theirs": {"text": "driver"}}
+
+
+def test_pushed_work_may_be_merged_if_the_other_side_has_a_newer_base(clones):
+    ours, theirs = clones
+    ours.sh("put 'line 5' five; save; git push -q origin HEAD")
+    theirs.sh("git fetch -q; git merge -q --squash origin/ours; save; git push -q origin HEAD:main; put five cinq")
+    with ours.survey([theirs.report(ours.report())]) as survey:
+        assert [found.caveat for found in survey.conflicts(survey.own()[0])] == ["unfetched"]

@@ -54,7 +54,7 @@ def test_refs_and_conflicts(box: Box, formats: list[str]) -> None:
     assert [refs.branch(one) for one in checkout.every(git_dir)] == ["main", "side"]
 
     box.write("src/b.py", "main\n")
-    assert "lines 1 of main, 1 of side" in box.synapse("conflicts").out
+    assert "main and side conflict in 1 file\n  src/b.py, line 1: " in box.synapse("conflicts").out
 
     heads, stamp = HeadMoves(), refs.stamp(git_dir)
     position = heads.log_size(git_dir)

@@ -1,0 +1,129 @@
+"""conflicts: which sides are compared, and what is said of those that cannot be."""
+
+import random
+from itertools import combinations
+
+import pytest
+
+from synapse_git.merging.trials.crowded_files import MIN_SIDES
+
+HELPERS = """
+put() { sed "s/^line $1\\$/$2/" text >new; mv new text; }
+save() { git add -A; git commit -qm "$(git branch --show-current)"; }
+on() { git switch -qc "$1" "${4:-main}"; put "$2" "$3"; save; git switch -q main; }
+"""
+
+
+@pytest.fixture
+def repo(box):
+    box.cwd = box.init("origin")
+    box.write("text", "".join(f"line {number}\n" for number in range(1, 41)))
+    sh(box, "save; git config uploadpack.allowFilter true")
+    return box
+
+
+def sh(box, script):
+    return box.done("sh", "-ec", HELPERS + script)
+
+
+def clone(box, options=""):
+    sh(box, f"git clone -q {options} file://$PWD ../clone")
+    box.cwd = box.cwd.parent / "clone"
+
+
+def pairs(box, *options, key="conflicts"):
+    found = box.synapse("conflicts", "--json", *options).json()[key]
+    return [[side["branch"] for side in conflict["sides"]] for conflict in found]
+
+
+def elsewhere(box):
+    found = box.synapse("conflicts", "--json").json()["elsewhere"]
+    return [[conflict["ours"]["branch"], conflict["theirs"]["branch"]] for conflict in found]
+
+
+def test_only_sides_with_one_base_are_compared(repo):
+    sh(repo, "on 1.x 5 old; put 5 new; save; on their-fix 20 a 1.x; on their-feature 20 b")
+    clone(repo)
+    sh(repo, "on fix 20 c origin/1.x; on feature 20 d; on near 4 e origin/1.x~")
+    assert pairs(repo) == [["near", "main"]]
+    assert sorted(elsewhere(repo)) == [["feature", "origin/their-feature"], ["fix", "origin/their-fix"]]
+    assert ["near", "origin/1.x"] in pairs(repo, "--into", "origin/1.x")
+
+
+def test_a_conflict_with_a_release_names_that_branch(repo):
+    sh(repo, "on 1.x 5 old; git worktree add -q ../fix -b fix 1.x; git switch -q 1.x; put 9 a; save")
+    sh(repo, "git switch -q main; cd ../fix; put 9 b; save")
+    assert "git -C ../fix merge 1.x" in repo.synapse("conflicts").out
+
+
+def test_a_copy_of_a_pull_request_is_no_side_unless_it_is_named(repo):
+    sh(repo, "on cart 5 theirs")
+    clone(repo)
+    sh(repo, "git switch -q cart; git switch -q main; on mine 5 mine")
+    assert (pairs(repo), elsewhere(repo)) == ([], [["mine", "origin/cart"]])
+    assert pairs(repo, "--only", "cart") == pairs(repo, "--refs", "refs/heads") == [["cart", "mine"]]
+
+
+def test_a_shallow_clone_names_the_branch_that_it_cannot_compare(repo):
+    sh(repo, "on cart 5 theirs; put 30 later; save")
+    clone(repo, "--depth 1 --no-single-branch")
+    sh(repo, "on mine 5 mine")
+    local, everywhere = repo.synapse("conflicts"), repo.synapse("conflicts", "--all-hosts")
+    assert (local.code, everywhere.code) == (0, 4)
+    assert "origin/cart: this shallow clone" in local.out and "cleanly" not in local.out
+    sh(repo, local.out.partition("Run: ")[2].splitlines()[0])
+    assert repo.synapse("conflicts", "--all-hosts").code == 1
+
+
+@pytest.mark.parametrize("omitted", ["blob:none", "tree:0"])
+def test_what_a_partial_clone_lacks_does_not_silence_the_other_sides(repo, omitted):
+    sh(repo, "on cart 30 theirs")
+    clone(repo, f"--filter={omitted}")
+    sh(repo, "on one 5 a; on two 5 b; on three 30 c")
+    ended = repo.synapse("conflicts")
+    assert "one and two conflict" in ended.out and "origin/cart: this partial clone" in ended.out
+    sh(repo, ended.out.partition("This fetches them: ")[2].splitlines()[0])
+    assert elsewhere(repo) == [["three", "origin/cart"]]
+    assert "Could not compare" not in repo.synapse("conflicts").out
+
+
+@pytest.mark.parametrize(("line", "uncertain"), [(5, [["one", "two"]]), (20, [])])
+def test_a_file_with_a_merge_driver_is_merged_as_text(repo, line, uncertain):
+    repo.write(".git/info/attributes", "* merge=own\n")
+    sh(repo, f"git config merge.own.driver 'touch $HOME/ran'; on one 5 a; on two {line} b")
+    ended = repo.synapse("conflicts")
+    assert (ended.code, pairs(repo), pairs(repo, key="uncertain")) == (0, [], uncertain)
+    assert ("text, line 5: may conflict; its merge driver decides" in ended.out) == bool(uncertain)
+    assert not (repo.home / "ran").exists()
+
+
+def test_uncommitted_content_with_a_clean_filter_only_also_changes(repo):
+    repo.write(".git/info/attributes", "text filter=strip\n")
+    sh(repo, "git config filter.strip.clean 'sed s/#.*//'; on one 5 a; put 5 'line 5#output'; put 30 b")
+    ended = repo.synapse("conflicts")
+    assert ended.code == 0 and "also changes" in ended.out and "cleanly" not in ended.out
+
+
+def test_sides_that_share_a_commit_conflict_if_one_takes_back_what_the_other_changes(repo):
+    sh(repo, "on lower 5 'line 50'; on one 50 'line 5' lower; on two 50 b lower; git branch -qD lower")
+    assert pairs(repo) == [["one", "two"]]
+
+
+@pytest.mark.parametrize("seed", range(2))
+def test_many_branches_in_one_file_conflict_as_in_git(repo, seed):
+    """Few distinct lines, so that edits often slide or come to the same result."""
+    chance, names = random.Random(seed), [f"b{number:02}" for number in range(2 * MIN_SIDES)]
+    lines = [f"{chance.randrange(6)}\n" for _ in range(25)]
+    repo.write("text", "".join(lines))
+    sh(repo, "save")
+    for name in names:
+        edited = [*lines]
+        while edited == lines:
+            for _ in range(2):
+                at = chance.randrange(len(edited) + 1)
+                edited[at : at + chance.randrange(3)] = [f"{chance.randrange(9)}\n" for _ in range(chance.randrange(3))]
+        repo.write("text", "".join(edited))
+        sh(repo, f"git switch -qc {name}; save; git switch -q main")
+    by_git = [[*pair] for pair in combinations(names, 2) if repo.git("merge-tree", "--write-tree", *pair).code]
+    assert 20 < len(by_git) < 170
+    assert pairs(repo) == by_git
