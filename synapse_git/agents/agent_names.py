@@ -339,6 +339,12 @@ def at_work(names: Iterable[str], env: Mapping[str, str]) -> list[str]:
     return [name for name in names if not is_session(name) or name.partition(SUBAGENT)[0] in running]
 
 
+def had_ended(name: str, at: float, env: Mapping[str, str]) -> bool:
+    """Is ``name`` that of a session which is known to have been over at that Unix time?"""
+    known = [one for one in sessions(env) if one.name == name]
+    return is_session(name) and all(one.pid == OVER and one.written <= at for one in known)
+
+
 def session_around(env: Mapping[str, str], pid: int = 0) -> str:
     """The name of the session that the process ``pid`` runs in, 0 for this one; '' if none is known."""
     known = [one for one in sessions(env) if one.pid > 0]

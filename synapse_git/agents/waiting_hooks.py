@@ -12,12 +12,14 @@ from __future__ import annotations
 import errno
 import os
 import time
+from collections.abc import Collection, Mapping
 from contextlib import suppress
 from pathlib import Path
 
-from synapse_git.agents import comments
+from synapse_git.agents import agent_names, comments
 from synapse_git.agents.comments import Unread
 from synapse_git.base import files
+from synapse_git.base.errors import CheckoutError
 
 _PIPE = "pipe-"
 _WOKEN = "woken.json"
@@ -70,6 +72,14 @@ def end(unread: Unread) -> str:
         remark = str(comments.FORMAT.read(f"{unread.folder}/{_WOKEN}").get("remark", ""))
         _dismiss(unread)
     return remark
+
+
+def dismiss(env: Mapping[str, str], roots: Collection[str] | None = None) -> None:
+    """The guard is being removed, so end the hooks of the sessions in these checkouts, or of all. Comments stay."""
+    for session in agent_names.sessions(env):
+        if roots is None or any(place in roots for place in session.places):
+            with suppress(OSError, CheckoutError):  # the hook also ends with its agent
+                end(Unread(env, session.name))
 
 
 def _mark_woken(unread: Unread, remark: str) -> None:

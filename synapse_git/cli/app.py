@@ -33,7 +33,7 @@ SECTIONS = {
     "Claim and share": ("claim", "release", "team"),
     "Review": ("status", "diff", "turns", "seen", "log", "web"),
     "Keep or undo": ("comment", "commit", "undo", "recover", "adopt", "allow"),
-    "Test and branch": ("alone", "split", "prepare", "port", "land", "tidy", "conflicts"),
+    "Test and branch": ("new", "alone", "split", "prepare", "port", "land", "tidy", "conflicts"),
     "Manage claims": ("check", "renew", "handoff", "update", "checkpoint", "heartbeat", "with"),
     "Messages": ("send", "inbox"),
     "Agents": ("session", "names", "statusline", "mcp"),
@@ -52,7 +52,7 @@ _PACKAGES = {
     "log": ("watch",),
     "review": ("adopt", "allow", "comment", "commit", "diff", "quarantine", "recover", "seen", "turns", "undo"),
     "status": ("statusline",),
-    "worktrees": ("alone", "conflicts", "land", "port", "prepare", "split", "tidy"),
+    "worktrees": ("alone", "conflicts", "land", "new", "port", "prepare", "split", "tidy"),
 }
 """The commands that have a module of their own name, by package."""
 

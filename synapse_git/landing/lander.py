@@ -74,7 +74,7 @@ class Lander:
     def _check_and_land(self, branch: Branch, people: Sequence[str], outcome: Outcome, *, is_named: bool) -> None:
         if not self._destinations.by_pr:
             outcome.into = self._destinations.local_name
-        check_finished(self._invocation, branch, self._state)
+        check_finished(self._invocation, branch, self._state, by_pr=self._destinations.by_pr)
         destination = self._destinations.fetch(branch, self.steps)
         main = destination.main()
         outcome.into, outcome.is_inferred = main.name, destination.is_inferred
@@ -136,7 +136,7 @@ class Lander:
                         self._put_back(branch, main, combined, own_steps, outcome)
             self._invocation.reporter.message(f"{main.shown} has moved meanwhile")
             if self._has_tests:
-                check_finished(self._invocation, branch, self._state)
+                check_finished(self._invocation, branch, self._state, by_pr=self._destinations.by_pr)
         raise NotLanded(Reason.BUSY, f"{main.shown} moved during each of {_MAX_ROUNDS} test runs", "Land again later")
 
     def _explain_red_tests(self, failure: NotLanded, branch: Branch, main: Branch, outcome: Outcome) -> None:

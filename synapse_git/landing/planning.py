@@ -71,7 +71,7 @@ def _of_chosen(invocation: Invocation, chosen: Sequence[Branch], destinations: D
     for branch in chosen:
         outcome = Outcome(branch.name, branch.root, Status.PLANNED)
         try:
-            check_finished(invocation, branch, remembered)
+            check_finished(invocation, branch, remembered, by_pr=destinations.by_pr)
             destination = destinations.plan(branch)
             main = destination.main()
             outcome.into, outcome.notes = main.name, [*destination.notes]

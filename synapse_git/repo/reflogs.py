@@ -12,7 +12,9 @@ from synapse_git.repo import git
 COMMITTING = ("commit", "cherry-pick", "revert", "am:")
 """How the messages of entries begin that add a commit with new work."""
 
-_CREATED = "branch: Created from "
+CREATED = "branch: Created from "
+SPLIT = "split: for the changes of "
+"""How a branch's first entry begins, if Git or `new` has made it, and if `split` has."""
 
 
 class RefMove(NamedTuple):
@@ -69,4 +71,7 @@ def head_ref(common_dir: str, git_dir: str) -> str:
 
 def created_from(log: Sequence[RefMove]) -> str:
     """What the branch with this reflog was created from, as it was typed; '' if that is not known."""
-    return log[-1].message.removeprefix(_CREATED) if log and log[-1].message.startswith(_CREATED) else ""
+    first = log[-1].message if log else ""
+    if first.startswith(SPLIT):
+        return first.partition(" from ")[2] or "HEAD"
+    return first.removeprefix(CREATED) if first.startswith(CREATED) else ""

@@ -25,6 +25,7 @@ from synapse_hub.guard.calls.checks.call_checks import CallChecks
 from synapse_hub.guard.calls.checks.commit_hooks import CommitHooks
 from synapse_hub.guard.calls.checks.edit_claims import EditClaims
 from synapse_hub.guard.calls.checks.foreseen_commits import ForeseenCommits
+from synapse_hub.guard.calls.checks.given_answers import GivenAnswers
 from synapse_hub.guard.calls.checks.shared_files import SharedFiles
 from synapse_hub.guard.calls.notices.briefing import Briefing
 from synapse_hub.guard.calls.notices.conflict_notices import ConflictNotices
@@ -92,7 +93,8 @@ class Hooks:
         self._checkouts = checkouts = Checkouts(services.hub)
         sessions = Sessions(services, state_env)
         running = RunningRecords(state_env)
-        self._reports = LossReports(services.hub, checkouts, sessions, running.had_yes)
+        answers = GivenAnswers(sessions.env)
+        self._reports = LossReports(services.hub, checkouts, sessions, running.had_yes, answers.asked_about)
         line_claims = LineClaims(services, sessions)
         publisher = Publisher(services, event_loop, checkouts, self._reports, line_claims, self._follow_changes)
         self.histories = Histories(state, os.environ, publisher.publish)
@@ -127,7 +129,7 @@ class Hooks:
             CommitHooks(),
             shared_files,
             LineNotices(guard),
-            CallChecks(guard, after_commit, ForeseenCommits(change_checks, after_commit)),
+            CallChecks(guard, after_commit, ForeseenCommits(change_checks, after_commit), answers),
             EditClaims(claims, claim_ends, presence, work, shared_files),
             claim_ends,
             MovedBranches(guard),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import click
 
+from synapse_git.agents import waiting_hooks
 from synapse_git.agents.programs import PROGRAMS
 from synapse_git.cli.admin.install import check_it_stays
 from synapse_git.cli.common import output
@@ -64,6 +65,9 @@ def uninstall(context: Context, which: tuple[str, ...], place: str | None) -> No
     _change(context, "uninstall", which, place, "hooks removed")
     if place == "user":
         setup_scope.leave_out_agents(context.env, which)
+    if not which or "claude" in which:  # only its hooks wait
+        here = context.checkout_if_any if place != "user" else None
+        waiting_hooks.dismiss(context.hub, [here.root] if here else None)
 
 
 def _change(context: Context, verb: str, which: tuple[str, ...], place: str | None, done: str) -> None:

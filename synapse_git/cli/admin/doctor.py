@@ -117,6 +117,8 @@ def _findings(context: Context, *, with_trial: bool = False) -> Iterator[Finding
     yield from setting_findings.find(context)
     yield from history_findings.find(context.env, here)
     guarded = [root for root, names in layers.items() if worktree_setup.GUARD in names]
+    if not here and not any(os.path.lexists(f"{root}/.git") for root in guarded):
+        yield _nothing_guarded(context.env)
     others = [root for root in guarded if root not in seen and os.path.lexists(f"{root}/.git")]
     for root, hooks in worktree_setup.hooks_of(others, context.env).items():
         if not hooks.active:
@@ -124,6 +126,13 @@ def _findings(context: Context, *, with_trial: bool = False) -> Iterator[Finding
             yield Finding(False, f"the hooks of {root} do not run: {hooks.wrong}", install)
     if with_trial:
         yield _try(context)
+
+
+def _nothing_guarded(env: Mapping[str, str]) -> Finding:
+    what, gap = "no repository is guarded", "nothing is guarded yet"
+    if setup_scope.is_set_up(env):
+        return Finding(None, f"{what}. One will be when an agent first works in it", gap=gap)
+    return Finding(None, what, "synapse-git setup", gap=gap)
 
 
 def _programs(env: Mapping[str, str]) -> Iterator[Finding]:

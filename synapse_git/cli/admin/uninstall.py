@@ -10,7 +10,7 @@ from typing import Any
 
 import click
 
-from synapse_git.agents import agent_names
+from synapse_git.agents import agent_names, waiting_hooks
 from synapse_git.base import files, repo_paths, texts
 from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, HubUnreachable, Refused, SynapseError
 from synapse_git.cli.admin.install import in_submodules_too, other_sides, places, stranded_hooks
@@ -54,6 +54,7 @@ def _uninstall_everywhere(context: Context) -> int:
     setup_scope.switch(context.env, on=False)
     roots = _guarded_roots(context)
     agents, failed = agent_hooks.uninstall_everywhere(roots, context.env)
+    waiting_hooks.dismiss(context.hub)
     lines = [f"{report['name']}: hooks removed from {repo_paths.show(report['file'])}" for report in agents]
     repositories = []
     for root in roots:
@@ -93,6 +94,7 @@ def _uninstall_here(context: Context) -> tuple[dict[str, Any], str]:
         if report["changed"] and other_sides(here):
             output.message(f"note: this also removes the guard for any container or host that shares {here.root}")
     agent_names.forget_default_agent(here.outer.git_dir)
+    waiting_hooks.dismiss(context.hub, checkout.all_of(here.root, context.env))
     if here.tree():
         try:
             worktree_setup.tell_hub_of_all(context, here)

@@ -95,7 +95,9 @@ def error(error: SynapseError, *, json: bool) -> None:
     if json:
         structure(error.problem if isinstance(error, Refused) else problem(reason, str(error)))
     elif isinstance(error, Refused):
-        message("\n".join(texts.refusal(error.problem)))
+        from synapse_git.agents import ended_holders  # commands start sooner without it
+
+        message("\n".join([*texts.refusal(error.problem), *ended_holders.advice(os.environ, error.problem)]))
     else:
         message(f"synapse-git: {texts.with_code(str(error), error.reason)}")
 

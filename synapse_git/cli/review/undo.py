@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 
 import click
 
+from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, HubUnreachable, UsageError
 from synapse_git.changes.plumbing import index
@@ -98,18 +99,21 @@ def undo(context: Context, writer: str | None, paths: tuple[str, ...], **options
 
 
 def _only_agent(context: Context, *, has_turn: bool) -> str:
-    """Whose turn is meant: the acting agent's, or that of the only agent with turns. Raises: UsageError."""
+    """Whose turn is meant: the acting agent's, or the latest if all others had ended before it. Raises: UsageError."""
     if not has_turn:
         raise UsageError("name a writer, or give --last. To see who has changes: synapse-git diff --stat")
     if agent := work_access.acting_agent(context):
         return agent
     with work_access.open_work(context) as work:
-        agents = sessions_of(turns.by_agent(work.store))
+        by_agent = turns.by_agent(work.store)
+    agents = sessions_of(by_agent)
     if not agents:
         raise UsageError("no agent's turn is on record in this repository")
-    if len(agents) > 1:
+    latest = max((some[-1] for some in by_agent.values()), key=lambda turn: turn.start)
+    (agent,) = sessions_of([latest.agent])
+    if not all(agent_names.had_ended(other, latest.start, context.hub) for other in agents if other != agent):
         raise UsageError(f"several agents have turns here. Name one: {texts.few([*map(texts.said, agents)])}")
-    return agents[0]
+    return agent
 
 
 class _Target(NamedTuple):

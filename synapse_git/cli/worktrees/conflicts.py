@@ -16,6 +16,7 @@ from synapse_git.cli.common.command import command, text
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.worktrees import remote_conflicts
 from synapse_git.cli.worktrees.conflicts_report import Report
+from synapse_git.cli.worktrees.options import complete_refs
 from synapse_git.cli.worktrees.remote_conflicts import Remote
 from synapse_git.client import hub_client
 from synapse_git.merging.conflict import Party
@@ -30,8 +31,16 @@ _HUB_DEADLINE_S = 1.0
 
 @command()
 @click.option("--refs", metavar="PATTERN", type=text, help="Compare these references instead of recent branches.")
-@click.option("--only", metavar="REF", type=text, help="Only what concerns this branch, reference or worktree.")
-@click.option("--into", metavar="REF", type=text, help="Take this for the base of all local sides.")
+@click.option(
+    "--only",
+    metavar="REF",
+    type=text,
+    shell_complete=complete_refs,
+    help="Only what concerns this branch, reference or worktree.",
+)
+@click.option(
+    "--into", metavar="REF", type=text, shell_complete=complete_refs, help="Take this for the base of all local sides."
+)
 @click.option("--all-hosts", is_flag=True, help="Also count fetched branches and other machines for the exit status.")
 def conflicts(context: Context, refs: str | None, only: str | None, into: str | None, all_hosts: bool) -> int:
     """Show which worktrees and branches would conflict in a merge.

@@ -10,6 +10,7 @@ from synapse_git.cli.common import output
 from synapse_git.cli.common.command import command, path, text
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.worktrees import land_options, land_report
+from synapse_git.cli.worktrees.options import complete_branches, complete_refs
 from synapse_git.landing import selection, turn
 from synapse_git.landing.destinations import forges, proposal
 from synapse_git.landing.destinations.local_main import LocalMain
@@ -25,12 +26,14 @@ from synapse_git.repo.checkout import Checkout
 
 
 @command()
-@click.argument("names", nargs=-1, metavar="[BRANCH…]", type=path)
+@click.argument("names", nargs=-1, metavar="[BRANCH…]", type=path, shell_complete=complete_branches)
 @click.option("--all", "everything", is_flag=True, help="Land every finished worktree, fewest conflicts first.")
 @click.option("--pr/--no-pr", default=None, help="Push the branch and open a pull request, instead of moving main.")
 @click.option("--merge", is_flag=True, help="Make a merge commit instead of rebasing.")
 @click.option("--squash", is_flag=True, help="Make one commit of the branch instead of rebasing.")
-@click.option("--into", metavar="BRANCH", type=path, help="Land on this branch instead of the main branch.")
+@click.option(
+    "--into", metavar="BRANCH", type=path, shell_complete=complete_refs, help="Land on this branch instead of its base."
+)
 @click.option("--draft", is_flag=True, help="Open the pull request as a draft.")
 @click.option("--title", metavar="TEXT", type=text, help="The title of a new pull request.")
 @click.option("--body-file", metavar="FILE", type=path, help="Read its description from FILE; - is standard input.")
@@ -95,7 +98,7 @@ def land(
             invocation.reporter.outcome(outcome)
     else:
         request = permission.Request(everything, into is not None, by_pr)
-        checks.check_approved(invocation, request, [known[name] for name in chosen], base)
+        checks.check_approved(invocation, request, [known[name] for name in chosen])
         method = Method.MERGE if merge else Method.SQUASH if squash else Method.REBASE
         outcomes = turn.land_all(invocation, chosen, destinations, method, remove=remove)
     notes = remarks.on_all(invocation, base, outcomes)

@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Sequence
 from functools import partial
 
 import click
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, Refused, UsageError
+from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, Refused
 from synapse_git.changes.work.checkout_work import is_called
 from synapse_git.cli.common import output, progress_line, work_access, worktree_setup
 from synapse_git.cli.common.command import command, text
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.own_writer import own_writer
+from synapse_git.cli.worktrees import options
 from synapse_git.isolation.split import location
 from synapse_git.isolation.split.moving import Obstacle
 from synapse_git.isolation.split.workflow import NotMovable, Outcome, Request, Split, to_wire
@@ -32,10 +32,8 @@ _SHOWN = 5
     shell_complete=work_access.complete_writers,
     help="An agent's name, or `you`. The default is whoever runs the command.",
 )
-@click.option("--from", "start", metavar="REF", type=text, help="Start the branch at this commit instead of HEAD.")
-@click.option(
-    "--at", metavar="DIR", type=click.Path(readable=False), help="Put the worktree there, in a new or empty directory."
-)
+@options.start
+@options.at
 @click.option(
     "--force", is_flag=True, help="Split even if a definition would be missing, or no parser can check the parts."
 )
@@ -63,7 +61,7 @@ def split(context: Context, branch: str, writer: str | None, start: str | None, 
             raise CheckoutError(f"split cannot be used from a sandbox. {texts.OUTSIDE_SANDBOX}")
         writer = writer or own_writer(context, work)
         work_access.check_known(context, work, writer)
-        request = Request(branch, writer, agent, start or "", _directory(context, at), force)
+        request = Request(branch, writer, agent, start or "", options.directory(context, at), force)
         progress = partial(progress_line.shown, context.env)
         try:
             outcome = Split(context, work, request, worktree_setup.registry(context), output.message, progress).run()
@@ -74,15 +72,6 @@ def split(context: Context, branch: str, writer: str | None, start: str | None, 
             raise CheckoutError(f"{error}. Nothing was moved.\nChoose another place, such as:  {retry}") from None
     context.answer(_document(request, outcome), _text(branch, outcome))
     return EXIT_REFUSED if outcome.left else 0
-
-
-def _directory(context: Context, at: str | None) -> str:
-    """Resolve ``--at``. The shell leaves the tilde in ``--at=~/x`` alone. Raises: UsageError."""
-    if at is None:
-        return ""
-    if not at:
-        raise UsageError("--at is empty. Name a directory, or leave it out")
-    return os.path.realpath(os.path.join(context.directory, os.path.expanduser(at)))
 
 
 def _with_other_place(context: Context, request: Request) -> str:

@@ -27,7 +27,8 @@ from synapse_git.repo import git, partial_clones
 
 @command()
 @click.option("--dry-run", is_flag=True, help="Show what would be removed, and remove nothing.")
-def tidy(context: Context, dry_run: bool) -> None:
+@click.option("--branches", "with_branches", is_flag=True, help="Also delete merged branches that have no worktree.")
+def tidy(context: Context, dry_run: bool, with_branches: bool) -> None:
     """Remove merged worktrees and their branches.
 
     It fetches their bases first. A squashed or rebased pull request counts as merged. A worktree stays if it is
@@ -35,19 +36,20 @@ def tidy(context: Context, dry_run: bool) -> None:
     moved aside for 14 days. Nothing on the remote changes.
 
     \b
-      synapse-git tidy --dry-run  # what would be removed
-      synapse-git tidy            # remove it
+      synapse-git tidy --dry-run   # what would be removed
+      synapse-git tidy             # remove it
+      synapse-git tidy --branches  # old local branches too
     """
     here, invocation = context.checkout, land_report.invocation(context)
     verdicts = []
     with interruptible(), ExitStack() as stack:
-        notes = _fetch(invocation)
+        notes = _fetch(invocation, with_branches=with_branches)
         steps = None
         if not dry_run:
             lock = stack.enter_context(state.locked(here, partial(_say_waiting, here.common_dir)))
             steps = Steps(context.env, lock)
             set_aside.remove_expired(here.common_dir)
-        found = tidying.find(here)
+        found = tidying.find(here, with_branches=with_branches)
         judged = tidying.judge(here, found, partial(people_in, invocation))
         for planned in tidying.foreseen([*judged]) if dry_run else judged:
             verdict = removal.carry_out(here, steps, planned) if steps else planned
@@ -64,7 +66,8 @@ def tidy(context: Context, dry_run: bool) -> None:
         output.structure({"main": found.into, "branches": documents, "notes": notes})
         return
     if not verdicts:
-        output.result(f"nothing to tidy: no worktree's work is merged into {repo_paths.show(found.into)}")
+        whose = "branch" if with_branches else "worktree"
+        output.result(f"nothing to tidy: no {whose}'s work is merged into {repo_paths.show(found.into)}")
     for note in notes:
         output.message(f"note: {note}")
 
@@ -75,11 +78,11 @@ def _say_waiting(common_dir: str) -> None:
         output.message(running.describe())
 
 
-def _fetch(invocation: Invocation) -> list[str]:
+def _fetch(invocation: Invocation, *, with_branches: bool) -> list[str]:
     """Returns a note for each fetch that fails: what was merged at the last one still is."""
     here, network = invocation.checkout, Network(invocation.caller.env, attended=invocation.attended)
     notes = []
-    for remote, members in tidying.remote_bases(here).items():
+    for remote, members in tidying.remote_bases(here, with_branches=with_branches).items():
         shown = repo_paths.show(remote.short)
         output.message(f"fetching {shown}")
         done = network.fetch(here.root, remote)
@@ -100,7 +103,7 @@ def _line(verdict: Verdict, *, dry_run: bool) -> str:
     if verdict.why_branch_stays:
         verb = "would remove" if dry_run else "removed"
         return f"{verb} the worktree {root} of {branch.shown}; {verdict.why_branch_stays}"
-    worktree = "" if branch.is_detached else f" and its worktree {root}"
+    worktree = "" if branch.is_detached or not branch.root else f" and its worktree {root}"
     if dry_run:
         return f"would remove {branch.shown}{worktree}"
     return f"removed {branch.shown}{worktree} (was {branch.commit[:10]})"
@@ -110,7 +113,7 @@ def _document(verdict: Verdict, *, dry_run: bool) -> dict[str, Any]:
     status = "planned" if dry_run else "removed"
     return {
         "branch": verdict.branch.name,
-        "worktree": repo_paths.to_wire(verdict.branch.root),
+        "worktree": repo_paths.to_wire(verdict.branch.root) if verdict.branch.root else None,
         "commit": verdict.branch.commit,
         "status": "kept" if verdict.kept else status,
         "detail": verdict.kept or verdict.why_branch_stays or None,

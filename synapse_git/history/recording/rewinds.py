@@ -50,7 +50,9 @@ def _may_be_a_checkpoint(store: Store, worktree: int, tree: WorkingTree, reading
 
 
 def _was_idle(session: str, at: float) -> bool:
-    """Its next turn may have begun before the change is seen."""
+    """Its next turn may have begun before the change is seen. An ended session has no program that could rewind."""
+    if not agent_names.at_work([session], os.environ):
+        return False
     task = agent_tasks.of(os.environ, session)
     return task is not None and (task.since > at if task.working else task.since <= at + CLOCK_STEP_S)
 

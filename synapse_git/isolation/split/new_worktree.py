@@ -15,7 +15,7 @@ from synapse_git.base import files, layout, repo_paths, texts
 from synapse_git.base.errors import CheckoutError, UsageError
 from synapse_git.isolation.files import mirror
 from synapse_git.isolation.split import location
-from synapse_git.repo import checkout, git, refs
+from synapse_git.repo import checkout, git, reflogs, refs
 from synapse_git.repo.checkout import Checkout
 
 # Filters may have large files to fetch, and the project's post-checkout hook may install things.
@@ -24,20 +24,24 @@ _MAX_REASON_BYTES = 4096
 
 
 class NewWorktree:
-    """For ``branch``, with the changes of ``writer`` in the checkout ``here``. Methods may raise `CheckoutError`.
+    """A new ``branch`` of the checkout ``here``, and its worktree. Methods may raise `CheckoutError`.
 
+    ``writer``: whose changes `split` will move there. Then a second run takes up what the first one has made.
     ``start``: the revision at which the branch begins, '' for HEAD. ``at``: as for `location.choose`.
     """
 
-    def __init__(self, here: Checkout, branch: str, writer: str, start: str = "", at: str = "") -> None:
+    def __init__(self, here: Checkout, branch: str, writer: str = "", start: str = "", at: str = "") -> None:
         self._here = here
         self._branch = branch
         self._ref = f"refs/heads/{branch}"
-        self._reflog_message = f"split: for the changes of {writer}" + (
-            f" from {' '.join(start.split())}" if start else ""
-        )
+        self._is_split = bool(writer)
         self._start = start or "HEAD"
-        self._lock_reason = f"synapse-git split {branch} has not finished"
+        typed = " ".join(start.split())
+        if writer:
+            self._reflog_message = f"{reflogs.SPLIT}{writer}{typed and f' from {typed}'}"
+        else:
+            self._reflog_message = f"{reflogs.CREATED}{typed or refs.branch(here.git_dir) or 'HEAD'}"
+        self._lock_reason = f"synapse-git {'split' if writer else 'new'} {branch} has not finished"
         self._at = at
         # Removes what this run has made, last first.
         self._undo: list[Callable[[], object]] = []
@@ -52,7 +56,7 @@ class NewWorktree:
         if tip := git.commit_id(self._here.root, self._ref):
             log = self._git("reflog", "show", "--format=%H %gs", self._ref, "--").splitlines()
             is_here = refs.branch(self._here.git_dir) == self._branch
-            if is_here or log[-1:] != [f"{tip} {self._reflog_message}"]:
+            if is_here or not self._is_split or log[-1:] != [f"{tip} {self._reflog_message}"]:
                 raise UsageError(f"the branch {texts.said(self._branch)} already exists. Choose another name")
 
     def first_commit(self) -> str:

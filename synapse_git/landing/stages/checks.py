@@ -15,15 +15,15 @@ from synapse_git.landing.model.invocation import Invocation
 from synapse_git.landing.model.outcome import NotLanded, Reason
 from synapse_git.landing.stages import claims, permission
 from synapse_git.landing.stages.people import people_in, with_owners
-from synapse_git.repo import unseen_worktrees
+from synapse_git.repo import remotes, unseen_worktrees
 
 
-def check_approved(invocation: Invocation, request: permission.Request, chosen: Sequence[Branch], main: Branch) -> None:
+def check_approved(invocation: Invocation, request: permission.Request, chosen: Sequence[Branch]) -> None:
     """Raises Refused if an agent needs the user's yes and lacks it. A yes to another question does not count."""
     caller, here = invocation.caller, invocation.checkout
     if not agent_names.by_agent(caller.env) or permission.is_unrestricted(here):
         return
-    reason = permission.against_request(here, request) or _against_branches(invocation, chosen, main)
+    reason = permission.against_request(here, request) or _against_branches(invocation, request, chosen)
     if not reason:
         return
     if any(permission.AT_STAKE in answered for answered in pending_calls.yes_reasons(caller.hub, caller.agent)):
@@ -34,7 +34,7 @@ def check_approved(invocation: Invocation, request: permission.Request, chosen: 
     raise Refused({"reason": "NOT_AUTHORISED", "detail": detail, "fix": fix})
 
 
-def _against_branches(invocation: Invocation, chosen: Sequence[Branch], main: Branch) -> str:
+def _against_branches(invocation: Invocation, request: permission.Request, chosen: Sequence[Branch]) -> str:
     from synapse_git.history import opening  # slow to load, and only agents need it
 
     caller, here = invocation.caller, invocation.checkout
@@ -45,10 +45,10 @@ def _against_branches(invocation: Invocation, chosen: Sequence[Branch], main: Br
     store = opening.open_store(caller.env, here)
     with closing(store) if store else nullcontext():
         agent = permission.Applicant(caller.agent, works_in, caller.hub, store)
-        return permission.against_branches(here, chosen, main, agent)
+        return permission.against_branches(here, request, chosen, agent)
 
 
-def check_finished(invocation: Invocation, branch: Branch, known: state.State) -> None:
+def check_finished(invocation: Invocation, branch: Branch, known: state.State, *, by_pr: bool) -> None:
     """Raises NotLanded unless the branch's worktree, if it has one, is there and has no uncommitted work."""
     if not branch.root:
         return
@@ -58,7 +58,18 @@ def check_finished(invocation: Invocation, branch: Branch, known: state.State) -
     _check_idle(branch, "its worktree")
     if paths := uncommitted_files.work(branch.root, known.leftovers.get(branch.root, {})):
         detail = f"its worktree has uncommitted work: {with_owners(invocation, branch.root, paths)}"
-        raise NotLanded(Reason.UNCOMMITTED, detail, "Commit or remove that, then land again", paths=paths)
+        fix = _plain_push(invocation, branch) if by_pr else ""
+        raise NotLanded(Reason.UNCOMMITTED, detail, fix or "Commit or remove that, then land again", paths=paths)
+
+
+def _plain_push(invocation: Invocation, branch: Branch) -> str:
+    """The advice for the first checkout, whose uncommitted work is often the person's and meant to stay."""
+    remote = remotes.primary(invocation.checkout.common_dir)
+    if branch.is_detached or not remote or not os.path.isdir(f"{branch.root}/.git"):
+        return ""
+    refspec = texts.shell(f"{branch.name}:refs/heads/{branch.name}")
+    push = f"git push -u {texts.shell(remote)} {refspec}"
+    return f"land would rebase and test there. To leave that work alone, push the commits untested: {push}"
 
 
 def check_main(invocation: Invocation, main: Branch, paths: Sequence[str], people: Sequence[str]) -> None:

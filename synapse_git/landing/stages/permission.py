@@ -13,8 +13,10 @@ from synapse_git.base import texts
 from synapse_git.history.storage import makers
 from synapse_git.history.storage.store import Store
 from synapse_git.landing.model.branches import Branch
-from synapse_git.repo import checkout, git, guard_settings, settings
+from synapse_git.repo import bases, checkout, git, guard_settings, settings
+from synapse_git.repo.bases import Why
 from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.mainlines import Mainline
 
 AT_STAKE = "would land a branch"
 """Every question about a landing has these words, so that a yes to another question does not count for it."""
@@ -62,12 +64,18 @@ def against_request(here: Checkout, request: Request) -> str:
     return ""
 
 
-def against_branches(here: Checkout, chosen: Sequence[Branch], main: Branch, agent: Applicant) -> str:
+def against_branches(here: Checkout, request: Request, chosen: Sequence[Branch], agent: Applicant) -> str:
     """Why one of ``chosen`` is not the agent's own branch; '' if all are. Raises: CheckoutError."""
+    known = bases.read(here.common_dir)
     for branch in chosen:
-        if not _is_linked_worktree(branch.root) or not agent.works_in(branch.root):
-            return f"{branch.shown} is not the branch of a worktree in which {texts.said(agent.name)} works"
-        if others := _other_authors(here, branch, main, agent):
+        base = known.of(branch.ref, branch.commit)
+        if base.why is Why.ITSELF:
+            return f"{branch.shown} is a long-lived branch"
+        if not branch.root or not agent.works_in(branch.root):
+            return f"{branch.shown} is not checked out where {texts.said(agent.name)} works"
+        if not request.pull_request and not _is_linked_worktree(branch.root):
+            return f"that would move the user's local {texts.said(base.line.name)} to {branch.shown}"
+        if others := _other_authors(here, request, branch, base.line, agent):
             return f"{branch.shown} has commits of {texts.few([texts.said(name) for name in others])}"
     return ""
 
@@ -83,15 +91,16 @@ def _is_linked_worktree(root: str) -> bool:
     return git_dir != checkout.shared(git_dir)
 
 
-def _other_authors(here: Checkout, branch: Branch, main: Branch, agent: Applicant) -> list[str]:
-    """The other live agents that made commits which ``branch`` would bring to ``main``."""
+def _other_authors(here: Checkout, request: Request, branch: Branch, base: Mainline, agent: Applicant) -> list[str]:
+    """The other live agents that made commits which ``branch`` would bring to its base."""
     if agent.history is None:
         return []
     live = {}
     for session in agent_names.sessions(agent.env):
         if not agent_names.is_over(session):
             live[session.first_id or session.id] = session.name
-    span = f"{main.commit}..{branch.commit}"
+    merged = base.published if request.pull_request else base.local or base.published
+    span = f"{merged.commit}..{branch.commit}"
     authors = set()
     for commit in git.output(here.common_dir, "rev-list", f"--max-count={_MAX_COMMITS}", span, "--").split():
         maker = makers.of(agent.history, "commit", commit)

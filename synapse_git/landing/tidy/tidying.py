@@ -12,7 +12,8 @@ from synapse_git.landing.model import branches, own_commits
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.tidy import merged, removal
 from synapse_git.landing.tidy.removal import Verdict
-from synapse_git.repo import bases
+from synapse_git.repo import bases, reflogs
+from synapse_git.repo.bases import Bases
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.mainlines import Mainline
 from synapse_git.repo.remotes import RemoteBranch
@@ -32,33 +33,38 @@ class Merged(NamedTuple):
     held_back: list[Verdict]
 
 
-def remote_bases(here: Checkout) -> dict[RemoteBranch, list[Branch]]:
+def remote_bases(here: Checkout, *, with_branches: bool) -> dict[RemoteBranch, list[Branch]]:
     """What to fetch before `find`: main and the other bases, each with its branches. Raises: CheckoutError."""
     known = bases.read(here.common_dir)
     lines = known.mainlines
     found: dict[RemoteBranch, list[Branch]] = {lines.remote_main: []} if lines.remote_main else {}
     if lines.main is None:
         return found
-    groups = {lines.main: list[Branch]()} | merged.by_base(known, _candidates(branches.read(here)))
+    groups = {lines.main: list[Branch]()} | merged.by_base(
+        known, _candidates(branches.read(here), with_branches=with_branches)
+    )
     for line, members in groups.items():
         if line.remote and (remote := lines.remote_branch(line.remote.name)):
             found[remote] = members
     return found
 
 
-def find(here: Checkout) -> Merged:
-    """By each branch's base on the remote, as last fetched. Without one, by the local base. Raises: CheckoutError."""
+def find(here: Checkout, *, with_branches: bool = False) -> Merged:
+    """By each branch's base on the remote, as last fetched. Without one, by the local base. Raises: CheckoutError.
+
+    ``with_branches``: also those that have no worktree.
+    """
     local, known = branches.read(here), bases.read(here.common_dir)
     main = known.of("", "").line
     found, held_back = {}, {}
     merged_in = defaultdict[Branch, list[Mainline]](list)
-    for line, members in merged.by_base(known, _candidates(local)).items():
-        published = _merged_into(here, members, line.published.commit)
+    for line, members in merged.by_base(known, _candidates(local, with_branches=with_branches)).items():
+        published = _merged_into(here, known, members, line.published.commit)
         for branch in published:
             merged_in[branch].append(line)
         if line.local and line.local.commit != line.published.commit:
             rest = [branch for branch in members if branch not in published]
-            for branch in _merged_into(here, rest, line.local.commit):
+            for branch in _merged_into(here, known, rest, line.local.commit):
                 held_back[branch] = _only_landed(branch, line, line.local.short)
     for branch, lines in merged_in.items():
         if others := [line for line in known.of(branch.ref, branch.commit).lines if line not in lines]:
@@ -70,8 +76,8 @@ def find(here: Checkout) -> Merged:
     return Merged(main.published.short, [*found.values()], begun, main_root, [*held_back.values()])
 
 
-def _candidates(local: Mapping[str, Branch]) -> list[Branch]:
-    return [branch for branch in local.values() if branch.root]
+def _candidates(local: Mapping[str, Branch], *, with_branches: bool) -> list[Branch]:
+    return [branch for branch in local.values() if branch.root or with_branches]
 
 
 def _only_landed(branch: Branch, base: Mainline, local_name: str) -> Verdict:
@@ -90,17 +96,29 @@ def _in_doubt(branch: Branch, having: Mainline, lacking: Mainline) -> Verdict:
     return Verdict(branch, f"{why}. If it is not: {command}")
 
 
-def _merged_into(here: Checkout, candidates: Sequence[Branch], base: str) -> list[Branch]:
+def _merged_into(here: Checkout, known: Bases, candidates: Sequence[Branch], base: str) -> list[Branch]:
     graph = merged.Graph(here.common_dir, [branch.commit for branch in candidates], base)
     names = merged.find(here.common_dir, candidates, graph)
+    contained = [branch for branch in candidates if not branch.root and branch.commit not in graph.commits]
+    known.origins.preload([branch.ref for branch in contained])
+    names |= {branch.name for branch in contained if not _is_bookmark(known, branch)}
     return [branch for branch in candidates if branch.name in names]
+
+
+def _is_bookmark(known: Bases, branch: Branch) -> bool:
+    """Was it only created, to mark a commit or to begin work? An old branch has no reflog any more, and is none."""
+    log = known.origins.log(branch.ref)
+    start = reflogs.created_from(log)
+    return len(log) == 1 and bool(start) and not start.endswith(f"/{branch.name}")
 
 
 def judge(here: Checkout, found: Merged, people_in: Callable[[str], Sequence[str]]) -> Iterator[Verdict]:
     """Lazily, so that each worktree is checked just before it is removed. A nested one comes first."""
-    worktrees = [one._replace(root=root) for one in found.branches for root in branches.worktrees_of(here, one)]
+    worktrees = []
+    for one in found.branches:
+        worktrees += [one._replace(root=root) for root in branches.worktrees_of(here, one)] if one.root else [one]
     for branch in sorted(worktrees, key=lambda branch: (-branch.root.count("/"), branch.root)):
-        if branch.name not in found.begun:
+        if branch.root and branch.name not in found.begun:
             yield Verdict(branch, "it has had no commit of its own")
             continue
         try:

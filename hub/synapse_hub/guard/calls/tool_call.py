@@ -20,6 +20,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.checks.call_checks import CallChecks
 from synapse_hub.guard.calls.checks.commit_hooks import CommitHooks
 from synapse_hub.guard.calls.checks.edit_claims import MAX_CLAIMED_FILES, AnnouncedEdit, EditClaims
+from synapse_hub.guard.calls.checks.given_answers import Edits
 from synapse_hub.guard.calls.checks.shared_files import SharedFile, SharedFiles
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent.call_intent import Intent, read_intent, without_command
@@ -88,6 +89,7 @@ class ToolCall:
         self._snapshot: Snapshot | None = None
         self._branch_tips: list[BranchTips] = []
         self._transcript = ""
+        self._kept_edits: Edits | None = None
         self._home: Checkout | None = None
         self._openings: list[_Opening] = []
         # How many calls with the same input run beside this one. Without ids they share this object.
@@ -112,7 +114,11 @@ class ToolCall:
         self._home = run.home
         announced = self._as_running(event)
         approval = ApprovalBeforeCall(
-            self._guard.sessions.env, announced, attended=run.attended, unattended=run.unattended
+            self._guard.sessions.env,
+            announced,
+            attended=run.attended,
+            unattended=run.unattended,
+            is_single=len(intent.commands) <= 1,
         )
         named = run.checkouts.locate(intent.named)
         places = [here for here, _ in named] if intent.is_edit else run.home_and(named)
@@ -130,6 +136,7 @@ class ToolCall:
             stages.shared_files.check(self.agent, shared, intent, event)
             self._claim(run, intent, shared)
             running = approval.conclude()
+            self._kept_edits = reach.kept_edits if approval.prompt else None
             if intent.may_write:
                 if more := [here for here in reach.places if here not in places]:
                     self._sync(more, intent)
@@ -318,6 +325,8 @@ class ToolCall:
             pending_calls.move_on(self._guard.sessions.env, self.agent, _shown(event))
         if approved := self._stages.running.end(self.agent, self.id, background=event.background):
             self._stages.log.approval(self.agent, run.home, approved.reasons[0])
+            if self._kept_edits:
+                self._stages.checks.answers.extend_to_turn(self.agent, self._kept_edits)
 
     def _credit(self, run: HookRun, snapshot: Snapshot) -> None:
         """The stash entries, rebases and worktrees that are new since the snapshot are the agent's."""

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 from msgspec.structs import replace
 
-from synapse_git.agents import agent_names
+from synapse_git.agents import agent_names, ended_holders
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS
 from synapse_git.base.errors import EXIT_REFUSED, Refused
@@ -209,6 +209,7 @@ class ClaimChecks:
         if conflicts := problem.get("conflicts"):
             holder = str(conflicts[0]["owner"])
             advice = holders.advice(self._state_env, holder, wait_for="PATH", reserve=problem.get(_RESERVE, ""))
+            advice = "\n".join(ended_holders.advice(self._state_env, problem)) or advice
             text = f"{holders.as_holder(text, self._state_env, holder)}\n{advice}"
         raise Objection(text, is_logged=is_logged)
 

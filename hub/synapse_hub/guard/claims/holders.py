@@ -6,6 +6,7 @@ import re
 from collections.abc import Mapping
 
 from synapse_git.agents import agent_tasks
+from synapse_git.agents.ended_holders import has_ended
 from synapse_git.base import texts
 from synapse_hub.guard.sessions.registry import Sessions
 
@@ -27,6 +28,8 @@ def advice(state_env: Mapping[str, str], holder: str, *, wait_for: str = "", res
 
     ``wait_for``: a path, as typed, that is worth a wait. ``reserve``: a command that also claims it, to name instead.
     """
+    if has_ended(state_env, holder):
+        return f"The session {texts.said(holder)} has ended. To see its claims:  synapse-git status"
     task = agent_tasks.of(state_env, holder)
     if task and not task.working:
         return f"{texts.said(holder)} is idle and will not answer. If its changes are in your way, tell the user."
@@ -48,8 +51,8 @@ def with_states(text: str, sessions: Sessions) -> str:
 
 
 def as_holder(text: str, state_env: Mapping[str, str], holder: str) -> str:
-    """Reword "is working on" for an idle ``holder``. The claims core wrote that, and knows nothing of turns."""
-    if not is_idle(state_env, holder):
+    """Reword "is working on" for an idle or ended ``holder``. The claims core knows nothing of turns."""
+    if not is_idle(state_env, holder) and not has_ended(state_env, holder):
         return text
     return re.sub(rf"(?<!\S)({re.escape(texts.said(holder))}) is working on ", r"\1 holds ", text)
 

@@ -42,11 +42,20 @@ log = logging.getLogger("synapse_hub")
 
 
 class LossReports:
-    """``had_yes``: was a call of one of these agents running with the person's yes at that Unix time?"""
+    """``had_yes``: was a call of one of these agents running with the person's yes at that Unix time?
+
+    ``asked_about``: the absolute paths that the question for it was about.
+    """
 
     def __init__(
-        self, hub: Hub, checkouts: Checkouts, sessions: Sessions, had_yes: Callable[[Collection[str], float], bool]
+        self,
+        hub: Hub,
+        checkouts: Checkouts,
+        sessions: Sessions,
+        had_yes: Callable[[Collection[str], float], bool],
+        asked_about: Callable[[Collection[str], float], Collection[str]],
     ) -> None:
+        self._asked_about = asked_about
         self._hub = hub
         self._checkouts = checkouts
         self._had_yes = had_yes
@@ -102,6 +111,10 @@ class LossReports:
             notices.post(loss._replace(entries=rejected), "rejected")
             _mark(history, rejected, Status.OPEN)
             loss = loss._replace(entries=[stored for stored in loss.entries if stored not in rejected])
+        if loss.entries and not listeners and (approved := self._approved(loss)):
+            _mark(history, approved, Status.OPEN)
+            self._log(loss._replace(entries=approved), restored=False)
+            loss = loss._replace(entries=[stored for stored in loss.entries if stored not in approved])
         if not loss.entries or not (listeners or self._hurts_the_person(loss)):
             _mark(history, loss.entries, Status.OPEN)
             return
@@ -116,6 +129,13 @@ class LossReports:
             for view in views:
                 notices.post(loss, view, restored=True)
         self._log(loss, restored=restored)
+
+    def _approved(self, loss: Loss) -> list[Stored]:
+        """The entries that the person has said yes to. `recover` and `log` list them, but they need nobody."""
+        if not self._had_yes(loss.writer.agents, loss.at):
+            return []
+        paths = self._asked_about(loss.writer.agents, loss.at)
+        return [stored for stored in loss.entries if f"{loss.root}/{stored.path}" in paths]
 
     def _hurts_the_person(self, loss: Loss) -> bool:
         """What an ended session has left, the person may throw away, and so may a session that began after it."""

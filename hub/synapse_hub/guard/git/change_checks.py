@@ -18,7 +18,7 @@ from synapse_hub.guard.claims.guard_log import GuardLog
 from synapse_hub.guard.git import refusal_text
 from synapse_hub.guard.git.refusal_text import Refused
 from synapse_hub.guard.objection import Objection
-from synapse_hub.guard.rules import commit_lookups
+from synapse_hub.guard.rules import commit_lookups, stakes
 from synapse_hub.guard.rules.decision import Allow, Ask, Verdict, decide, kept_out
 from synapse_hub.guard.rules.facts import PERSON, Commit, Finding
 from synapse_hub.guard.rules.scene import Guard
@@ -77,8 +77,8 @@ class ChangeChecks:
         if scene:
             commit_lookups.note_rebase_step(scene, here, changed.paths)
         named = [file.path for file in work.files if file.named and PERSON in file.owners and not file.shared]
-        for path in named[:_MAX_NAMED_FILES]:
-            remarks.append(f"{repo_paths.show(path)} was not yours; it is included because you named it")
+        if named:
+            remarks.append(f"This commit includes the user's edits in {stakes.paths(named)}.")
         remarks += _on_left_overs(work)
         return remarks, changed
 

@@ -6,6 +6,7 @@ import os
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from synapse_git.agents import ended_holders
 from synapse_git.base import repo_paths, texts
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
@@ -72,7 +73,9 @@ def text(problem: Mapping[str, Any], change: Refused) -> str:
         lines.append(_without_them(held, problem, change))
     if others:
         lines += _way_on(others, held, change)
-    if conflicts:
+    if ended := ended_holders.advice(os.environ, problem):
+        lines += ended
+    elif conflicts:
         ask = message(str(conflicts[0]["owner"]))
         if not others or ask not in change.objection:
             lines.append(ask)

@@ -60,6 +60,8 @@ def spare_others(command: str, loss: Loss, hurt: Collection[str]) -> list[str]:
     """How to get what the command was for, without touching the files in ``hurt``."""
     place, effect = loss.place, loss.effect
     own = [file.path for file in loss.files if file.path not in hurt and any(o.kind in _ITS_OWN for o in file.owners)]
+    if all(file.is_deleted for file in loss.files):
+        return ["Leave it deleted. To read the committed version:  git show " + texts.shell(f"HEAD:{min(hurt)}")]
     if loss.by_tool:
         return ["Read the file again. Keep those lines, or change them with an edit that quotes them."]
     if isinstance(effect, GivesUp):

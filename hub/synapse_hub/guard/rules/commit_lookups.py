@@ -44,6 +44,7 @@ def restaged(scene: Scene, here: Checkout, directory: str, effect: Stages | Unst
     env = git.scrubbed(os.environ) | {"GIT_DIR": here.git_dir}
     by_agents = scene.work.staging.blobs(here) if partial else {}
     partial -= {path for path, _, blob in _entries(here, partial, env) if by_agents.get(path) == blob}
+    partial -= _left_by_soft_reset(here, partial)
     owners = {path: scene.unfinished(here)[path].ownership.owners for path in partial}
     staged = _staged_owners(scene, here, owners, env)
     if paths := sorted(path for path in partial if PERSON in scene.owners(staged[path])):
@@ -51,6 +52,15 @@ def restaged(scene: Scene, here: Checkout, directory: str, effect: Stages | Unst
         own = [path for path in scene.files_of(here, "own", "sibling") if path not in others]
         own = pathspecs.matching(here, directory, effect.pathspecs, own)
         yield PartialStaging(scene.place(here), tuple(paths), tuple(own), unstages=isinstance(effect, Unstages))
+
+
+def _left_by_soft_reset(here: Checkout, paths: set[str]) -> set[str]:
+    """The files whose staged version is that of the commit before a reset. Nobody has staged those by hand."""
+    log = refs.head_log(here.git_dir, 2) if paths else []
+    if len(log) < 2 or not log[0].message.startswith("reset:"):
+        return set()
+    options = ("--cached", "--name-only", "-z", "--no-renames", log[1].commit, "--", *uncommitted.specs(paths))
+    return paths - {*listed_paths(here.root, "diff-index", *options)}
 
 
 def committed(scene: Scene, here: Checkout, paths: Sequence[str], env: Mapping[str, str]) -> Commit:

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TypeAlias, assert_never
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.landing.stages import permission
-from synapse_hub.guard.rules import advice
+from synapse_hub.guard.rules import advice, stakes
 from synapse_hub.guard.rules.facts import (
     PERSON,
     AtWork,
@@ -47,8 +47,6 @@ from synapse_hub.guard.rules.facts import (
 )
 from synapse_hub.guard.shell.effects import Discards, Removes, Writes
 
-_MAX_NAMED_FILES = 5
-_MAX_TITLE_CHARACTERS = 60
 # Settings that decide whether Git finds the repository and its files.
 _STRUCTURAL = ("core.bare", "core.worktree", "core.repositoryformatversion")
 # A remote may be an address with a token in it.
@@ -63,10 +61,14 @@ class Allow:
 
 @dataclass(frozen=True)
 class Ask:
-    """``question``: what is at stake, for the person. ``text``: for the agent, the same and what needs no yes."""
+    """``question``: what is at stake, for the person. ``text``: for the agent, the same and what needs no yes.
+
+    ``is_reversible``: it is only about a plain switch or stash, which keeps the person's edits.
+    """
 
     question: str
     text: str
+    is_reversible: bool = False
 
 
 @dataclass(frozen=True)
@@ -86,8 +88,15 @@ def decide(findings: Iterable[Finding]) -> Verdict:
     if not objections:
         return Allow()
     text = _lines(*dict.fromkeys(line for verdict in objections for line in verdict.text.split("\n")))
-    questions = [verdict.question for verdict in objections if isinstance(verdict, Ask)]
-    return Deny(text) if len(questions) < len(objections) else Ask(_lines(*dict.fromkeys(questions)), text)
+    asks = [verdict for verdict in objections if isinstance(verdict, Ask)]
+    if len(asks) < len(objections):
+        return Deny(text)
+    return Ask(_lines(*dict.fromkeys(ask.question for ask in asks)), text, all(ask.is_reversible for ask in asks))
+
+
+def at_stake(loss: Loss) -> dict[str, Owner]:
+    """The files in which somebody would lose work, each with the owner who loses most."""
+    return {file.path: owner for file in loss.files if (owner := _hurt(loss, file))}
 
 
 def kept_out(commit: Commit) -> dict[str, Owner]:
@@ -155,7 +164,7 @@ def _judge(command: str, fact: Fact) -> Verdict:  # noqa: C901 - one case for ea
         case PrunedWorktree():
             return _pruned_worktree(command, fact)
         case PartialStaging(paths=paths):
-            why = f"{command} would undo what was staged by hand, which is only a part of the changes in {_few(paths)}"
+            why = f"{command} would forget which of the changes in {_few(paths)} the user has staged by hand."
             return _ask(why, *advice.stage_own(fact))
         case StaleIndex(behind=behind, staged=staged):
             why = f"{command} would revert a recent commit in {_few([*behind, *staged])}: "
@@ -186,15 +195,15 @@ def _judge(command: str, fact: Fact) -> Verdict:  # noqa: C901 - one case for ea
 
 
 def _loss(command: str, loss: Loss) -> Verdict:
-    hurt = {file.path: owner for file in loss.files if (owner := _hurt(loss, file))}
+    hurt = at_stake(loss)
     if not hurt:
         return Allow()
-    why = f"{command} would take away unfinished work: {_with_owners(hurt, loss.files)}"
-    if loss.uncopied:
-        why += ". It is too large or excluded, so no copy of it can be kept"
-    return _by_owners(
-        hurt.values(), why, *advice.spare_others(command, loss, hurt), *advice.correct_guesses(loss.place, hurt)
-    )
+    ways = [*advice.spare_others(command, loss, hurt), *advice.correct_guesses(loss.place, hurt)]
+    verdict = _by_owners(hurt.values(), stakes.of_loss(command, loss, hurt), *ways)
+    match verdict, loss.effect:
+        case Ask(), Discards(source="stash", reapplied_after="", files=files) if files != "all":
+            return replace(verdict, is_reversible=True)
+    return verdict
 
 
 def _hurt(loss: Loss, file: File) -> Owner | None:
@@ -204,7 +213,7 @@ def _hurt(loss: Loss, file: File) -> Owner | None:
             return None
         case Removes(moved_to=target) if target and repo_paths.covers(loss.place.root, target):
             return _first(file.owners, "agent")
-        case _ if file.survives:
+        case _ if file.survives or loss.comes_back == "clean":
             return _first(file.owners, "agent")
         case Discards(source="stash"):
             return _first(file.owners, "agent", "person", "either")
@@ -218,7 +227,7 @@ def _commit(command: str, commit: Commit) -> Verdict:
     others = kept_out(commit)
     if not others:
         return Allow()
-    why = f"{command} would include unfinished work of others: {_with_owners(others, commit.files)}"
+    why = stakes.of_commit(command, others, commit.files)
     ways = [advice.COMMIT_OWN_LINES] if any(file.shared for file in commit.files if file.path in others) else []
     ways += advice.correct_guesses(None, others)
     left_over = []
@@ -247,14 +256,12 @@ def _stash(command: str, stash: Stash) -> Verdict:
     others = [owner for owner in stash.owners if owner.kind in ("agent", "person")]
     hurt = {file.path: owner for file in stash.files if (owner := _first(file.owners, "inherited", "sibling"))}
     if hurt and not others:
-        why = f"{command} would take away unfinished work: {_with_owners(hurt, stash.files)}"
+        why = f"{command} would discard unfinished work: {stakes.with_owners(hurt, stash.files)}"
         return _by_owners(hurt.values(), why, "To bring it back instead:  git stash pop")
     if not others or (stash.effect.verb == "apply" and stash.certain):
         return Allow()
-    whose = f"{_names(others) or 'the user'}'s"
-    what = (
-        f'{whose} stash "{texts.said(stash.title, most=_MAX_TITLE_CHARACTERS)}"' if stash.title else f"{whose} stashes"
-    )
+    whose = f"{stakes.names(others) or 'the user'}'s"
+    what = f"{whose} stash {stakes.title(stash.title)}" if stash.title else f"{whose} stashes"
     if not stash.certain:
         why = f"{command} may take {what}: the command line does not tell which entry it will find."
         return _by_owners(others, why, *advice.certain_stash(stash))
@@ -281,18 +288,27 @@ def _head_move(command: str, move: HeadMove) -> Verdict:
     elif move.in_place or move.effect.how == "rename":
         edited = ()
     at_work = move.at_work._replace(edited=edited)
-    why = f"{_at_work(at_work)} in {move.place.root}. {command} would {_HEAD_MOVES[move.effect.how]} under them."
+    ways = [advice.WORKTREE]
     if move.effect.how == "new branch":
-        split = advice.split(move.place, move.effect.name)
-        return _under_others(at_work, why, split, *([] if move.in_place else [advice.WORKTREE]))
-    return _under_others(at_work, why, advice.WORKTREE)
+        ways = [advice.split(move.place, move.effect.name), *([] if move.in_place else ways)]
+    action = _HEAD_MOVES[move.effect.how]
+    if at_work.agents:
+        return Deny(_lines(f"{_at_work(at_work)} in {move.place.root}. {command} would {action} under them.", *ways))
+    if not edited:
+        return Allow()
+    edits = stakes.persons_edits(edited)
+    if not move.place.is_current:
+        edits += f" (in {repo_paths.show(move.place.root)})"
+    if move.effect.how in ("switch", "new branch"):
+        return replace(_ask(f"{command} would take {edits} along to another branch.", *ways), is_reversible=True)
+    return _ask(f"{command} would {action} under {edits}.", *ways)
 
 
 def _conflict(command: str, conflict: Conflict) -> Verdict:
     if not conflict.paths:
         return Allow()
     why = f"{command} would stop at a conflict in {_few(conflict.paths)}, and nobody could commit here until it is "
-    why += f"resolved. {_at_work(conflict.at_work)} here."
+    why += f"resolved, while {_at_work(conflict.at_work)} here."
     then = "Resolve it there, then bring it here:  git merge --ff-only BRANCH"
     return _under_others(conflict.at_work, why, advice.WORKTREE, then)
 
@@ -305,10 +321,17 @@ def _under_others(at_work: AtWork, why: str, *ways: str) -> Verdict:
 
 def _rewind(command: str, rewind: Rewind) -> Verdict:
     others = [owner for owner in rewind.authors if owner.kind in ("agent", "person", "inherited", "sibling")]
-    why = f"{command} would change a commit of {_names(others) or 'somebody else'}."
+    named = stakes.commits(rewind.commits)
+    if stakes.names(others):
+        why = f"{command} would change a commit of {stakes.names(others)}{named and f': {named}'}."
+    elif rewind.certain:
+        count = texts.count(len(rewind.commits), "commit")
+        why = f"{command} would rewrite {count} that the agent has not made: {named}."
+    else:
+        why = f"{command} may change commits that the agent has not made, such as {stakes.commits(rewind.commits[:1])}."
     way = "Make a new one instead:  git commit, or git revert COMMIT"
     way = way if rewind.certain else "If it would not, name the commit itself:  git log --oneline"
-    if _names(others) or (others and rewind.at_work.agents):
+    if stakes.names(others) or (others and rewind.at_work.agents):
         return Deny(_lines(why, way))
     return _ask(why, way) if PERSON in others and rewind.at_work.edited else Allow()
 
@@ -317,14 +340,15 @@ def _dropped_commits(command: str, dropped: DroppedCommits) -> Verdict:
     others = [owner for owner in dropped.authors if owner.kind in ("agent", "person", "inherited")]
     if not others:
         return Allow()
-    whose = _names(others) or ("somebody else" if PERSON in others else "an earlier session")
-    branch = texts.said(dropped.branch)
+    named = [commit for commit in dropped.commits if commit.owner in others]
+    count, listed, branch = texts.count(len(named), "commit"), stakes.commits(named), texts.said(dropped.branch)
     if dropped.remote:
-        why = f"{command} would drop commits of {whose} from {branch} on {texts.said(dropped.remote)}."
+        remote = texts.said(_CREDENTIALS.sub("", dropped.remote))
+        why = f"{command} would remove {count} from {remote}/{branch}: {listed}"
     elif dropped.branch:
-        why = f"{command} would drop commits of {whose} from {branch}, and they are on no other branch."
+        why = f"{command} would drop {count} from {branch} that no other branch has: {listed}"
     else:
-        why = f"{command} would drop commits with work of {whose}, which are on no branch."
+        why = f"{command} would drop {count} that no branch has: {listed}"
     return _by_owners(others, why, advice.keep_commits(dropped))
 
 
@@ -427,43 +451,14 @@ def _first(owners: Collection[Owner], *kinds: str) -> Owner | None:
     return next((owner for kind in kinds for owner in sorted(owners) if owner.kind == kind), None)
 
 
-def _with_owners(in_the_way: dict[str, Owner], files: Iterable[File | StagedFile]) -> str:
-    """Each path with all other agents that have work in it, or else with the owner who is in the way."""
-    agents = {file.path: _names(one for one in file.owners if one.kind == "agent") for file in files}
-    named = [f"{repo_paths.show(path)} ({agents[path] or _origin(owner)})" for path, owner in in_the_way.items()]
-    return texts.few(named, _MAX_NAMED_FILES)
-
-
-def _origin(owner: Owner) -> str:
-    match owner.kind:
-        case "person" if owner.ended:
-            return f"left by {texts.said(owner.ended)}, which has ended"
-        case "person":
-            return "the user's edit"
-        case "inherited":
-            return (
-                f"left by an earlier session, {texts.said(owner.name)}" if owner.name else "left by an earlier session"
-            )
-        case "sibling":
-            return f"the work of an earlier subagent, {texts.said(owner.name)}"
-        case "either" if owner.guess:
-            return texts.said(owner.guess)
-        case _:
-            return texts.said(owner.name) or "perhaps the user's edit"
-
-
 def _at_work(at_work: AtWork) -> str:
     if at_work.agents:
         return f"{_are(at_work.agents)} at work"
-    return f"the user has uncommitted edits of {_few(at_work.edited)}"
+    return f"the user has uncommitted edits in {_few(at_work.edited)}"
 
 
 def _are(agents: Sequence[str]) -> str:
     return " and ".join(map(texts.said, agents)) + (" are" if len(agents) > 1 else " is")
-
-
-def _names(owners: Iterable[Owner]) -> str:
-    return " and ".join(sorted({texts.said(owner.name) for owner in owners if owner.name}))
 
 
 def _few(paths: Sequence[str]) -> str:

@@ -82,6 +82,7 @@ class File(NamedTuple):
     owners: frozenset[Owner]
     survives: bool = False
     ignored: bool = False
+    is_deleted: bool = False
 
 
 class StagedFile(NamedTuple):
@@ -97,12 +98,24 @@ class StagedFile(NamedTuple):
     shared: bool = False
 
 
+Return: TypeAlias = Literal["", "clean", "conflict", "unstaged", "unknown"]
+"""How changes come back from an autostash; '' if there is none. ``unstaged``: what was staged of a file is lost."""
+
+
+class NamedCommit(NamedTuple):
+    """``author``: as Git has it. ``owner``: who made it, as far as the guard knows."""
+
+    subject: str
+    author: str
+    owner: Owner
+
+
 @dataclass(frozen=True)
 class Loss:
     """``effect`` takes the uncommitted changes out of ``files``. ``by_name``: the command names each of them.
 
     ``uncopied``: the history cannot keep their content. ``conflicted``: where an operation has stopped.
-    ``by_tool``: it is no command, but a tool that writes or deletes a whole file.
+    ``by_tool``: it is no command, but a tool that writes or deletes a whole file. ``comes_back``: see `Return`.
     """
 
     effect: Writes | Removes | Discards | Cleans | GivesUp
@@ -112,6 +125,7 @@ class Loss:
     uncopied: bool = False
     conflicted: frozenset[str] = frozenset()
     by_tool: bool = False
+    comes_back: Return = ""
 
 
 @dataclass(frozen=True)
@@ -171,24 +185,29 @@ class Conflict:
 
 @dataclass(frozen=True)
 class Rewind:
-    """The current branch gives up commits of ``authors``. ``certain``: the words tell which commits."""
+    """The current branch gives up commits of ``authors``. ``certain``: the words tell which commits.
+
+    ``commits``: those that the agent has not made itself, newest first.
+    """
 
     authors: frozenset[Owner]
     at_work: AtWork
     certain: bool = True
+    commits: tuple[NamedCommit, ...] = ()
 
 
 @dataclass(frozen=True)
 class DroppedCommits:
     """Commits of ``authors`` leave ``branch``, and their changes are nowhere else. ``remote``: where that branch is.
 
-    Without a branch, they leave a detached HEAD that is at the commit ``tip``.
+    Without a branch, they leave a detached HEAD that is at the commit ``tip``. ``commits``: as for `Rewind`.
     """
 
     branch: str
     authors: frozenset[Owner]
     remote: str = ""
     tip: str = ""
+    commits: tuple[NamedCommit, ...] = ()
 
 
 @dataclass(frozen=True)

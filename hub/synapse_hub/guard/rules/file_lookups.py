@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import replace
 from itertools import takewhile
 
 from synapse_git.base import repo_paths
@@ -16,7 +17,7 @@ from synapse_git.repo import git, refs, uncommitted
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_objects import GITLINK
 from synapse_hub.checkouts import changed_paths
-from synapse_hub.guard.rules import git_dir_lookups, pathspecs, replacements, unbranched_commits
+from synapse_hub.guard.rules import autostashes, git_dir_lookups, pathspecs, replacements, unbranched_commits
 from synapse_hub.guard.rules.facts import PERSON, Fact, File, ForeignWorktree, Loss, UsedWorktree
 from synapse_hub.guard.rules.scene import Scene, hidden_files, listed_paths
 from synapse_hub.guard.shell.effects import (
@@ -66,6 +67,18 @@ def written(scene: Scene, effect: Writes) -> Iterator[Fact]:
             files = at_stake(scene, here, states)
             files = tuple(replacements.narrowed(scene, here, effect, file, states[file.path]) for file in files)
             yield Loss(effect, scene.place(here), files, by_name=True, uncopied=uncopied)
+        elif not os.path.lexists(effect.path):
+            yield from written_back(scene, here, effect.path)
+
+
+def written_back(scene: Scene, here: Checkout, full_path: str) -> Iterator[Loss]:
+    """A file is written that another live agent has deleted or moved, and not committed yet."""
+    path = os.path.relpath(os.path.realpath(full_path), os.path.realpath(here.root))
+    recorder = scene.work.checkout(here).recorder
+    state = recorder.store.file(recorder.id, path)
+    if state and state.base and not state.copy.mode:
+        agents = frozenset(owner for owner in scene.owners(state.ownership.owners, here) if owner.kind == "agent")
+        yield Loss(Writes(full_path), scene.place(here), (File(path, agents, is_deleted=True),), by_name=True)
 
 
 def removed(scene: Scene, effect: Removes) -> Iterator[Fact]:
@@ -112,7 +125,10 @@ def discarded(scene: Scene, here: Checkout, directory: str, effect: Discards) ->
     scene.touch(here, [path for path, state in states.items() if not (state and state.ignored)])
     files = _really_reset(here, at_stake(scene, here, states), effect)
     by_name = effect.spelled_out and pathspecs.name_files(directory, effect.pathspecs)
-    yield Loss(effect, scene.place(here), files, by_name)
+    loss = Loss(effect, scene.place(here), files, by_name)
+    if effect.reapplied_after and any(owner.kind in ("person", "either") for file in files for owner in file.owners):
+        loss = replace(loss, comes_back=autostashes.foreseen(scene, here, effect.reapplied_after, states))
+    yield loss
     if effect.files == "all" and here.outer is here:
         yield from git_dir_lookups.agent_hooks(here, [f"{here.root}/{path}" for path in states])
 

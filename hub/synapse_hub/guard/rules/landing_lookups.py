@@ -22,14 +22,17 @@ def landed(scene: Scene, here: Checkout, directory: str, effect: Lands) -> Itera
         return
     by_pr = remotes.uses_pull_requests(here.settings) if effect.pull_request is None else effect.pull_request
     request = permission.Request(effect.everything, effect.into, by_pr)
-    if reason := permission.against_request(here, request) or _against_branches(scene, here, directory, effect):
+    if reason := permission.against_request(here, request) or _against_branches(
+        scene, here, directory, effect, request
+    ):
         yield Landing(reason)
 
 
-def _against_branches(scene: Scene, here: Checkout, directory: str, effect: Lands) -> str:
+def _against_branches(scene: Scene, here: Checkout, directory: str, effect: Lands, request: permission.Request) -> str:
     known = branches.read(here)
     try:
-        main = mainlines.read(here.common_dir).required_local_main()
+        lines = mainlines.read(here.common_dir)
+        main = lines.main.name if request.pull_request and lines.main else lines.required_local_main()
         chosen = [selection.named(known, name, directory) for name in effect.names if name is not None]
         if not effect.names:
             chosen = [known[selection.own_branch(here, known, main)]]
@@ -43,7 +46,7 @@ def _against_branches(scene: Scene, here: Checkout, directory: str, effect: Land
         return there is not None and scene.presence.has_worked_in(scene.agent, there)
 
     agent = permission.Applicant(scene.agent, works_in, scene.sessions.env, scene.work.histories.of(here).store)
-    return permission.against_branches(here, chosen, known[main], agent)
+    return permission.against_branches(here, request, chosen, agent)
 
 
 def merged_by_hand(scene: Scene, here: Checkout, effect: Effect) -> Iterator[Landing]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from synapse_git.agents import agent_names
@@ -13,7 +13,7 @@ from synapse_git.merging.dropped_commits import Commit, Remains
 from synapse_git.repo import git, mainlines, refs, remotes
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import merge_conflicts
-from synapse_hub.guard.rules import file_lookups, git_dir_lookups, unbranched_commits
+from synapse_hub.guard.rules import file_lookups, git_dir_lookups, named_commits, unbranched_commits
 from synapse_hub.guard.rules.facts import (
     INHERITED,
     OWN,
@@ -67,6 +67,8 @@ def head_moved(scene: Scene, here: Checkout, effect: MovesHead) -> Iterator[Fact
         if effect.how == "switch" and effect.target and not refs.branch(here.git_dir):
             yield from unbranched_commits.left_behind(scene, here, git.commit_id(here.root, effect.target))
     at_work = scene.at_work(here, _out_of_the_way(scene, here))
+    if any(isinstance(one, Discards) and one.reapplied_after for one in scene.current.effects):
+        at_work = at_work._replace(edited=())  # the autostash is judged by itself
     in_place = effect.how == "new branch" and (
         stays or git.commit_id(here.root, effect.target) == refs.head(here.git_dir)
     )
@@ -116,7 +118,8 @@ def rewound(scene: Scene, here: Checkout, effect: Rewinds) -> Iterator[Fact]:
         authors = frozenset(
             PERSON if one.name and one.name not in present and one not in alone else one for one in authors
         )
-    yield Rewind(authors, at_work, certain)
+    makers = {commit: scene.maker(here, "commit", commit) for commit in dropped}
+    yield Rewind(authors, at_work, certain, named_commits.of_others(here, makers))
 
 
 def _unpushed_work(scene: Scene, here: Checkout, head: _Head, target: str) -> Iterator[Fact]:
@@ -132,10 +135,15 @@ def _unpushed_work(scene: Scene, here: Checkout, head: _Head, target: str) -> It
     owners = {commit: _owners_of(scene, here, reflog, commit) - {OWN} for commit in commits}
     if not any(owners.values()):
         return
-    authors: set[Owner] = set()
-    for commit in dropped_commits.with_lost_content(here.root, commits, target, Remains()):
-        authors |= owners[commit]
-    yield DroppedCommits(head.branch, frozenset(authors))
+    lost = dropped_commits.with_lost_content(here.root, commits, target, Remains())
+    yield _dropped(here, head.branch, {commit.id: owners[commit] for commit in lost})
+
+
+def _dropped(here: Checkout, branch: str, owners: Mapping[str, frozenset[Owner]]) -> DroppedCommits:
+    """``owners``: of each commit that leaves a local branch."""
+    makers = {commit: named_commits.first_other(found) for commit, found in owners.items()}
+    authors = frozenset[Owner]().union(*owners.values())
+    return DroppedCommits(branch, authors, commits=named_commits.of_others(here, makers))
 
 
 def _owners_of(scene: Scene, here: Checkout, reflog: list[branch_logs.Entry], commit: Commit) -> frozenset[Owner]:
@@ -207,9 +215,11 @@ def _branch_left(scene: Scene, here: Checkout, branch: str, tip: str, to: str) -
     """``branch`` goes from the commit ``tip`` to ``to``, or is deleted."""
     commits = dropped_commits.listed(here.root, tip, "--not", *_other_refs(scene, branch, to))
     reflog = branch_logs.reflog(here.root, branch) if commits else []
-    authors = frozenset(owner for commit in commits for owner in _owners_of(scene, here, reflog, commit))
-    if not authors <= {OWN} and not merged_branches.is_merged(here.root, tip, _integration_tips(here, tip, to)):
-        yield DroppedCommits(branch, authors)
+    owners = {commit.id: _owners_of(scene, here, reflog, commit) for commit in commits}
+    if all(found <= {OWN} for found in owners.values()):
+        return
+    if not merged_branches.is_merged(here.root, tip, _integration_tips(here, tip, to)):
+        yield _dropped(here, branch, owners)
 
 
 def pushed(scene: Scene, here: Checkout, effect: ForcePushes) -> Iterator[Fact]:
@@ -236,11 +246,12 @@ def overwritten(scene: Scene, here: Checkout, remote: str, branch: str, old: str
     makers = {commit: scene.maker(here, "commit", commit) for commit in dropped}
     inherited = [commit for commit, maker in makers.items() if maker == INHERITED]
     rewritten = _rewritten(here, inherited, old, new) if new and inherited else set()
-    authors = frozenset(maker for commit, maker in makers.items() if commit not in rewritten)
+    makers = {commit: maker for commit, maker in makers.items() if commit not in rewritten}
+    authors = frozenset(makers.values())
     if authors <= {OWN}:
         return
     if not merged_branches.is_merged(here.root, old, [new] if new else _integration_tips(here, old)):
-        yield DroppedCommits(branch, authors, remote)
+        yield DroppedCommits(branch, authors, remote, commits=named_commits.of_others(here, makers))
 
 
 def _rewritten(here: Checkout, commits: Sequence[str], old: str, new: str) -> set[str]:

@@ -9,6 +9,7 @@ from synapse_git.merging import merged_branches
 from synapse_git.repo import git, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.head_moves import Action
+from synapse_hub.guard.rules import named_commits
 from synapse_hub.guard.rules.facts import OWN, DroppedCommits, Fact
 from synapse_hub.guard.rules.scene import Scene
 from synapse_hub.guard.work.authorship import rebase_step_key
@@ -25,10 +26,13 @@ def aborted(scene: Scene, here: Checkout) -> Iterator[Fact]:
     moves = pairwise(refs.head_log(here.git_dir, _MAX_LOG_ENTRIES))
     since_start = takewhile(lambda pair: Action.parse(pair[0].message).step != "start", moves)
     alone = _on_no_ref(scene, here)
-    parents = [old.commit for new, old in since_start if new.commit in alone and _is_by_hand(new.message)]
-    authors = frozenset(scene.maker(here, "rebase", rebase_step_key(here.git_dir, parent)) for parent in parents)
-    if authors:
-        yield DroppedCommits("", authors, tip=refs.head(here.git_dir))
+    makers = {}
+    for new, old in since_start:
+        if new.commit in alone and _is_by_hand(new.message):
+            makers[new.commit] = scene.maker(here, "rebase", rebase_step_key(here.git_dir, old.commit))
+    if makers:
+        commits = named_commits.of_others(here, makers)
+        yield DroppedCommits("", frozenset(makers.values()), tip=refs.head(here.git_dir), commits=commits)
 
 
 def left_behind(scene: Scene, here: Checkout, target: str = "") -> Iterator[Fact]:
@@ -42,11 +46,12 @@ def left_behind(scene: Scene, here: Checkout, target: str = "") -> Iterator[Fact
     alone = _on_no_ref(scene, here, *filter(None, [target]))
     log = refs.head_log(here.git_dir, _MAX_LOG_ENTRIES) if alone else []
     made = [entry.commit for entry in log if entry.commit in alone and Action.parse(entry.message).commits]
-    authors = frozenset(scene.maker(here, "commit", commit) for commit in made)
+    makers = {commit: scene.maker(here, "commit", commit) for commit in made}
+    authors = frozenset(makers.values())
     if authors <= {OWN}:
         return
     if not merged_branches.is_merged(here.root, head, merged_branches.likely_targets(here.root, head)):
-        yield DroppedCommits("", authors, tip=head)
+        yield DroppedCommits("", authors, tip=head, commits=named_commits.of_others(here, makers))
 
 
 def _is_by_hand(message: str) -> bool:

@@ -12,7 +12,6 @@ from typing import Protocol
 
 from synapse_git.agents import pending_calls
 from synapse_git.agents.running_calls import RunningCall
-from synapse_git.base import texts
 from synapse_git.base.versioned_files import NewerFormat
 from synapse_hub.guard.objection import Objection
 
@@ -40,10 +39,13 @@ class ApprovalBeforeCall:
 
     ``attended``: a person is known to see the agent's prompts. ``unattended``: it is known that nobody does, so the
     agent reads a prompt as a denial. If neither is known, the prompt has to serve both.
-    ``questions``: what needs a yes.
+    ``is_single``: the call is one command or edit. ``questions``: what needs a yes.
     """
 
-    def __init__(self, env: Mapping[str, str], call: RunningCall, *, attended: bool, unattended: bool) -> None:
+    def __init__(
+        self, env: Mapping[str, str], call: RunningCall, *, attended: bool, unattended: bool, is_single: bool
+    ) -> None:
+        self._is_single = is_single
         self._env = env
         self._unattended = unattended
         self._for_agent: dict[str, str] = {}
@@ -70,8 +72,8 @@ class ApprovalBeforeCall:
         for_agent = [self._for_agent.get(question, question) for question in self.questions]
         if self._unattended:
             return "\n".join([*for_agent, pending_calls.BY_ALLOW, "None of this call ran."])
-        text = texts.for_person("\n".join(self.questions if self._call.attended else for_agent))
-        return f"{text}\nNone of this call ran yet. If it is declined, none will."
+        lines = self.questions if self._call.attended else for_agent
+        return "\n".join(lines if self._is_single else [*lines, "Without a yes, none of these commands runs."])
 
     def conclude(self) -> RunningCall:
         """All checks have passed, so the yes is used up. Returns the call with what it has a yes for, if it runs.

@@ -50,6 +50,7 @@ class Discards:
     """Changes leave the files. ``source``: ``index`` keeps what is staged, and ``stash`` keeps all in a stash entry.
 
     ``spelled_out``: no pathspec came from a wildcard of the shell or from a listing.
+    ``reapplied_after``: for an autostash, the revision that is merged in before the changes come back.
     """
 
     pathspecs: tuple[str, ...] = EVERYTHING
@@ -57,6 +58,7 @@ class Discards:
     source: Literal["commit", "index", "stash"] = "commit"
     submodules: Literal["no", "too", "only"] = "no"
     spelled_out: bool = True
+    reapplied_after: str = ""
 
 
 @dataclass(frozen=True)

@@ -50,7 +50,7 @@ _HARMLESS = (
     "show-ref status var version write-tree"
 )
 _HERE = ("HEAD", "@")
-_STASHES_ALL = Discards(source="stash")
+_STRATEGIES = ("s", "X", "strategy", "strategy-option")
 
 
 def git_step(command: Command) -> Step:
@@ -301,18 +301,26 @@ def _in_progress(words: GitWords) -> Effects:
         yield GivesUp("nothing")
 
 
-def _autostash(words: GitWords, key: str) -> Effects:
+def _autostash(words: GitWords, key: str, stash: Discards) -> Effects:
     if words.has("autostash"):
-        yield _STASHES_ALL
+        yield stash
     elif not words.has("no-autostash"):
-        yield IfConfigured(key, _STASHES_ALL)
+        yield IfConfigured(key, stash)
+
+
+def _stash_around(words: GitWords, revision: str, *, is_plain: bool) -> Discards:
+    """``is_plain``: the result is what a merge of ``revision`` gives, unless a strategy is chosen."""
+    is_known = is_plain and not words.has(*_STRATEGIES)
+    return Discards(source="stash", reapplied_after=revision if is_known else UNKNOWN_REVISION)
 
 
 def _rebase(words: GitWords) -> Effects:
     if words.has("continue", "skip", "abort", "quit", "show-current-patch", "edit-todo"):
         yield from _in_progress(words)
     else:
-        yield from _autostash(words, "rebase.autostash")
+        is_plain = len(words.operands) < 2 and not words.has("i", "interactive", "onto", "root", "x", "exec")
+        stash = _stash_around(words, words.revision(0) or "@{upstream}", is_plain=is_plain)
+        yield from _autostash(words, "rebase.autostash", stash)
         yield MovesHead("rebase")
         yield Requires("clean checkout")
 
@@ -320,28 +328,32 @@ def _rebase(words: GitWords) -> Effects:
 def _pull(words: GitWords) -> Effects:
     if words.has("dry-run"):
         return
+    source = f"{words.revision(0)}/{words.revision(1)}" if words.revision(1) else "@{upstream}"
+    is_plain = len(words.operands) in (0, 2) and words.value("rebase") not in ("i", "interactive")
+    stash = _stash_around(words, source, is_plain=is_plain)
     if not words.has("autostash", "no-autostash"):
-        yield IfConfigured("pull.autostash", _STASHES_ALL)
+        yield IfConfigured("pull.autostash", stash)
     if words.has("r", "rebase") and words.value("rebase") not in ("false", "no", "off", "0"):
-        yield from _autostash(words, "rebase.autostash")
+        yield from _autostash(words, "rebase.autostash", stash)
         if not words.has("no-rebase"):
             yield Requires("clean checkout")
     else:
-        yield from _autostash(words, "merge.autostash")
+        yield from _autostash(words, "merge.autostash", stash)
         if not words.has("autostash", "no-autostash", "no-rebase", "rebase", "ff-only"):
-            yield IfConfigured("pull.rebase", IfConfigured("rebase.autostash", _STASHES_ALL))
-    yield MovesHead("pull", f"{words.revision(0)}/{words.revision(1)}" if words.revision(1) else "@{upstream}")
+            yield IfConfigured("pull.rebase", IfConfigured("rebase.autostash", stash))
+    yield MovesHead("pull", source)
 
 
 def _merge(words: GitWords) -> Effects:
     if words.has("continue", "skip", "abort", "quit"):
         yield from _in_progress(words)
         return
-    if words.verb == "merge":
-        yield from _autostash(words, "merge.autostash")
-    mainline = "" if words.verb == "merge" else words.value("m", "mainline")
     revisions = tuple(word or UNKNOWN_REVISION for word in words.operands) or ("@{upstream}",)
-    usual = not words.has("s", "X", "strategy", "strategy-option", "ff-only")
+    if words.verb == "merge":
+        stash = _stash_around(words, revisions[0], is_plain=len(revisions) == 1)
+        yield from _autostash(words, "merge.autostash", stash)
+    mainline = "" if words.verb == "merge" else words.value("m", "mainline")
+    usual = not words.has(*_STRATEGIES, "ff-only")
     yield Merges(words.verb, revisions, int(mainline) if mainline.isdecimal() else 1, usual)
 
 

@@ -90,7 +90,7 @@ def unwrapped(words: list[Word]) -> Unwrapped:
     moves: list[Word | Move] = []
     env: dict[str, Word] = {}
     depth = 0
-    while (alone := _alone(words)) or (name := _wrapper_name(words)):
+    while (alone := _in_own_directory(words)) or (name := _wrapper_name(words)):
         depth += 1
         Limit.WRAPPERS.check(depth)
         if alone:
@@ -117,9 +117,9 @@ def unwrapped(words: list[Word]) -> Unwrapped:
     return Unwrapped([None if word and UNKNOWN_VALUE in word else word for word in words], moves, env)
 
 
-def _alone(words: list[Word]) -> Unwrapped | None:
-    """The command of ``synapse-git alone``, however the program is called. None for any other command."""
-    if "alone" not in words:
+def _in_own_directory(words: list[Word]) -> Unwrapped | None:
+    """The command of ``synapse-git alone`` or ``new``, however the program is called. None for any other."""
+    if "alone" not in words and "new" not in words:
         return None
     program, rest = program_of(words), words[1:]
     moves: list[Word | Move] = []
@@ -133,6 +133,8 @@ def _alone(words: list[Word]) -> Unwrapped | None:
     elif program not in ("synapse-git", "git-synapse"):
         return None
     before = arguments(rest, "C agent", leading=True)
+    if before.operands[:1] == ["new"] and "--" in rest[:-1]:
+        return Unwrapped(rest[rest.index("--") + 1 :], [None], {})  # in a directory that does not exist yet
     after = arguments(before.operands[1:], "C agent of", leading=True)
     if before.operands[:1] != ["alone"] or not after.operands:
         return None

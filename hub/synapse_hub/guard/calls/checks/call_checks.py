@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import os
+import time
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
 from synapse_git.base.errors import CheckoutError
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.calls.checks import whole_writes
+from synapse_hub.guard.calls.checks import given_answers, whole_writes
 from synapse_hub.guard.calls.checks.foreseen_commits import ForeseenCommits
+from synapse_hub.guard.calls.checks.given_answers import Edits, GivenAnswers
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.calls.records import staging_notes
@@ -21,7 +23,7 @@ from synapse_hub.guard.claims.checks import is_decided
 from synapse_hub.guard.dialects import DIALECTS
 from synapse_hub.guard.objection import Objection
 from synapse_hub.guard.rules import advice, file_lookups, git_dir_lookups, lookup, resolve, stash_states
-from synapse_hub.guard.rules.decision import Allow, Ask, Deny, Verdict, decide
+from synapse_hub.guard.rules.decision import Allow, Ask, Deny, Verdict, at_stake, decide
 from synapse_hub.guard.rules.enforcement import enforce
 from synapse_hub.guard.rules.facts import Claimed, Finding, ForeignWorktree, Loss
 from synapse_hub.guard.rules.scene import Guard, Scene
@@ -30,14 +32,21 @@ from synapse_hub.guard.shell.effects import TakesStash, Unknown, Writes
 
 
 class Reach(NamedTuple):
-    """``places``: where the call may write; ``unstashed``: the absolute paths that it brings back from the stash."""
+    """``places``: where the call may write; ``unstashed``: the absolute paths that it brings back from the stash.
+
+    ``kept_edits``: the person's, if the call needs a yes only for a switch or a stash that keeps them.
+    """
 
     places: list[Checkout]
     unstashed: list[str]
+    kept_edits: Edits | None
 
 
 class CallChecks:
-    def __init__(self, guard: Guard, after_commit: AfterCommit, commits: ForeseenCommits) -> None:
+    def __init__(
+        self, guard: Guard, after_commit: AfterCommit, commits: ForeseenCommits, answers: GivenAnswers
+    ) -> None:
+        self.answers = answers
         self._guard = guard
         self._after_commit = after_commit
         self._commits = commits
@@ -60,7 +69,7 @@ class CallChecks:
                 git_steps.append((here, step))
             findings += lookup.findings(scene, step)
         try:
-            self._judge(scene, intent, findings, git_steps, approval, hookless=run.hookless)
+            kept_edits = self._judge(scene, intent, findings, git_steps, approval, hookless=run.hookless)
         except Objection as objection:
             hides_directory = DIALECTS[event.harness].hides_directory
             if hides_directory and any(step.directory == event.directory for _, step in git_steps):
@@ -68,7 +77,7 @@ class CallChecks:
             raise
         staging_notes.note_staged(scene, git_steps)
         places = dict.fromkeys(here for here, _ in (*git_steps, *scene.touched.values()))
-        return Reach([*places], _unstashed(git_steps))
+        return Reach([*places], _unstashed(git_steps), kept_edits)
 
     def _edit_findings(self, scene: Scene, intent: Intent, arguments: object) -> list[Finding]:
         """What stands against the files that a tool or a patch names. ``arguments``: None without a history."""
@@ -94,9 +103,14 @@ class CallChecks:
         approval: Approval,
         *,
         hookless: bool,
-    ) -> None:
-        """The person is asked last, so only about a call that nothing else stops."""
+    ) -> Edits | None:
+        """The person is asked last, so only about a call that nothing else stops. Returns `Reach.kept_edits`."""
         verdict = _with_doubts(self._with_claims(scene, intent, findings), scene.doubted)
+        kept_edits = None
+        if isinstance(verdict, Ask) and verdict.is_reversible:
+            kept_edits = given_answers.persons_edits(scene, dict.fromkeys(here for here, _ in git_steps))
+            if self.answers.covers(scene.agent, kept_edits):
+                verdict, kept_edits = Allow(), None
         if isinstance(verdict, Deny):
             text = holders.with_states(verdict.text, scene.sessions)
             losses = [finding for finding in findings if isinstance(finding.fact, Loss)]
@@ -104,7 +118,10 @@ class CallChecks:
         else:
             staging_notes.note_names(scene, git_steps, may_not_run=isinstance(verdict, Ask) or scene.git_refuses)
             self._commits.check(scene, git_steps, approval, hookless=hookless)
+        if isinstance(verdict, Ask):
+            self.answers.note_question(scene.agent, time.time(), _paths_at_stake(findings))
         enforce(verdict, approval)
+        return kept_edits
 
     def _with_claims(self, scene: Scene, intent: Intent, findings: Sequence[Finding]) -> Verdict:
         """The verdict once claims count too. What is known here needs no answer of another hub."""
@@ -137,6 +154,11 @@ class CallChecks:
             return self._guard.claims.lines.giving_way(agent, here, work.checkout(here).recorder, files)
         except CheckoutError:  # without a history, nobody knows which lines those are
             return set()
+
+
+def _paths_at_stake(findings: Sequence[Finding]) -> set[str]:
+    losses = [finding.fact for finding in findings if isinstance(finding.fact, Loss)]
+    return {f"{os.path.realpath(loss.place.root)}/{path}" for loss in losses for path in at_stake(loss)}
 
 
 def _with_doubts(verdict: Verdict, doubted: Collection[str]) -> Verdict:

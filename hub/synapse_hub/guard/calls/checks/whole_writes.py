@@ -31,6 +31,8 @@ def losses(scene: Scene, here: Checkout, intent: Intent, arguments: object) -> I
     recorder = scene.work.checkout(here).recorder
     for path in scene.work.files(here, intent.edits):
         state = recorder.store.file(recorder.id, path)
+        if state and not state.copy.mode:
+            yield from file_lookups.written_back(scene, here, recorder.tree.full(path))
         if not state or not state.copy.mode:
             continue
         if not any(owner.kind in _PERSONS for owner in scene.owners(state.ownership.owners)):

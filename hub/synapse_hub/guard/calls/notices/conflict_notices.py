@@ -29,6 +29,7 @@ _MAX_FILES = 3
 _MAX_KEYS = 2000
 _MAX_AGENTS = 1000
 _MAX_PLACES = 3
+_MAX_ENTRIES = 50
 
 
 class ConflictNotices:
@@ -40,6 +41,8 @@ class ConflictNotices:
         self._watch = watch
         # By agent: the roots of the worktrees in which it last wrote.
         self._places: dict[str, dict[str, None]] = {}
+        # The agents that have just committed or pushed, and have not heard of their conflicts since.
+        self._publishing: dict[str, None] = {}
 
     def note_writes(self, agent: str, checkouts: Iterable[Checkout]) -> None:
         for here in checkouts:
@@ -51,30 +54,34 @@ class ConflictNotices:
     def tell_again(self, agent: str) -> None:
         """The agent commits or pushes."""
         self._notices.forget_key(agent, *self._notices.told_keys(agent, _KEY))
+        self._publishing[agent] = None
+        trim(self._publishing, _MAX_AGENTS)
 
     def tell(self, run: HookRun) -> None:
         """Put what is new into the answer to this hook."""
         if run.event.moment is Moment.START:  # perhaps under the name of an earlier session
             self._places.pop(run.agent, None)
         home = run.home.outer if run.home else None
-        if home:
-            self._tell_of(run.agent, home, "Your work")
+        if home and not self._tell_of(run.agent, home, "Your work"):
+            return
         for root in list(self._places.get(run.agent, ())):
             if (home and root == home.root) or not os.path.lexists(f"{root}/.git"):
                 continue
             if here := run.checkouts.around(root):
                 self._tell_of(run.agent, here, f"Your work in {show(root)}")
+        self._publishing.pop(run.agent, None)
 
-    def _tell_of(self, agent: str, here: Checkout, subject: str) -> None:
+    def _tell_of(self, agent: str, here: Checkout, subject: str) -> bool:
+        """False if the comparison is not ready."""
         conflicts = self._watch.of(here.common_dir).conflicts_of(here)
         if conflicts is None:
-            return
+            return False
         prefix = f"{_KEY}{here.tree()} "
         told = set(self._notices.told_keys(agent, prefix))
         lasting = {prefix + _key(found, clash) for found in conflicts for clash in found.files}
         self._notices.forget_key(agent, *(told - lasting))
         if len(told & lasting) >= _MAX_KEYS:
-            return
+            return True
         news, keys = [], list[str]()
         for found in conflicts:
             untold = [clash for clash in found.files if prefix + _key(found, clash) not in told]
@@ -83,12 +90,18 @@ class ConflictNotices:
                 keys += [prefix + _key(found, clash) for clash in files]
         if news:
             self._notices.say(agent, self._text(agent, subject, news), keys[:_MAX_KEYS])
+        return True
 
     def _is_own(self, agent: str, here: Checkout, clash: Clash) -> bool:
-        """Committed work concerns everybody on the branch, and an uncommitted file only its writers."""
-        recorder = self._guard.work.checkout(here).recorder
-        state = recorder.store.file(recorder.id, from_wire(clash.path))
-        return state is None or any(owner.may_be(agent) for owner in state.ownership.owners)
+        """A file concerns those who wrote to it. A committed one also concerns whoever commits or pushes here."""
+        recorder, path = self._guard.work.checkout(here).recorder, from_wire(clash.path)
+        state = recorder.store.file(recorder.id, path)
+        if state and any(owner.may_be(agent) for owner in state.ownership.owners):
+            return True
+        if agent in self._publishing and state is None:
+            return True
+        entries = recorder.store.latest_entries_of(recorder.id, path, _MAX_ENTRIES)
+        return any(stored.entry.writer.may_be(agent) and not stored.entry.moved for stored in entries)
 
     def _text(self, agent: str, subject: str, conflicts: Sequence[Conflict]) -> str:
         """Those that the agent can do something about come first."""
@@ -157,9 +170,16 @@ def _advice(conflicts: Sequence[Conflict]) -> list[str]:
             elif clash.kind == "numbered":
                 sentences.append(wording.RENUMBER)
             elif found.theirs.is_base:
-                sentences.append(f"Go on, and tell the user. {wording.update_from_base(found)}")
+                sentences.append(_for_base(found))
             elif clash.kind == "inserted":
                 sentences.append(f"Where you only add lines: {wording.MOVE_LINES}")
             else:
                 sentences.append("Where the task needs this change, go on, and tell the user about the conflict.")
     return [*dict.fromkeys(sentences)] or ["You need not do anything."]
+
+
+def _for_base(found: Conflict) -> str:
+    """Merging makes a commit, which the user may not want yet."""
+    if found.caveat == "unclear_base":
+        return wording.update_from_base(found)
+    return f"Go on, and tell the user that the branch needs a merge or a rebase on {wording.name(found.theirs)}."

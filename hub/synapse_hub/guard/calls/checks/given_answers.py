@@ -1,0 +1,96 @@
+"""What the person's yes covers beyond the start of its call. It is kept in memory, so a restarted hub asks again."""
+
+from __future__ import annotations
+
+import threading
+from collections import deque
+from collections.abc import Collection, Iterable, Mapping
+from typing import NamedTuple
+
+from synapse_git.agents import agent_tasks
+from synapse_git.base.bounded import trim
+from synapse_git.history.storage.records import FileState
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.rules.scene import Scene
+from synapse_hub.guard.sessions.registry import top
+
+_MAX_SESSIONS = 1000
+_MAX_QUESTIONS = 200
+
+Edits = Mapping[str, object]
+"""For the absolute path of each file in which the person has uncommitted changes, a value that changes with those."""
+
+
+class _Turn(NamedTuple):
+    began: float
+    edits: Edits
+
+
+class _Question(NamedTuple):
+    agent: str
+    at: float
+    paths: Collection[str]
+
+
+class GivenAnswers:
+    """``env`` leads to the hub's state directory. Safe for several threads."""
+
+    def __init__(self, env: Mapping[str, str]) -> None:
+        self._env = env
+        self._lock = threading.Lock()
+        self._turns: dict[str, _Turn] = {}
+        self._questions = deque[_Question](maxlen=_MAX_QUESTIONS)
+
+    # ---- a yes to a switch or a stash lasts for the turn ----
+
+    def extend_to_turn(self, agent: str, edits: Edits) -> None:
+        """The person has said yes in the agent's own prompt, and the call has run."""
+        if began := self._turn_began(agent):
+            with self._lock:
+                self._turns[top(agent)] = _Turn(began, edits)
+                trim(self._turns, _MAX_SESSIONS)
+
+    def covers(self, agent: str, edits: Edits) -> bool:
+        turn = self._turns.get(top(agent))
+        if turn is None or not edits or turn.began != self._turn_began(agent):
+            return False
+        return all(turn.edits.get(path) == value for path, value in edits.items())
+
+    def _turn_began(self, agent: str) -> float:
+        """In Unix seconds, 0 if no turn is known to run."""
+        task = agent_tasks.of(self._env, top(agent))
+        return task.since if task and task.working else 0.0
+
+    # ---- what was approved is no loss ----
+
+    def note_question(self, agent: str, at: float, paths: Collection[str]) -> None:
+        """A call that began at the Unix time ``at`` needs a yes for taking work out of these absolute paths."""
+        with self._lock:
+            self._questions.append(_Question(agent, at, paths))
+
+    def asked_about(self, agents: Collection[str], at: float) -> Collection[str]:
+        """The paths of the last question to one of ``agents`` before that time."""
+        with self._lock:
+            earlier = [question for question in self._questions if question.agent in agents and question.at <= at]
+        return earlier[-1].paths if earlier else ()
+
+
+def persons_edits(scene: Scene, checkouts: Iterable[Checkout]) -> Edits:
+    """Raises: CheckoutError."""
+    edits = {}
+    for here in checkouts:
+        for path in scene.files_of(here, "person", "either"):
+            edits[f"{here.root}/{path}"] = _persons_lines(scene, here, scene.unfinished(here)[path])
+    return edits
+
+
+def _persons_lines(scene: Scene, here: Checkout, state: FileState) -> object:
+    """They stay the same when the agent edits other lines, or pops them onto another commit."""
+    lines = scene.work.checkout(here).recorder.owned(state).lines
+    if lines is None:
+        return state.copy
+    changed = []
+    for line in lines:
+        if any(owner.kind in ("person", "either") for owner in scene.owners(line.added_by | line.removed_by, here)):
+            changed.append((line.text, bool(line.removed_by)))
+    return hash(tuple(changed))

@@ -1,0 +1,57 @@
+"""Will the uncommitted changes that an autostash puts aside come back as they are?"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from synapse_git.base.errors import CheckoutError
+from synapse_git.merging import trial_merge, worktree_changes
+from synapse_git.merging.attributes import Attributes
+from synapse_git.merging.trial_merge import NewCommit
+from synapse_git.repo import git, refs
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.rules.facts import Return
+from synapse_hub.guard.rules.scene import Scene, listed_paths
+from synapse_hub.guard.shell.effects import UNKNOWN_REVISION, Merges, MovesHead, Rewinds
+
+_NAMES = ("--name-only", "-z", "--no-renames", "--no-relative")
+
+
+def foreseen(scene: Scene, here: Checkout, revision: str, paths: Collection[str]) -> Return:
+    """``revision`` is merged in, as it was last fetched, while ``paths`` are in the stash. Raises: CheckoutError."""
+    staged = {*listed_paths(here.root, "diff", "--cached", *_NAMES, "--")}.intersection(paths)
+    if staged and not staged.isdisjoint(listed_paths(here.root, "diff", *_NAMES, "--")):
+        return "unstaged"
+    head = refs.head(here.git_dir)
+    theirs = git.commit_id(here.root, "@{-1}" if revision == "-" else revision) if revision != UNKNOWN_REVISION else ""
+    if not head or not theirs or _has_head_moved(scene, here):
+        return "unknown"
+    try:
+        if {*paths}.isdisjoint(listed_paths(here.root, "diff", *_NAMES, f"{head}...{theirs}", "--")):
+            return "clean"
+        return _by_merge(here, head, theirs, paths)
+    except CheckoutError:  # an old Git, or a clone that lacks something
+        return "unknown"
+
+
+def _has_head_moved(scene: Scene, here: Checkout) -> bool:
+    """Does the command line give HEAD other files before this step?"""
+    for _, effect in scene.earlier_effects(here):
+        if isinstance(effect, MovesHead | Merges) or (isinstance(effect, Rewinds) and effect.with_content):
+            return True
+    return False
+
+
+def _by_merge(here: Checkout, head: str, theirs: str, paths: Collection[str]) -> Return:
+    """A conflict of the commits alone stops the command, but in other files it does not touch the changes."""
+    changes = [change for change in worktree_changes.find(here.root) if change.mode is not None]
+    with trial_merge.opened(here.root, here.common_dir, here.settings, drivers_as_text=True) as merger:
+        entries = worktree_changes.entries(here.root, changes, Attributes(here.common_dir), merger.read_one)
+        (edited,) = merger.commit([NewCommit([head], entries=entries)])
+        alone, with_changes = merger.merge([(head, theirs), (edited, theirs)])
+    if isinstance(alone, str) or isinstance(with_changes, str):
+        return "unknown"
+    if with_changes.conflicts.keys() - alone.conflicts.keys():
+        return "conflict"
+    is_apart = with_changes.conflicts == alone.conflicts and alone.conflicts.keys().isdisjoint(paths)
+    return "clean" if is_apart else "unknown"

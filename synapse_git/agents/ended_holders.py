@@ -1,0 +1,27 @@
+"""What to say of a claim whose session has ended. A typed claim outlasts its session, and nobody answers for it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from synapse_git.agents import agent_names
+from synapse_git.base import texts
+
+_MAX_NAMED = 3
+
+
+def has_ended(env: Mapping[str, str], holder: str) -> bool:
+    """Is it a session of this machine that is over?"""
+    return not agent_names.at_work([holder], env)
+
+
+def advice(env: Mapping[str, str], problem: Mapping[str, Any]) -> list[str]:
+    """A line for each such claim among the conflicts of a problem document."""
+    lines = []
+    for conflict in problem.get("conflicts") or ():
+        holder = str(conflict["owner"])
+        if has_ended(env, holder):
+            release = f"synapse-git release --agent {texts.shell(holder)} -t {texts.shell(conflict['task_id'])}"
+            lines.append(f"The session {texts.said(holder)} has ended. To release its claim:  {release}")
+    return [*dict.fromkeys(lines)][:_MAX_NAMED]
