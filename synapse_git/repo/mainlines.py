@@ -205,7 +205,11 @@ class Mainlines:
     @cached_property
     def remotes(self) -> list[str]:
         sections = (key.rpartition(".")[0] for key in self._values)
-        return sorted({section.removeprefix("remote.") for section in sections if section.startswith("remote.")})
+        names = {section.removeprefix("remote.") for section in sections if section.startswith("remote.")}
+        # Some CI systems fetch by address, into the usual place.
+        if not names and any(ref.startswith(f"{FETCHED}{_ORIGIN}/") for ref in self.refs):
+            return [_ORIGIN]
+        return sorted(names)
 
     @cached_property
     def _primary_remote(self) -> str:

@@ -114,12 +114,12 @@ def test_any_other_landing_of_an_agent_needs_a_yes(project):
     project.tests("true")
     before = project.at("main")
     with session(project, one) as agent, session(project, two) as other:
-        for options, reason in [("two", "not the branch"), ("--all", "--all"), ("--into release", "--into")]:
+        for options, reason in [("two", "not checked out where"), ("--all", "--all"), ("--into release", "--into")]:
             refusal = agent.run(f"synapse-git land {options}", check=False).refusal
             assert reason in refusal
             assert "None of this call ran" in refusal
-        assert "not the branch" in agent.run(f"cd {two} && synapse-git land", check=False).refusal
-        assert "not the branch" in agent.run("sh ship.sh two", check=False).result.text
+        assert "not checked out where" in agent.run(f"cd {two} && synapse-git land", check=False).refusal
+        assert "not checked out where" in agent.run("sh ship.sh two", check=False).result.text
         other.append("theirs.py", "new")
         other.run("git add theirs.py && git commit -qm theirs")
         late = agent.run("git merge -q --no-edit two && synapse-git land", check=False)

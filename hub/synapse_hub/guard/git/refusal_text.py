@@ -73,12 +73,7 @@ def text(problem: Mapping[str, Any], change: Refused) -> str:
         lines.append(_without_them(held, problem, change))
     if others:
         lines += _way_on(others, held, change)
-    if ended := ended_holders.advice(os.environ, problem):
-        lines += ended
-    elif conflicts:
-        ask = message(str(conflicts[0]["owner"]))
-        if not others or ask not in change.objection:
-            lines.append(ask)
+    lines += _about_holders(problem, change.objection if others else "")
     if not change.by_agent:
         lines += [texts.takeover(item) for item in conflicts if item.get("quiet_s")]
     if problem and change.by_agent:
@@ -86,6 +81,14 @@ def text(problem: Mapping[str, Any], change: Refused) -> str:
     elif problem:
         lines.append(f'To override (this is logged):  {OVERRIDE}="why" {change.operation.again}')
     return "\n".join(lines)
+
+
+def _about_holders(problem: Mapping[str, Any], said: str) -> list[str]:
+    """How to reach the holder, unless ``said`` has that already, or how to release the claim of an ended one."""
+    if ended := ended_holders.advice(os.environ, problem):
+        return ended
+    asks = [message(str(conflict["owner"])) for conflict in (problem.get("conflicts") or [])[:1]]
+    return [ask for ask in asks if ask not in said]
 
 
 def _for_reader(problem: Mapping[str, Any], change: Refused, prefix: str) -> dict[str, Any]:

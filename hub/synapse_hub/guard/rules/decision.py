@@ -173,7 +173,7 @@ def _judge(command: str, fact: Fact) -> Verdict:  # noqa: C901 - one case for ea
             why = f"{_are(agents)} at work in {root}, which {command} would take away. Leave it there."
             return Deny(_lines(why, advice.message(agents[0]))) if agents else Allow()
         case ForeignWorktree(root=root, home=home) if command == "synapse-git prepare":
-            why = f"{command} would write into {root}, where somebody else works."
+            why = f"{command} would write into {root}, where the user or another agent works."
             return Deny(_lines(why, f"You work in {home}. If that is a linked worktree:  synapse-git prepare"))
         case ForeignWorktree(path, root, home, same):
             return Deny(
@@ -329,6 +329,8 @@ def _rewind(command: str, rewind: Rewind) -> Verdict:
         why = f"{command} would rewrite {count} that the agent has not made: {named}."
     else:
         why = f"{command} may change commits that the agent has not made, such as {stakes.commits(rewind.commits[:1])}."
+    if not stakes.names(others) and any(rewind.at_work):
+        why = f"{why.removesuffix('.')}, while {_at_work(rewind.at_work)} here."
     way = "Make a new one instead:  git commit, or git revert COMMIT"
     way = way if rewind.certain else "If it would not, name the commit itself:  git log --oneline"
     if stakes.names(others) or (others and rewind.at_work.agents):

@@ -51,7 +51,7 @@ def test_unfinished_work_of_others_is_not_taken_away(box: Box, repo: Path, comma
         box.write(path, cwd=repo)
     os.utime(repo / ".env", (1, 1))  # newer ignored files may be of the agent's own commands
     found = agent.dry_run(command).reason
-    assert "ana is working on" in found or " edit)" in found or "a commit of" in found
+    assert "ana is working on" in found or "the user's " in found or "a commit of" in found
 
 
 @pytest.mark.parametrize(
@@ -126,7 +126,7 @@ def test_every_refusal_is_in_the_log(box: Box, repo: Path) -> None:
     assert "is at work" in agent.dry_run("git switch side").reason
     assert box.run("bash", "-c", "git add -A && git commit -m all", cwd=repo, env=agent.shell_env).code == 1
     refusals = [line for line in box.synapse("log", cwd=repo).out.splitlines() if " was refused: " in line][-3:]
-    assert "git stash would take away unfinished work: CHANGELOG.md" in refusals[0]
+    assert "git stash would put aside unfinished work: CHANGELOG.md" in refusals[0]
     assert "git switch would switch the branch under them" in refusals[1]
     assert "of others: CHANGELOG.md" in refusals[2]
     news = hub_client.query(box.env, "/v2/overview").document["news"]
@@ -165,7 +165,7 @@ def test_head_is_not_moved_under_others(box: Box, repo: Path, command: str) -> N
     if command in ("git switch -c new", "git checkout -b new"):
         assert "synapse-git split new" in found
     else:
-        assert "git worktree add" in found or "core.hooksPath" in found or "would change a commit of" in found
+        assert "git worktree add" in found or "core.hooksPath" in found or "that the agent has not made" in found
     assert one.run("git commit -qm done src/a.py").ok
     assert two.dry_run("git switch side").reason == FREE
 
@@ -197,7 +197,7 @@ def test_head_stays_where_a_person_works(box: Box, repo: Path) -> None:
     box.write("notes.txt", cwd=repo)
     assert agent.dry_run("git switch side").reason == FREE
     file = box.write("src/a.py", cwd=repo)
-    assert "uncommitted edits of src/a.py" in agent.dry_run("git switch side").reason
+    assert "uncommitted edits in src/a.py" in agent.dry_run("git switch side").reason
     box.done("touch", "-d", "2 days ago", file)
     assert agent.dry_run("git switch side").reason == FREE
 
@@ -288,7 +288,7 @@ def test_a_refusal_says_why_each_time(box: Box, repo: Path) -> None:
     agent = SimulatedAgent(box, repo)
     box.write("src/a.py", cwd=repo)
     for _ in range(2):
-        assert "of others: src/a.py" in agent.dry_run("git add src && git commit -m x").reason
+        assert "user's uncommitted edits in src/a.py" in agent.dry_run("git add src && git commit -m x").reason
 
 
 def test_what_the_person_staged_is_committed_as_it_is(box: Box, repo: Path) -> None:
@@ -390,7 +390,7 @@ def test_only_what_the_agent_put_aside_comes_back(box: Box, repo: Path) -> None:
     assert agent.run("git commit -qm b src/b.py").ok and agent.dry_run(both).reason == FREE
     box.write("docs/guide.md", "by hand\n", cwd=repo)
     box.done("git", "stash", cwd=repo)
-    assert "git stash pop may take your stash" in agent.dry_run(both).question
+    assert "git stash pop may take the user's stash" in agent.dry_run(both).question
     claim(box, "ana", "docs", cwd=repo)
     assert "ana" in agent.dry_run("git stash pop").reason and "ana" in agent.dry_run("git stash drop").reason
 
@@ -415,7 +415,7 @@ def test_a_name_counts_for_what_the_file_was_then(box: Box, repo: Path) -> None:
     file = box.write("docs/guide.md", "by hand\n", cwd=repo)
     assert agent.run("git add docs/guide.md").ok
     file.write_text("more\n")
-    assert "of others: docs/guide.md" in agent.run("git commit -qam 'and more'", check=False).refusal
+    assert "user's uncommitted edits in docs/guide.md" in agent.run("git commit -qam 'and more'", check=False).refusal
     assert agent.run("git add docs/guide.md && git commit -qm 'as asked'").ok
 
 
@@ -491,7 +491,7 @@ def test_what_generators_make_is_the_agents(box: Box, repo: Path) -> None:
     assert agent.run("echo 1 | tee lock.json src/b.py; mkdir gen; echo 1 >gen/a.py; echo 1 >.env").ok
     assert agent.dry_run("git clean -fdx && git reset --hard").reason == FREE
     box.write("docs/guide.md", cwd=repo)
-    assert "docs/guide.md (your edit)" in agent.dry_run("git stash -u").reason
+    assert "user's uncommitted edits in docs/guide.md" in agent.dry_run("git stash -u").reason
     assert agent.run("git add -- lock.json gen src && git commit -qm generated -- lock.json gen src").ok
 
 
@@ -536,7 +536,7 @@ def test_an_agent_ends_what_a_person_has_begun(box: Box, repo: Path) -> None:
     assert agent.write("src/a.py", "both\n").ok
     box.write("docs/guide.md", cwd=repo)
     refused = agent.run("git add -A && GIT_EDITOR=true git rebase --continue", check=False).result
-    assert refused.code and "of others: docs/guide.md" in refused.text
+    assert refused.code and "user's uncommitted edits in docs/guide.md" in refused.text
     box.done("git", "reset", "-q", "docs/guide.md", cwd=repo)
     assert agent.run("GIT_EDITOR=true git commit -q").ok
 
@@ -556,7 +556,7 @@ def test_a_persons_merge_is_not_ended_by_the_way(box: Box, repo: Path) -> None:
     assert box.git("merge", "side", cwd=repo).code
     assert agent.write("src/b.py").ok
     for command in ("git add -A && git commit -qm b", "git commit -qam b"):
-        assert "of others: src/a.py" in agent.dry_run(command).reason
+        assert "user's uncommitted edits in src/a.py" in agent.dry_run(command).reason
     assert agent.dry_run("git merge --abort").reason == FREE
     box.write("src/a.py", "half resolved\n", cwd=repo)
     for command in ("git merge --abort", "git reset -q --merge"):
@@ -573,7 +573,9 @@ def test_an_agent_gives_up_its_own_merge(box: Box, repo: Path) -> None:
     _diverge(box, repo)
     assert agent.run("git merge -q side || true").ok
     box.write("docs/guide.md", cwd=repo)
-    assert "of others: docs/guide.md" in agent.dry_run("git add docs src; git commit -qm merged").reason
+    assert (
+        "user's uncommitted edits in docs/guide.md" in agent.dry_run("git add docs src; git commit -qm merged").reason
+    )
     assert agent.run("git merge --abort").ok
 
 
@@ -607,7 +609,7 @@ def test_ignored_files_of_a_person_stay(box: Box, repo: Path) -> None:
     agent = SimulatedAgent(box, repo)
     for path in (".env", "build/app.js"):
         os.utime(box.write(path, cwd=repo), (1, 1))
-    assert ".env (your edit)" in agent.dry_run("rm .env").reason
+    assert "the user's .env, which" in agent.dry_run("rm .env").reason
     assert "ls -l -- .env" in agent.dry_run("rm .env").reason
     assert agent.dry_run("rm -rf build").reason == agent.dry_run("rm build/app.js").reason == FREE
 
@@ -633,7 +635,9 @@ def test_what_a_person_saves_while_tests_run_stays_the_persons(box: Box, repo: P
         box.write("report.xml", cwd=repo)
         agent.end()
         said = agent.dry_run("git stash -u").reason
-        assert ("docs/guide.md (your edit)" in said) == (command == "make test") and "report.xml (" not in said
+        assert ("user's uncommitted edits in docs/guide.md" in said) == (
+            command == "make test"
+        ) and "report.xml" not in said.partition("\n")[0]
         box.done("git", "reset", "-q", "--hard", cwd=repo)
 
 
@@ -696,7 +700,7 @@ def test_a_command_that_was_declined_has_written_nothing(box: Box, repo: Path) -
     assert agent.begin_command("npm run deploy").text == FREE
     until_files_are_newer(box)
     box.write("docs/guide.md", cwd=repo)
-    assert "docs/guide.md (your edit)" in agent.dry_run("git reset --hard").reason
+    assert "user's uncommitted edits in docs/guide.md" in agent.dry_run("git reset --hard").reason
 
 
 def test_a_command_writes_nothing_while_it_waits_for_permission(box: Box, repo: Path) -> None:
@@ -708,7 +712,7 @@ def test_a_command_writes_nothing_while_it_waits_for_permission(box: Box, repo: 
     time.sleep(2.1)  # a hook may come two seconds after its tool
     box.write("src/a.py", cwd=repo)
     agent.end(duration_ms=10)
-    assert "unfinished work: docs/guide.md (your edit)\n" in agent.dry_run("git reset --hard").reason
+    assert "the user's uncommitted edits in docs/guide.md." in agent.dry_run("git reset --hard").reason
 
 
 def test_new_files_are_not_staged_and_then_thrown_away(box: Box, repo: Path) -> None:
@@ -716,7 +720,7 @@ def test_new_files_are_not_staged_and_then_thrown_away(box: Box, repo: Path) -> 
     agent = SimulatedAgent(box, repo)
     box.write("notes.txt", cwd=repo)
     for command in ("git reset --hard", "git stash"):
-        assert "notes.txt (your edit)" in agent.dry_run(f"git add -A && {command}").reason
+        assert "user's uncommitted edits in notes.txt" in agent.dry_run(f"git add -A && {command}").reason
         assert (
             agent.dry_run(f"git add -u && {command}").reason
             == agent.dry_run(f"git add src && {command}").reason
@@ -730,7 +734,7 @@ def test_a_rebase_is_not_given_up_over_a_persons_edit(box: Box, repo: Path) -> N
     _diverge(box, repo)
     assert agent.run("! git rebase side").ok and agent.dry_run("git rebase --abort").reason == FREE
     box.write("docs/guide.md", cwd=repo)
-    assert "docs/guide.md (your edit)" in agent.dry_run("git rebase --abort").reason
+    assert "user's uncommitted edits in docs/guide.md" in agent.dry_run("git rebase --abort").reason
 
 
 def test_a_command_does_not_write_into_the_worktree_of_others(box: Box, repo: Path) -> None:
@@ -751,7 +755,7 @@ def test_an_agent_commits_a_persons_file_and_rebases(box: Box, repo: Path) -> No
     box.write("docs/guide.md", cwd=repo)
     assert agent.dry_run(line).reason == FREE
     box.write("src/a.py", cwd=repo)
-    assert "uncommitted edits of src/a.py" in agent.dry_run(line.replace("rebase", "switch")).reason
+    assert "uncommitted edits in src/a.py" in agent.dry_run(line.replace("rebase", "switch")).reason
 
 
 def test_a_command_takes_over_what_a_session_left_behind(box: Box, repo: Path) -> None:
@@ -821,7 +825,7 @@ def test_a_file_staged_by_mistake_outlives_a_conflict(box: Box, repo: Path, begi
     assert agent.run(f"! git {begin} side").ok and agent.write("src/a.py", "both\n").ok
     box.write("notes.txt", cwd=repo)
     if "--abort" in end:
-        assert "notes.txt (your edit)" in agent.dry_run(f"git add -A && {end}").reason
+        assert "user's uncommitted edits in notes.txt" in agent.dry_run(f"git add -A && {end}").reason
     assert agent.run("git add -A").ok
     ended = agent.run(f"! {end} 2>.git/said", check=False)
     assert ended.refusal or ended.ok
@@ -835,7 +839,7 @@ def test_an_ignored_file_that_a_person_writes_during_a_session_stays(box: Box, r
     agent = SimulatedAgent(box, repo)
     assert agent.write(".env").ok and agent.dry_run("git clean -fdX").reason == FREE
     os.utime(box.write("src/.env", cwd=repo), (0, time.time() + 60))
-    assert "work: src/.env (your edit)" in agent.dry_run("git clean -fdX").reason
+    assert "the user's src/.env, which" in agent.dry_run("git clean -fdX").reason
     agent.run("rm .env")  # or the next test's agent of that name may hear that it is gone
 
 
@@ -886,7 +890,7 @@ def _edit_what_is_brought(box: Box, repo: Path, verb: str, name: str = "src/b.py
 @pytest.mark.parametrize("verb", ["merge", "cherry-pick"])
 def test_a_persons_edit_of_what_a_merge_brings_stays_out_of_its_commit(box: Box, repo: Path, verb: str) -> None:
     agent = _edit_what_is_brought(box, repo, verb)
-    assert "of others: src/b.py" in agent.dry_run("git add -A && git commit -qm merged").reason
+    assert "user's uncommitted edits in src/b.py" in agent.dry_run("git add -A && git commit -qm merged").reason
     assert agent.run("git add src/a.py && git commit -qm merged").ok
     assert box.done("git", "show", "HEAD:src/a.py", "HEAD:src/b.py", cwd=repo) == "both\nbrought\n"
     assert (repo / "src/b.py").read_text() == "brought\nunfinished\n"
@@ -898,7 +902,7 @@ def test_nobody_is_told_to_unstage_what_a_merge_brings(box: Box, repo: Path, nam
     """The commit would lack it, and Git would count it as merged."""
     agent = _edit_what_is_brought(box, repo, "merge", name)
     refused = agent.dry_run("git add -A && git commit -qm merged").reason
-    assert f"of others: {name}" in refused and "reset" not in refused
+    assert f"user's uncommitted edits in {name}" in refused and "reset" not in refused
     assert agent.run(refused.rpartition(":  ")[2].splitlines()[0]).ok and agent.run("git commit -qam merged").ok
     assert box.done("git", "show", f"HEAD:{name}", cwd=repo) == "brought\nunfinished\n"
 
@@ -917,7 +921,7 @@ def test_a_persons_edit_of_what_a_merge_brings_outlives_its_abort(box: Box, repo
     agent = _edit_what_is_brought(box, repo, "merge")
     assert agent.run("git add -A").ok
     why, way, _ = agent.dry_run("git merge --abort").reason.splitlines()
-    assert why.endswith("git merge --abort would take away unfinished work: src/b.py (your edit)")
+    assert why.endswith("git merge --abort would discard the user's uncommitted edits in src/b.py.")
     assert agent.run(way.rpartition(":  ")[2]).ok and agent.run("git merge --abort").ok
     assert (repo / "src/b.py").read_text() == "brought\nunfinished\n"
 
@@ -949,4 +953,7 @@ def test_files_from_a_wildcard_or_a_listing_are_not_named(box: Box, repo: Path) 
         assert "left by an earlier session" in agent.dry_run(command).reason
     assert agent.run("git restore src/a.py").ok
     box.write("docs/guide.md", cwd=repo)
-    assert "of others: docs/guide.md" in agent.dry_run("git add $(git diff --name-only) && git commit -m x").reason
+    assert (
+        "user's uncommitted edits in docs/guide.md"
+        in agent.dry_run("git add $(git diff --name-only) && git commit -m x").reason
+    )

@@ -47,7 +47,7 @@ def test_a_wrong_setting_leaves_the_defaults_and_is_told_once(box, agent, where)
     named = "hub-down" if where == "git" else ".synapse.toml"
     verdict, reason = decision(agent, RESET)
     assert verdict == "ask"
-    assert "src/b.py (your edit)" in reason
+    assert "user's uncommitted edits in src/b.py" in reason
     assert named in agent.end_edit("none").text
     assert named not in agent.end_edit("none").text
     assert named in box.synapse("status").text
@@ -91,7 +91,7 @@ def test_large_and_deep_commands_are_checked_or_denied(agent):
         "half a character": f"echo \ud83d; {RESET}",
     }
     for name, command in checked.items():
-        assert "src/b.py (your edit)" in decision(agent, command)[1], name
+        assert "user's uncommitted edits in src/b.py" in decision(agent, command)[1], name
     for command in ("( " * 2000 + RESET + " )" * 2000, "eval " * (constants.MAX_SHELL_DEPTH + 1) + RESET):
         verdict, reason = decision(agent, command)
         assert verdict == "deny"

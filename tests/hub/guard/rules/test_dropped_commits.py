@@ -51,7 +51,7 @@ def test_the_strict_hook_refuses_a_deletion_that_the_words_do_not_tell(box, repo
     one, two = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     assert one.run(f"{ON_TASK}; git config my.branch fix/task").ok
     refused = two.run("git branch -D $(git config my.branch)", check=False).result
-    assert refused.code and "would drop commits of claude-" in refused.text
+    assert refused.code and 'no other branch has: "task" (claude-' in refused.text
     assert two.run("git pack-refs --all && git branch -M fix/task other && git branch -D side").ok
     assert one.run("git branch -D other").ok
 

@@ -14,12 +14,12 @@ def test_a_rebase_over_the_persons_edit_is_left_to_git_unless_the_edit_may_get_o
     assert agent.write("src/b.py").ok
     refused = ["git fetch && git rebase side", "git commit -m x src/b.py; git rebase side || git rebase --abort"]
     assert verdicts(agent, *refused) == ["allow"] * len(refused)
-    cleared = ["git -c rebase.autoStash=true rebase side", "git config rebase.autostash 1; git rebase side"]
+    cleared = ["git -c rebase.autoStash=true rebase -i side", "git config rebase.autostash 1; git rebase side"]
     cleared += ["./prepare.sh && git rebase side", "git update-index --assume-unchanged src/a.py; git rebase side"]
     assert verdicts(agent, *cleared) == ["ask"] * len(cleared)
     assert agent.run("! git rebase side").ok
     sh(box, repo, "git config rebase.autoStash true")
-    assert verdicts(agent, "git rebase side", "git -c rebase.autoStash=no rebase side") == ["ask", "allow"]
+    assert verdicts(agent, "git rebase -i side", "git -c rebase.autoStash=no rebase -i side") == ["ask", "allow"]
     assert verdicts(SimulatedAgent(box, repo), "git rebase --no-autostash side") == ["deny"]
 
 

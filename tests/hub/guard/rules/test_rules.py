@@ -52,7 +52,10 @@ def effects_of(line):
         ("git commit --am -am x", [e.Rewinds("HEAD^"), e.Stages(e.EVERYTHING), e.Commits()]),
         ("git commit -m x a", [e.Stages(("a",), ("/a",)), e.Commits(only=True)]),
         ("git rebase --ab", [e.GivesUp("tracked", rewinds=True), e.Requires("operation")]),
-        ("git pull --autostash origin x", [STASH, e.MovesHead("pull", "origin/x")]),
+        (
+            "git pull --autostash origin x",
+            [e.Discards(source="stash", reapplied_after="origin/x"), e.MovesHead("pull", "origin/x")],
+        ),
         ("git branch --del --force x", [e.MovesBranch("x")]),
         ("git branch -d x", []),
         (

@@ -105,13 +105,13 @@ def test_a_forced_push_keeps_the_commits_of_others(box, repo):
     assert two.write("src/b.py").ok and two.run("git commit -qam two").ok
     assert verdicts(two, "git push -f origin HEAD:fix", "git push origin +HEAD:fix") == ["deny"] * 2
     refused = two.run("git config my.refspec HEAD:fix; git push -f origin $(git config my.refspec)", check=False).result
-    assert refused.code and "would drop commits of claude-" in refused.text
+    assert refused.code and 'would remove 1 commit from origin/fix: "one" (claude-' in refused.text
     assert two.run(way(two.dry_run("git push -f origin HEAD:fix").reason, "Pull them")).ok
     assert two.run("git push -q origin HEAD:fix; git commit -q --amend -m better").ok
     assert two.run("git push -qf origin HEAD:fix").ok
     sh(box, Path(f"{repo}.git"), "git update-ref refs/heads/fix $(git commit-tree -p fix -m unfetched fix^{tree})")
     refused = two.run("git push -qf origin HEAD:fix", check=False).result
-    assert refused.code and "would drop commits of somebody else" in refused.text
+    assert refused.code and "would remove 1 commit from origin/" in refused.text and "(Tester)" in refused.text
     assert verdicts(two, "git push -qf origin HEAD:fix") == ["ask"]
 
 

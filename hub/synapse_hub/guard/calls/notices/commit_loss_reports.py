@@ -55,7 +55,7 @@ def word(notice: CommitsDropped) -> str:
         what = f"The branch {texts.said(loss.branch)} was deleted"
     if not notice.by_reader:
         return f"synapse-git: {what} during a call of {loss.agent}, which dropped commits of yours. {loss.way_back()}"
-    names = {"": "somebody else", loss.agent: "yours"}
+    names = {"": "the user", loss.agent: "yours"}
     whose = " and ".join(names.get(name) or texts.said(name) for name in loss.owners)
     return (
         f"synapse-git: {what} during this call. That dropped work of {whose} which is on no other branch: "

@@ -21,7 +21,7 @@ def agent(box, repo):
 def test_a_write_from_memory_asks_before_it_drops_your_change(box, repo, agent, by_hand):
     box.write("page.css", by_hand)
     asked = agent.write("page.css", PAGE + DARK, check=False)
-    assert (asked.decision, "page.css (the user's edit)" in asked.refusal.replace("your", "the user's")) == (
+    assert (asked.decision, "overwrite the user's uncommitted edits in page.css" in asked.refusal) == (
         "ask",
         True,
     )

@@ -43,7 +43,9 @@ def test_a_typed_reset_over_unpushed_commits_asks(agent):
         "git update-ref refs/heads/main origin/main",
         "git switch side && git branch -f main origin/main",
     ):
-        assert "would drop commits" in agent.dry_run(line).question, line
+        assert (
+            'would drop 2 commits from main that no other branch has: "two" (Tester)' in agent.dry_run(line).question
+        ), line
     for line in (
         "git reset --soft side",
         "git reset side",
@@ -95,7 +97,7 @@ def test_its_own_commit_is_lost_only_if_the_agent_has_not_typed_the_reset(agent)
 )
 def test_what_a_script_drops_comes_back_by_the_printed_command(box, repo, agent, script):
     told = agent.run_script(script).told
-    assert told.count("dropped work of somebody else") == 1
+    assert told.count("dropped work of the user") == 1
     sh(box, box.home, way_back(told))
     assert sh(box, repo, "git grep -l mine $(git rev-parse --branches) -- src/a.py")
     assert sh(box, repo, "git grep -l new $(git rev-parse --branches) -- 'né w.py'")

@@ -1,0 +1,20 @@
+"""tidy --branches: merged local branches that have no worktree."""
+
+
+def test_only_merged_branches_go_and_their_commits_are_printed(project, remote):
+    for name in ("squashed", "merged", "old", "open", "continued"):
+        project.sh(f"git switch -qc {name} main; echo >{name}.txt; git add .; git commit -qm {name}")
+    project.sh("git switch -q main; git push -q origin --all; git branch bookmark; git branch release/1.x")
+    project.sh("git reflog expire --expire=all old")
+    remote.colleague("git merge -q origin/merged origin/old -m merge; git merge -q --squash origin/squashed")
+    remote.colleague("git merge -q --squash origin/continued")
+    project.sh("git switch -q continued; echo more >continued.txt; git commit -qam more; git switch -q main")
+
+    def left():
+        return project.sh("git branch --format='%(refname:short)'").split()
+
+    before, tip = left(), project.at("squashed")
+    project.sh("synapse-git tidy; synapse-git tidy --branches --dry-run")
+    assert left() == before
+    assert f"removed squashed (was {tip[:10]})" in project.sh("synapse-git tidy --branches")
+    assert left() == ["bookmark", "continued", "main", "open", "release/1.x"]
