@@ -17,9 +17,7 @@ def state(box):
 
 
 def test_the_command_runs_in_the_prepared_worktree_and_its_status_is_returned(repo):
-    ended = repo.run(
-        "synapse-git", "new", "fix", "--", "sh", "-c", "git branch --show-current; cat .env; git status -s; exit 7"
-    )
+    ended = repo.run("sh", "-c", "synapse-git new fix -- sh -c 'git branch --show; cat .env; git status -s; exit 7'")
     assert (ended.code, ended.out) == (7, "fix\nT=1\n")
     assert "mine" in (repo.cwd / "src/a.py").read_text()
 

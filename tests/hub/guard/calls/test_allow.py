@@ -241,6 +241,6 @@ def test_a_question_has_one_reader(box, repo, attended):
     agent.write("src/a.py")
     asked = agent.dry_run("git add -A && git commit -m all").reason
     assert "the user's uncommitted edits in src/b.py" in asked
-    assert ("none of these commands runs." if attended == "1" else "None of this call ran.") in asked
+    assert ("a no runs none of it." if attended == "1" else "None of this call ran.") in asked
     assert ("only your own" in asked, "name it" in asked) == (attended == "0",) * 2
     assert "git commit -- src/a.py" in asked

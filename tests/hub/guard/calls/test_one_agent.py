@@ -59,13 +59,14 @@ def test_a_yes_to_a_switch_lasts_for_the_turn_while_the_edits_are_unchanged(box,
         agent.run(command)
     assert agent.dry_run("git reset --hard").decision == "ask"
     assert agent.dry_run("git stash --all").decision != "allow"
-    assert SimulatedAgent.started(box, box.cwd).dry_run("git switch main").decision != "allow"
     sh(box, "echo more >>src/a.py")
-    assert agent.dry_run("git switch main").decision == "ask"
+    assert "along to another branch" in agent.dry_run("git switch main").question
     agent.run("git switch main", yes=True)
     agent.event("Stop")
     agent.event("UserPromptSubmit", prompt="another chore")
     assert agent.dry_run("git switch feat").decision == "ask"
+    agent.run("git switch feat", yes=True)
+    assert SimulatedAgent.started(box, box.cwd).dry_run("git switch main").decision != "allow"
 
 
 def test_a_question_that_was_not_answered_covers_nothing(box, agent):
@@ -111,7 +112,7 @@ def test_the_branch_of_the_only_clone_is_pushed_without_a_question(box, agent):
 
 def test_a_conflict_is_told_to_who_wrote_the_file_or_commits(box, agent):
     sh(box, "put 3 mine")
-    box.done("git", "commit", "-qam", "mine")
+    box.done("git", "-c", "core.hooksPath=/dev/null", "commit", "-qam", "mine")  # the session's process is this one
     until(lambda: "conflict" in box.synapse("status").out)
     assert "conflict" not in agent.append("src/a.py").told + agent.heard_by_next_call()
     told = agent.run("git commit -qam more").told
