@@ -12,7 +12,7 @@ usage: ./install.sh [--demo | --team | --dev | --test [PYTEST ARGUMENT…] | --u
   --demo       the same, then play the main job in a scratch repository
   --team       the same as nothing, with what a team's hub needs that keeps its journal in PostgreSQL
   --dev        make a development environment in .venv, with the test and lint tools; installs nothing
-  --test       the same as --dev, then run the whole test suite
+  --test       the same as --dev, then run the quick tests. --test --all runs the slow ones too
   --uninstall  take away what this script made; the hub's journal stays
 
 Needs Python 3.11 or newer and Git 2.34 or newer. PYTHON=/path/to/python3 chooses the interpreter.

@@ -40,14 +40,14 @@ nox.needs_version = ">=2024.4.15"
 def tests(session: nox.Session) -> None:
     """The whole suite, or what is named after ``--``."""
     _prepare(session)
-    session.run("python", "-m", "pytest", "-n", "2", *session.posargs)
+    session.run("python", "-m", "pytest", "-n", "2", "--all", *session.posargs)
 
 
 @nox.session(python=PYTHONS, name="tests-on")
 def tests_on(session: nox.Session) -> None:
     """The whole suite on each Python that is supported and installed."""
     _prepare(session)
-    session.run("python", "-m", "pytest", "-n", "2", *session.posargs)
+    session.run("python", "-m", "pytest", "-n", "2", "--all", *session.posargs)
 
 
 @nox.session
@@ -71,7 +71,7 @@ def coverage(session: nox.Session) -> None:
     starter.write_text(COVERAGE_STARTER.format(settings=str(settings)))
     try:
         # Measuring slows every process, which can fail a test with a deadline. The report is still useful then.
-        session.run("python", "-m", "pytest", "-n", "2", *session.posargs, success_codes=[0, 1])
+        session.run("python", "-m", "pytest", "-n", "2", "--all", *session.posargs, success_codes=[0, 1])
     finally:
         starter.unlink()
     session.run("coverage", "combine", "--quiet", f"--rcfile={settings}")

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 from hypothesis import HealthCheck, settings
 
-from tests import on_a_member, postgres
+from tests import kinds, on_a_member, postgres
 from tests.box import Box
 from tests.faults.scale import LONG
 from tests.preloaded_hub import forked_hubs, reap
@@ -38,6 +38,10 @@ _LONG_FIRST = (
 )
 
 
+def pytest_addoption(parser: pytest.Parser) -> None:
+    kinds.add_options(parser)
+
+
 @pytest.hookimpl(tryfirst=True)
 def pytest_configure(config: pytest.Config) -> None:
     """The tests' files lie in memory where there is room and hooks can run. ``--basetemp DIR`` keeps them on a disk."""
@@ -54,7 +58,8 @@ def pytest_collectstart() -> None:
     gc.disable()
 
 
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    kinds.select(config, items)
     items.sort(key=lambda item: next(rank for rank, start in enumerate(_LONG_FIRST) if item.nodeid.startswith(start)))
 
 

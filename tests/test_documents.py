@@ -48,7 +48,7 @@ from synapse_hub.team.joining import (
 )
 from synapse_hub.team.outline_board import Report
 from synapse_hub.team.transfer import TeamInheritBody, TeamTransferBody
-from tests import cli_reference
+from tests import cli_reference, kinds
 from tests.box import Box
 from tests.faults.scale import long_only, variants
 from tests.hub.team.hosts import Host, free_port, join, origin
@@ -413,3 +413,9 @@ def test_invariants_name_the_constants_of_the_code() -> None:
         defined |= _symbols(path)
     named = {code for code in _codes(INVARIANTS.read_text()) if re.fullmatch(r"[A-Z][A-Z_]+", code)}
     assert named <= defined
+
+
+def test_the_list_of_slow_tests_names_tests_that_exist() -> None:
+    for line in kinds.listed_as_slow():
+        path, *_, name = line.split("::")
+        assert re.search(rf"\b{name}\b", (ROOT / path).read_text()), line

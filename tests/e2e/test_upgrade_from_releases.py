@@ -55,7 +55,7 @@ os.unlink("lost.txt")
 _QUERIES = ("show login", "inbox --agent bob", "note list", "resource list")
 
 
-@pytest.fixture(scope="module", params=variants(RELEASES, short=["1143730"]))
+@pytest.fixture(scope="module", params=variants(RELEASES, short=[RELEASES[0], RELEASES[-1]]))
 def upgraded(request, tmp_path_factory):
     """An account that used the release. The program was then replaced, and a commit and an edit were tried first."""
     root = tmp_path_factory.mktemp("upgrade")

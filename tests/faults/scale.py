@@ -9,7 +9,7 @@ import pytest
 
 LONG = os.environ.get("SYNAPSE_FAULTS", "") == "long"
 
-long_only = pytest.mark.skipif(not LONG, reason="only in the long form: nox -s faults")
+long_only = pytest.mark.long_only
 """For tests that wait for real, those which show of other tests that they can fail, and slow variants."""
 
 
