@@ -117,6 +117,8 @@ class Bases:
             return Base((main,), Why.MAIN)
         if main not in met:
             return Base(tuple(met), Why.FORKED)
+        if start and start[0] in met and start[0].published.commit == main.published.commit:
+            return Base((start[0],), Why.CREATED)  # no rebase can have moved it from one to the other
         develop = self.mainlines.by_name.get(DEVELOP)
         if develop and develop in met and _have_other_tips(main, develop) and self._upstream(ref) != main:
             return Base((main, develop), Why.FORKED)

@@ -57,6 +57,7 @@ def base_of(known, name="x"):
         ("git branch 2.x; git worktree add -q ../x -b x", ["main"], Why.CREATED),
         ("git branch 2.x; git branch x $(git rev-parse main)", ["main"], Why.FORKED),
         # Ties.
+        ("git branch 2.x main~; git switch -qc x 2.x; git branch -f 2.x main; git rebase -q 2.x", ["2.x"], Why.CREATED),
         ("git branch x main~", ["main", "develop"], Why.FORKED),
         ("git branch 1.1.x origin/release/1; git branch x 1.1.x^0", ["1.1.x", "release/1"], Why.FORKED),
         # The branch's own commits are on another long-lived branch too.

@@ -80,7 +80,8 @@ def conflicts(context: Context, refs: str | None, only: str | None, into: str | 
     elsewhere = [one for one in remote.conflicts if is_wanted(_as_side(one.ours)) or is_wanted(_as_side(one.theirs))]
     if only and not elsewhere and not any(map(is_wanted, (main, *given))):
         _check_exists(here.root, only)
-    given = by_base.without_copies(known, given, is_named)
+    every, given = given, by_base.without_copies(known, given, is_named)
+    copies = [side for side in every if side not in given and not known.origins.start(side.ref)]
     # `land` takes only local branches, so a forge will merge all others.
     are_remote = bool(refs) and not str(refs).startswith("refs/heads")
     local = by_base.find(here, known, given, is_wanted, into=main if into else None, by_forge=are_remote or None)
@@ -89,6 +90,9 @@ def conflicts(context: Context, refs: str | None, only: str | None, into: str | 
         output.structure(report.document())
     else:
         output.result(report.text(context))
+        if copies and not only:
+            why = "branches that only follow a remote's branch are left out"
+            output.message(f"note: {why}. To compare one: synapse-git conflicts --only BRANCH")
     return _exit_status(report, all_hosts=all_hosts)
 
 

@@ -22,7 +22,10 @@ from synapse_git.isolation.prepare import missing, project_step
 from synapse_git.isolation.prepare.preparation import Preparation
 from synapse_git.isolation.split import location
 from synapse_git.isolation.split.new_worktree import NewWorktree
-from synapse_git.repo import git
+from synapse_git.repo import git, mainlines, remotes, settings
+from synapse_git.repo.branch_refs import FETCHED, LOCAL
+from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.mainlines import Mainlines
 from synapse_git.repo.settings import PREPARE_RUN
 
 _NOTHING_LEFT = "The branch and its worktree were removed again"
@@ -49,12 +52,16 @@ def new(context: Context, branch: str, words: tuple[str, ...], start: str | None
         raise CheckoutError("new does not work in a submodule. Run it in the superproject")
     if words and "/" not in words[0] and not shutil.which(words[0], path=context.env.get("PATH")):
         raise UsageError(f"{texts.said(words[0])} is not on PATH, so nothing was made")
-    worktree = NewWorktree(here, branch, start=start or "", at=options.directory(context, at))
+    lines = mainlines.read(here.common_dir)
+    start = _start_point(here, lines, branch, start or "")
+    worktree = NewWorktree(here, branch, start=start, at=options.directory(context, at))
     worktree.check_branch()
     commit = worktree.first_commit()
     try:
         with interruptible():
             root, preparation = _make(context, worktree, commit)
+        if _is_tracked_from(here, lines, start):
+            worktree.track(start)
         notes = preparation.finish()
         _run_step(root, preparation)
         if words and not shutil.which(os.path.join(root, words[0])) and "/" in words[0]:
@@ -74,6 +81,33 @@ def new(context: Context, branch: str, words: tuple[str, ...], start: str | None
         _become(words, root, preparation.command_env())
     elif not context.json:
         output.result(root)
+
+
+def _start_point(here: Checkout, lines: Mainlines, branch: str, start: str) -> str:
+    """``--from``, in which the name of a branch that only the remote has means that one. Raises: UsageError."""
+    if lines.remote_branch(FETCHED + branch):
+        raise UsageError(f"{texts.said(branch)} would look like a remote's branch. To start there, use --from")
+    namesakes = _fetched(lines, branch) if not start and LOCAL + branch not in lines.refs else []
+    if namesakes:
+        way = f"synapse-git new {texts.shell_operand(branch)} --from {texts.shell(namesakes[0])}"
+        raise UsageError(f"{texts.said(namesakes[0])} exists. Choose another name, or go on with it: {way}")
+    if start and not git.commit_id(here.root, start) and len(candidates := _fetched(lines, start)) == 1:
+        return candidates[0]
+    return start
+
+
+def _fetched(lines: Mainlines, name: str) -> list[str]:
+    return [f"{remote}/{name}" for remote in lines.remotes if f"{FETCHED}{remote}/{name}" in lines.refs]
+
+
+def _is_tracked_from(here: Checkout, lines: Mainlines, start: str) -> bool:
+    """Would `git branch` make ``start`` the upstream?"""
+    fetched = lines.remote_branch(FETCHED + start)
+    if fetched is None or fetched.ref not in lines.refs or LOCAL + start in lines.refs:
+        return False
+    if "*" not in remotes.setting(here.root, f"remote.{fetched.remote}.fetch"):  # Git would refuse it
+        return False
+    return settings.boolean(remotes.setting(here.root, "branch.autoSetupMerge") or "true") is not False
 
 
 def _make(context: Context, worktree: NewWorktree, commit: str) -> tuple[str, Preparation]:

@@ -81,6 +81,11 @@ class NewWorktree:
             self._git("worktree", "unlock", root)
         return root
 
+    def track(self, upstream: str) -> None:
+        """Give the branch a remote's branch as its upstream, which then counts as its base."""
+        self._git("branch", "--quiet", f"--set-upstream-to={upstream}", self._branch)
+        self._undo.append(partial(self._git, "config", "--remove-section", f"branch.{self._branch}"))
+
     def has_changes(self) -> bool:
         """Does the worktree exist, with anything uncommitted? Raises: also OSError."""
         git_dir = self._earlier_worktree()

@@ -41,7 +41,7 @@ def remote_bases(here: Checkout, *, with_branches: bool) -> dict[RemoteBranch, l
     if lines.main is None:
         return found
     groups = {lines.main: list[Branch]()} | merged.by_base(
-        known, _candidates(branches.read(here), with_branches=with_branches)
+        known, _candidates(known, branches.read(here), with_branches=with_branches)
     )
     for line, members in groups.items():
         if line.remote and (remote := lines.remote_branch(line.remote.name)):
@@ -58,7 +58,7 @@ def find(here: Checkout, *, with_branches: bool = False) -> Merged:
     main = known.of("", "").line
     found, held_back = {}, {}
     merged_in = defaultdict[Branch, list[Mainline]](list)
-    for line, members in merged.by_base(known, _candidates(local, with_branches=with_branches)).items():
+    for line, members in merged.by_base(known, _candidates(known, local, with_branches=with_branches)).items():
         published = _merged_into(here, known, members, line.published.commit)
         for branch in published:
             merged_in[branch].append(line)
@@ -76,8 +76,10 @@ def find(here: Checkout, *, with_branches: bool = False) -> Merged:
     return Merged(main.published.short, [*found.values()], begun, main_root, [*held_back.values()])
 
 
-def _candidates(local: Mapping[str, Branch], *, with_branches: bool) -> list[Branch]:
-    return [branch for branch in local.values() if branch.root or with_branches]
+def _candidates(known: Bases, local: Mapping[str, Branch], *, with_branches: bool) -> list[Branch]:
+    """Deleting a symbolic ref would delete the branch that it points to."""
+    aliases = {ref.name for ref in known.mainlines.refs.values() if ref.leads_to}
+    return [branch for branch in local.values() if (branch.root or with_branches) and branch.ref not in aliases]
 
 
 def _only_landed(branch: Branch, base: Mainline, local_name: str) -> Verdict:
@@ -107,7 +109,7 @@ def _merged_into(here: Checkout, known: Bases, candidates: Sequence[Branch], bas
 
 def _is_bookmark(known: Bases, branch: Branch) -> bool:
     """Was it only created, to mark a commit or to begin work? An old branch has no reflog any more, and is none."""
-    log = known.origins.log(branch.ref)
+    log = [move for move in known.origins.log(branch.ref) if not move.message.startswith("Branch: renamed ")]
     start = reflogs.created_from(log)
     return len(log) == 1 and bool(start) and not start.endswith(f"/{branch.name}")
 

@@ -55,3 +55,11 @@ def test_tab_completes_branches(repo, line):
     repo.done("git", "branch", "fix")
     asked = {"COMP_WORDS": f"synapse-git {line}", "COMP_CWORD": str(len(line.split()))}
     assert repo.done("synapse-git", env=asked | {"_SYNAPSE_GIT_COMPLETE": "bash_complete"}) == "plain,fix\n"
+
+
+def test_a_branch_of_the_remote_is_tracked_and_its_name_is_not_taken(repo):
+    repo.done("sh", "-ec", "git init -q --bare ../o.git; git remote add origin ../o.git; git push -q origin main:lower")
+    assert "--from origin/lower" in repo.synapse("new", "lower").err
+    assert repo.synapse("new", "origin/x").code == 2
+    repo.done("synapse-git", "new", "upper", "--from", "lower")
+    assert repo.done("git", "rev-parse", "--abbrev-ref", "upper@{upstream}") == "origin/lower\n"

@@ -4,7 +4,8 @@
 def test_only_merged_branches_go_and_their_commits_are_printed(project, remote):
     for name in ("squashed", "merged", "old", "open", "continued"):
         project.sh(f"git switch -qc {name} main; echo >{name}.txt; git add .; git commit -qm {name}")
-    project.sh("git switch -q main; git push -q origin --all; git branch bookmark; git branch release/1.x")
+    project.sh("git switch -q main; git push -q origin --all; git branch mark; git branch release/1.x")
+    project.sh("git branch -m mark bookmark; git symbolic-ref refs/heads/alias refs/heads/release/1.x")
     project.sh("git reflog expire --expire=all old")
     remote.colleague("git merge -q origin/merged origin/old -m merge; git merge -q --squash origin/squashed")
     remote.colleague("git merge -q --squash origin/continued")
@@ -17,4 +18,4 @@ def test_only_merged_branches_go_and_their_commits_are_printed(project, remote):
     project.sh("synapse-git tidy; synapse-git tidy --branches --dry-run")
     assert left() == before
     assert f"removed squashed (was {tip[:10]})" in project.sh("synapse-git tidy --branches")
-    assert left() == ["bookmark", "continued", "main", "open", "release/1.x"]
+    assert left() == ["alias", "bookmark", "continued", "main", "open", "release/1.x"]

@@ -19,19 +19,32 @@ _NAMES = ("--name-only", "-z", "--no-renames", "--no-relative")
 
 def foreseen(scene: Scene, here: Checkout, revision: str, paths: Collection[str]) -> Return:
     """``revision`` is merged in, as it was last fetched, while ``paths`` are in the stash. Raises: CheckoutError."""
-    staged = {*listed_paths(here.root, "diff", "--cached", *_NAMES, "--")}.intersection(paths)
-    if staged and not staged.isdisjoint(listed_paths(here.root, "diff", *_NAMES, "--")):
+    if is_partly_staged(here, paths):
         return "unstaged"
     head = refs.head(here.git_dir)
     theirs = git.commit_id(here.root, "@{-1}" if revision == "-" else revision) if revision != UNKNOWN_REVISION else ""
     if not head or not theirs or _has_head_moved(scene, here):
         return "unknown"
     try:
+        if _was_rewritten(here, revision, theirs):
+            return "unknown"
         if {*paths}.isdisjoint(listed_paths(here.root, "diff", *_NAMES, f"{head}...{theirs}", "--")):
             return "clean"
         return _by_merge(here, head, theirs, paths)
     except CheckoutError:  # an old Git, or a clone that lacks something
         return "unknown"
+
+
+def is_partly_staged(here: Checkout, paths: Collection[str]) -> bool:
+    """Has one of these files both staged and unstaged changes? Raises: CheckoutError."""
+    staged = {*listed_paths(here.root, "diff", "--cached", *_NAMES, "--")}.intersection(paths)
+    return bool(staged) and not staged.isdisjoint(listed_paths(here.root, "diff", *_NAMES, "--"))
+
+
+def _was_rewritten(here: Checkout, revision: str, theirs: str) -> bool:
+    """Has that branch dropped commits which HEAD has from it? A rebase may then drop them too, unlike a merge."""
+    fork = git.output(here.root, "merge-base", "--fork-point", revision, "HEAD", ok=(0, 1, 128, 129))
+    return bool(fork) and fork != git.output(here.root, "merge-base", theirs, "HEAD", ok=(0, 1))
 
 
 def _has_head_moved(scene: Scene, here: Checkout) -> bool:

@@ -254,9 +254,10 @@ def _against_committing(file: StagedFile, commit: Commit) -> Owner | None:
 
 def _stash(command: str, stash: Stash) -> Verdict:
     others = [owner for owner in stash.owners if owner.kind in ("agent", "person")]
-    hurt = {file.path: owner for file in stash.files if (owner := _first(file.owners, "inherited", "sibling"))}
+    kinds = ("person", "either", "inherited", "sibling")
+    hurt = {file.path: owner for file in stash.files if not file.survives and (owner := _first(file.owners, *kinds))}
     if hurt and not others:
-        why = f"{command} would discard unfinished work: {stakes.with_owners(hurt, stash.files)}"
+        why = stakes.of_dropped_stash(command, hurt, stash.files)
         return _by_owners(hurt.values(), why, "To bring it back instead:  git stash pop")
     if not others or (stash.effect.verb == "apply" and stash.certain):
         return Allow()
@@ -300,6 +301,8 @@ def _head_move(command: str, move: HeadMove) -> Verdict:
     if not move.place.is_current:
         edits += f" (in {repo_paths.show(move.place.root)})"
     if move.effect.how in ("switch", "new branch"):
+        if move.effect.merges:
+            return _ask(f"{command} would merge {edits} into another branch, where they may conflict.", *ways)
         return replace(_ask(f"{command} would take {edits} along to another branch.", *ways), is_reversible=True)
     return _ask(f"{command} would {action} under {edits}.", *ways)
 

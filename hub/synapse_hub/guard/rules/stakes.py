@@ -43,6 +43,12 @@ def of_commit(command: str, others: Mapping[str, Owner], files: Iterable[StagedF
     return f"{command} would include unfinished work of others: {with_owners(others, files)}"
 
 
+def of_dropped_stash(command: str, hurt: Mapping[str, Owner], files: Iterable[File]) -> str:
+    if _are_persons(hurt):
+        return f"{command} would discard {persons_edits([*hurt])}, which are only in the stash."
+    return f"{command} would discard unfinished work: {with_owners(hurt, files)}"
+
+
 def persons_edits(edited: Sequence[str]) -> str:
     return f"the user's uncommitted edits in {paths(edited)}"
 

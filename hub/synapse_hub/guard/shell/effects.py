@@ -106,12 +106,13 @@ class TakesStash:
 class MovesHead:
     """``target``: the branch or commit to switch to, begin at, rename or pull, where the words tell.
 
-    ``name``: that of a new branch, '' if only the shell knows it.
+    ``name``: that of a new branch, '' if only the shell knows it. ``merges``: uncommitted changes may conflict.
     """
 
     how: Literal["switch", "new branch", "rename", "pull", "rebase", "bisect"]
     target: str = ""
     name: str = ""
+    merges: bool = False
 
 
 @dataclass(frozen=True)

@@ -273,12 +273,14 @@ def _switch(words: GitWords) -> Effects:
         yield Discards(submodules=words.submodules())
     if branch := words.value("B", "C", "force-create"):
         yield MovesBranch(branch, start or "HEAD", unchecked=True)  # Git checks other worktrees only since 2.44
+    merges = words.has("m", "merge", "conflict")
     if words.has("b", "B", "c", "C", "create", "force-create"):
-        yield MovesHead("new branch", start or "HEAD", words.value("b", "B", "c", "C", "create", "force-create") or "")
+        name = words.value("b", "B", "c", "C", "create", "force-create")
+        yield MovesHead("new branch", start or "HEAD", name or "", merges)
     elif words.has("orphan", "detach", "d"):
-        yield MovesHead("switch")
+        yield MovesHead("switch", merges=merges)
     elif start and start not in _HERE:
-        yield MovesHead("switch", start)
+        yield MovesHead("switch", start, merges=merges)
 
 
 def _symbolic_ref(words: GitWords) -> Effects:

@@ -155,3 +155,28 @@ def test_another_agents_deletion_is_not_written_over(box, agent, removal):
         assert agent.name in other.dry_run(command).refusal
     assert agent.name in other.write("src/a.py", check=False).refusal
     agent.write("src/a.py")
+
+
+def test_a_yes_to_a_switch_does_not_cover_what_may_lose_the_edits(box, agent):
+    sh(box, "echo mine >>src/a.py")
+    agent.run("git switch main", yes=True)
+    assert "only in the stash" in agent.dry_run("git stash && git stash drop").question
+    assert "may conflict" in agent.dry_run("git checkout -m feat").question
+    agent.run("git stash")
+    assert "only in the stash" in agent.dry_run("git stash drop").question
+    agent.run("git stash pop")
+    sh(box, "git add src/a.py; echo more >>src/a.py")
+    agent.run("git switch feat", yes=True)
+    assert agent.dry_run("git stash").question
+
+
+def test_the_autostash_of_a_rebase_that_was_given_up_is_not_dropped_unasked(box, agent):
+    sh(box, "put 3 mine; git -c core.hooksPath=/dev/null commit -qam mine; echo mine >>src/a.py")
+    assert agent.run("git rebase --autostash origin/main", check=False).decision == "allow"
+    agent.run("git rebase --quit")
+    assert "src/a.py" in agent.dry_run("git stash drop").question
+
+
+def test_an_autostash_asks_if_the_upstream_has_dropped_a_commit(box, agent):
+    sh(box, "git push -qf --no-verify origin HEAD~:feat; put 15 mine")
+    assert "may conflict" in agent.dry_run("git pull --rebase --autostash").question

@@ -11,6 +11,7 @@ from synapse_git.agents import agent_tasks
 from synapse_git.base.bounded import trim
 from synapse_git.history.storage.records import FileState
 from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.rules import autostashes
 from synapse_hub.guard.rules.scene import Scene
 from synapse_hub.guard.sessions.registry import top
 
@@ -76,10 +77,13 @@ class GivenAnswers:
 
 
 def persons_edits(scene: Scene, checkouts: Iterable[Checkout]) -> Edits:
-    """Raises: CheckoutError."""
+    """Empty if a file is partly staged, since a stash and its pop would forget that. Raises: CheckoutError."""
     edits = {}
     for here in checkouts:
-        for path in scene.files_of(here, "person", "either"):
+        paths = scene.files_of(here, "person", "either")
+        if autostashes.is_partly_staged(here, paths):
+            return {}
+        for path in paths:
             edits[f"{here.root}/{path}"] = _persons_lines(scene, here, scene.unfinished(here)[path])
     return edits
 
