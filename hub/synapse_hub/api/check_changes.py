@@ -53,6 +53,7 @@ async def guard(services: Services, request: Request) -> Response:
     agent, session = named(services, requests.peer(request), body.agent), requests.session_digest(request)
     question = made_from(body, Question, agent=agent, unclaimed=body.policy.unclaimed, session=session)
     await services.peer_feeds.wait_for_news(question.namespace)
+    requests.drop_if_abandoned(request)
     trial = Trial(
         services,
         question,

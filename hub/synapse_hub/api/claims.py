@@ -72,6 +72,8 @@ def decided(verb: str, kind: type[TaskCommand]) -> Handler:
         wait_s = command.wait_s if isinstance(command, TakeClaim) else 0.0
         once = requests.keyed(request, verb, command)
         await services.peer_feeds.wait_for_news(command.namespace)
+        if isinstance(command, TakeClaim):  # a late release is still wanted
+            requests.drop_if_abandoned(request)
         if hub := owner(services, requests.peer(request), command.namespace):
             forward = ForwardedRequest(
                 verb, request.scope[requests.RAW], command, requests.principal(request), wait_s=wait_s

@@ -22,7 +22,7 @@ from websockets import http11
 from synapse_git.base import constants
 from synapse_git.base.hub_process import peer
 from synapse_git.base.repo_paths import PATHS_TYPE
-from synapse_hub.api.requests import PEER
+from synapse_hub.api.requests import PEER, SOCKET
 
 # A stream of paths may be longer than other bodies, as long as it moves on, but not go on for ever.
 _STREAM_DEADLINE_SECONDS = 20.0
@@ -74,6 +74,7 @@ def _asker(transport: asyncio.BaseTransport) -> int | None:
 
 class BoundedProtocol(HttpToolsProtocol):
     _corked: _Corked
+    _socket: socket.socket
     _uid: int | None = None
     _deadline: asyncio.TimerHandle | None = None
     _header_bytes = 0
@@ -85,6 +86,7 @@ class BoundedProtocol(HttpToolsProtocol):
     def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]  # never another kind
         super().connection_made(transport)
         self._uid = _asker(transport)
+        self._socket = transport.get_extra_info("socket")
         self._corked = _Corked(transport, self.loop)
         self._expect(constants.RECEIVE_DEADLINE_SECONDS)
 
@@ -109,7 +111,7 @@ class BoundedProtocol(HttpToolsProtocol):
 
     def on_message_begin(self) -> None:
         super().on_message_begin()
-        cast("dict[str, object]", self.scope)[PEER] = self._uid
+        cast("dict[str, object]", self.scope).update({PEER: self._uid, SOCKET: self._socket})
 
     def on_headers_complete(self) -> None:
         """Headers are in: the body has its own deadline."""

@@ -31,6 +31,7 @@ PEER = "synapse.peer_uid"
 HUB = "synapse.peer_hub"
 ASKER = "synapse.agent_name"
 RAW = "synapse.raw_body"
+SOCKET = "synapse.client_socket"
 _HEADERS = "synapse.header_lines"
 _LONGEST_KEY = 255
 
@@ -134,6 +135,23 @@ def keyed(request: Request, verb: str, command: Once) -> Keyed | Once:
     said = hashlib.sha256(request.scope[RAW]).hexdigest()
     agent = command.agent if isinstance(command, TaskCommand) else ""
     return Keyed(sender=f"{principal(request)}/{agent}", verb=verb, key=key, digest=said, command=command)
+
+
+def drop_if_abandoned(request: Request) -> None:
+    """Raises: ClientDisconnect, if the hub that sent the request has stopped waiting for it.
+
+    Such a hub resets the connection and goes on without the answer. Its request can still be read, as when this hub
+    wakes from sleep, and deciding it would tell holders of a refusal that stopped nobody.
+    """
+    connection = request.scope.get(SOCKET)
+    if connection is None or not peer(request):
+        return
+    try:
+        # The kernel knows of a reset before the event loop does. The loop's own socket caches the address.
+        with connection.dup() as probe:
+            probe.getpeername()
+    except OSError:
+        raise ClientDisconnect from None
 
 
 async def disconnected(request: Request) -> None:
