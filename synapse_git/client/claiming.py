@@ -9,7 +9,7 @@ from contextlib import AbstractContextManager, contextmanager, suppress
 from typing import TYPE_CHECKING, Any
 
 from synapse_git.agents import agent_names
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import repo_paths, texts, unchecked_changes
 from synapse_git.base.constants import AUTOMATIC, COMMAND, MAX_WAIT_SECONDS, NAMES_TREE
 from synapse_git.base.errors import HubUnreachable, Refused, SynapseError
 from synapse_git.client.hub_client import Answer
@@ -44,10 +44,19 @@ def folded(path: str) -> str:
     return repo_paths.fold(path, case=True, compose=True)
 
 
-def owner_unreachable(why: str) -> Refused:
+def owner_unreachable(verdict: Mapping[str, Any]) -> Refused:
     """The refusal for a verdict that the team's owner has not confirmed."""
-    fix = "Wait until it is back, or see what is wrong: synapse-git team status"
-    return Refused({"reason": "OWNER_UNREACHABLE", "detail": why, "fix": fix})
+    return Refused({"reason": "OWNER_UNREACHABLE", "detail": verdict["unconfirmed"], "fix": _advice(verdict)})
+
+
+def unconfirmed_note(verdict: Mapping[str, Any]) -> str:
+    """The note for such a verdict, if the command goes on."""
+    why = texts.said(verdict["unconfirmed"], most=None)
+    return f"note: the claims of other machines were not checked: {why}. {_advice(verdict)}"
+
+
+def _advice(verdict: Mapping[str, Any]) -> str:
+    return str(verdict.get("unconfirmed_fix", unchecked_changes.SEE_STATUS))  # a hub before 0.6.6 gives none
 
 
 def take(caller: Caller, body: dict[str, object], wait: float, say: Say, *, typed_in: str = "") -> Answer:

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 
 from synapse_git.agents import agent_names
+from synapse_git.base import unchecked_changes
 from synapse_git.base.constants import (
     AUTOMATIC,
     COMMAND,
@@ -174,12 +175,13 @@ def _conflict(state: State, event: ClaimDenied | GuardDenied) -> Iterator[Word]:
 def _override(state: State, event: GuardOverridden) -> Iterator[Word]:
     for owner, held in _others(event.holders, event.agent):
         agent = _called(state, event.agent, owner, held[0].namespace)
-        text = (
-            f"{agent} overrode your claim{'s' * (len(held) > 1)}: the guard let through {_CHANGES[event.action]} "
-            f'{_which(state, event, held)}{_where(state, event, owner)}, because "{said(event.reason_text)}". '
-            f"To see if it happened: git log. To ask: synapse-git send --to {shell(agent)} TEXT"
-        )
-        yield owner, "", text
+        change = f"{_CHANGES[event.action]} {_which(state, event, held)}{_where(state, event, owner)}"
+        if cause := unchecked_changes.cause(event.reason_text):
+            text = f"{agent} began {change}. It was not checked against your claim: {cause}"
+        else:
+            claims, why = "claims" if len(held) > 1 else "claim", said(event.reason_text)
+            text = f'{agent} overrode your {claims}: the guard let through {change}, because "{why}"'
+        yield owner, "", f"{text}. To see if it happened: git log. To ask: synapse-git send --to {shell(agent)} TEXT"
 
 
 def _foreign(state: State, event: ForeignEditSeen) -> Iterator[Word]:

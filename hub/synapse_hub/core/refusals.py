@@ -151,7 +151,7 @@ def of_change(hub: str, agent: str, action: str, refused: Mapping[str, Any]) -> 
     if refused.get("reason") == "UNCLAIMED":
         detail, fix = unclaimed(agent, from_wire(refused["unclaimed"][0]))
         return {"detail": detail, "fix": fix}
-    return _said_by(hub, refused)
+    return _said_by(hub, refused) or {"detail": f"{hub} says: {refused.get('detail')}"}
 
 
 def _said_by(hub: str, refused: Mapping[str, Any]) -> dict[str, str]:

@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 
 from msgspec.structs import replace
 
+from synapse_git.base import unchecked_changes
 from synapse_hub.core import path_index
 from synapse_hub.core.automatic_claims import local_namespace
 from synapse_hub.core.claim import tree_key
@@ -24,7 +25,7 @@ from synapse_hub.core.verdict import Question, Verdict
 from synapse_hub.service.callers import owner
 from synapse_hub.service.problems import problem_document
 from synapse_hub.service.services import Services
-from synapse_hub.service.teams.remote_verdict import RemoteVerdict
+from synapse_hub.service.teams.remote_verdict import MissingOwner, RemoteVerdict
 from synapse_hub.team.peer_client import Reply
 from synapse_hub.writer import Answered
 
@@ -35,10 +36,14 @@ _MOST_EDITED = 1000
 
 
 class Judgement(NamedTuple):
-    """How a trial ended. ``answer``: this hub's, or the reply of the namespace's owner; ``claimed``: by the writer."""
+    """How a trial ended. ``answer``: this hub's, or the reply of the namespace's owner; ``claimed``: by the writer.
+
+    ``is_undecided``: nothing on this machine stands against the change, and the owner gave no verdict.
+    """
 
     answer: Answered | Reply
     claimed: bool = False
+    is_undecided: bool = False
 
     @property
     def verdict(self) -> str:
@@ -47,11 +52,6 @@ class Judgement(NamedTuple):
             return str(self.answer.document.get("verdict", "refuse")) if self.answer.status == 200 else "refuse"
         outcome = self.answer.outcome
         return "refuse" if isinstance(outcome, Refusal) else str(outcome.answer["verdict"])
-
-    @property
-    def is_undecided(self) -> bool:
-        """Is there no verdict, because the namespace's owner did not answer?"""
-        return self.document().get("reason") == "OWNER_UNREACHABLE"
 
     def document(self) -> dict[str, Any]:
         """The verdict's document, or the problem document of an undecided question."""
@@ -86,7 +86,7 @@ class Trial:
         outranks: Callable[[str], bool] | None = None,
         owner_down: str = "",
     ) -> None:
-        """Raises: Rejected, where nobody can decide in the namespace."""
+        """Raises: Rejected, in a contested namespace, and to another hub that this one does not decide for."""
         self._services = services
         self._principal = principal
         self._claims = claims
@@ -103,15 +103,21 @@ class Trial:
         self.question = question
         state = services.claims.state() if self._is_own else services.hub.state
         self.verdict = Verdict(state, question, services.hub.now(), outranks=outranks)
+        self._remote = self._owner_to_ask(hub)
+
+    def _owner_to_ask(self, hub: str) -> RemoteVerdict | MissingOwner | None:
+        """None if this hub's verdict is final."""
         try:
-            elsewhere = owner(services, hub, question.namespace)
-        except Rejected:
-            if not self._warns or query or owner_down == "refuse":
+            elsewhere = owner(self._services, hub, self.question.namespace)
+        except Rejected as rejected:
+            if self._warns and not self._query and self._owner_down != "refuse":
+                return None  # a hold on this machine needs no owner
+            if hub or rejected.refusal.reason not in unchecked_changes.REASONS:
                 raise
-            elsewhere = ""  # a hold on this machine needs no owner
-        self._remote = (
-            RemoteVerdict(services, question, elsewhere, principal, overriding=overriding) if elsewhere else None
-        )
+            return MissingOwner(self._services, rejected.refusal)
+        if not elsewhere:
+            return None
+        return RemoteVerdict(self._services, self.question, elsewhere, self._principal, overriding=self._overriding)
 
     def judge(self, paths: Iterable[str]) -> None:
         paths = list(paths)
@@ -137,16 +143,19 @@ class Trial:
         conflicts = self.verdict.conflicts()
         return bool(conflicts) and not any(one.claim.key in self._services.hub.state.claims for one in conflicts)
 
-    async def _finish_with_owner(self, remote: RemoteVerdict, *, announces: bool) -> Judgement:
+    async def _finish_with_owner(self, remote: RemoteVerdict | MissingOwner, *, announces: bool) -> Judgement:
         services, question = self._services, self.question
         holds, locks = self._claims and self._warns, self._claims and not self._warns
         query = self._query or (self._is_quiet and not locks)
         paths = self._paths_for_owner(remote)
         judgement = Judgement(await remote.ask(self.verdict, paths, locks=locks, holds=holds, query=query))
-        if judgement.is_undecided and self._goes_on_alone(remote):
+        document = judgement.document()
+        if document.get("reason") in unchecked_changes.REASONS:
+            judgement = judgement._replace(is_undecided=True)
+        if judgement.is_undecided and self._goes_on_alone(remote, document["reason"]):
             if locks:
                 services.claims.note_unanswered(question.agent, question.namespace, paths)
-            return _unconfirmed(await self._finish_here(announces=announces), judgement.document()["detail"])
+            return _unconfirmed(await self._finish_here(announces=announces), document)
         if self._query:
             return judgement
         is_allowed = judgement.verdict != "refuse"
@@ -159,18 +168,20 @@ class Trial:
             services.hub.submit(ExtendLeases(tasks=touched))
         return judgement
 
-    def _paths_for_owner(self, remote: RemoteVerdict) -> list[str]:
+    def _paths_for_owner(self, remote: RemoteVerdict | MissingOwner) -> list[str]:
         """In a team that warns, an edit waits for the owner only if the feed shows a claim, or a policy demands it."""
         needs_claim = self.question.unclaimed != "allow" and not self._claims
         if not self._warns or self._query or needs_claim or self._owner_down == "refuse":
             return self._paths
         return remote.contested(self._paths)
 
-    def _goes_on_alone(self, remote: RemoteVerdict) -> bool:
-        """Does this machine's verdict stand, now that the owner has not answered?"""
-        if self._query:
-            return self.verdict.refused or (self._warns and not remote.contested(self._paths))
-        return self._owner_down == "warn"
+    def _goes_on_alone(self, remote: RemoteVerdict | MissingOwner, reason: str) -> bool:
+        """Does this machine's verdict stand, now that the owner has given none for ``reason``?"""
+        if not self._query:
+            return self._owner_down == "warn"
+        if self.verdict.refused or reason == "NOT_AUTHORISED":  # a machine that is no member works alone
+            return True
+        return self._warns and not remote.contested(self._paths)
 
     async def _finish_here(self, *, announces: bool) -> Judgement:
         services, verdict = self._services, self.verdict
@@ -233,10 +244,11 @@ class Trial:
         return tuple(path for path in paths if path in unclaimed or path_index.find(holds, path)[0])
 
 
-def _unconfirmed(judgement: Judgement, why: str) -> Judgement:
-    """Add to this machine's verdict why the owner has not confirmed it."""
+def _unconfirmed(judgement: Judgement, problem: dict[str, Any]) -> Judgement:
+    """Add to this machine's verdict why the owner has not confirmed it, and what to do."""
     answer = judgement.answer
     if isinstance(answer, Reply) or isinstance(answer.outcome, Refusal):
         return judgement
-    decided = Decided([], answer.outcome.answer | {"unconfirmed": why})
+    why = {"unconfirmed": problem.get("detail", ""), "unconfirmed_fix": unchecked_changes.advice(problem)}
+    decided = Decided([], answer.outcome.answer | why)
     return judgement._replace(answer=Answered(decided, answer.seq, answer.now))

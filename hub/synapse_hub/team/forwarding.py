@@ -11,7 +11,7 @@ from weakref import WeakValueDictionary
 
 import msgspec
 
-from synapse_git.base import repo_paths
+from synapse_git.base import repo_paths, unchecked_changes
 from synapse_git.base.constants import (
     IN_FLIGHT_SECONDS,
     MAX_BODY_BYTES,
@@ -26,6 +26,7 @@ from synapse_hub.core.commands import HandOff, RecordEvent, ReleaseClaim, TaskCo
 from synapse_hub.core.events import ReportOwed, ReportSettled
 from synapse_hub.core.refusals import Refusal
 from synapse_hub.core.verdict import Question
+from synapse_hub.team import dismissal
 from synapse_hub.team.lease_cache import LeaseCache, Moment, OwnerClock, claim_of
 from synapse_hub.team.membership import Membership
 from synapse_hub.team.peer_client import JSON, Reply, Unreachable
@@ -83,6 +84,8 @@ class Forwarder:
         reply = await self._forward(owner, request)
         if successor := await self._successor(owner, request.command.namespace, reply):
             return await self.forward(successor, request)
+        if dismissal.is_dismissal(reply):
+            return dismissal.refusal(owner, request.command.namespace)
         return reply
 
     async def _successor(self, owner: str, namespace: str, reply: Reply | Refusal) -> str:
@@ -156,8 +159,7 @@ class Forwarder:
                 if successor := await self._successor(owner, question.namespace, reply):
                     return await self.verdict(successor, question, paths, principal, wishes)
                 if reply.reason or reply.document.get("verdict") not in ("allow", "warn"):
-                    text = refusals.of_change(owner, question.agent, question.action, reply.document)
-                    return msgspec.structs.replace(reply, document=reply.document | text)
+                    return _refused_change(owner, question, reply)
                 self._remember(owner, [reply.document["claim"]] if reply.document.get("claim") else [], reply, sent)
                 replies.append(reply)
         except Unreachable as error:
@@ -199,6 +201,16 @@ class Forwarder:
             return await client.ask("POST", target, headers, body, deadline_s=OWNER_DEADLINE_SECONDS)
         except Unreachable as error:
             return error.refusal(peer)
+
+
+def _refused_change(owner: str, question: Question, reply: Reply) -> Reply | Refusal:
+    """The owner's no in this hub's words. It is a verdict, ``CONTESTED``, or one of `unchecked_changes.REASONS`."""
+    if dismissal.is_dismissal(reply):
+        return dismissal.refusal(owner, question.namespace)
+    if reply.reason not in ("", "CONTESTED", *unchecked_changes.REASONS):
+        raise Unreachable(f"it does not accept the question: {reply.document.get('detail')} ({reply.reason})")
+    text = refusals.of_change(owner, question.agent, question.action, reply.document)
+    return msgspec.structs.replace(reply, document=reply.document | text)
 
 
 def _question_headers(question: Question, principal: str) -> dict[str, str]:

@@ -188,10 +188,10 @@ def check(context: Context, paths: tuple[str, ...], wait: float | None) -> int:
             remark = holders.remark() if holders else ""
             break
         time.sleep(_CHECK_AGAIN_S)
-    if (why := verdict.get("unconfirmed")) and verdict["verdict"] != "refuse":
+    if verdict.get("unconfirmed") and verdict["verdict"] != "refuse":
         if guard_settings.of(here).owner_down == "refuse":
-            raise claiming.owner_unreachable(why)
-        output.message(f"note: another machine may have claimed it since the last contact: {texts.said(why)}")
+            raise claiming.owner_unreachable(verdict)
+        output.message(claiming.unconfirmed_note(verdict))
     if remark and verdict["conflicts"]:
         verdict["fix"] = remark
     elif remark:

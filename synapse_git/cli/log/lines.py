@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from synapse_git.agents import agent_names
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import repo_paths, texts, unchecked_changes
 from synapse_git.base.constants import AUTOMATIC, COMMAND, HUB_AGENT, LANDING, LANDING_QUEUE
 from synapse_git.cli.common import output, path_display
 from synapse_git.views import refusals
@@ -106,6 +106,8 @@ def _overridden(event: Event) -> str:
     on = f" on {_changed(event)}" if event["paths"] else ""
     total = event.get("changed_total", 0)
     of = f", in a change of {total} paths" if total > event["paths_total"] else ""
+    if cause := unchecked_changes.cause(event["reason_text"]):
+        return f"{event['agent']} made an unchecked change ({event['action']}){when}{on}{_owners(event)}{of}: {cause}"
     why = texts.said(event["reason_text"])
     return f'{event["agent"]} overrode the refusal ({event["action"]}){when}{on}{_owners(event)}{of}: "{why}"'
 

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 
 from synapse_git.agents import agent_names
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import repo_paths, texts, unchecked_changes
 from synapse_git.base.constants import AUTOMATIC, LANDING, MINIMUM_TTL_SECONDS
 from synapse_git.base.errors import Refused
 from synapse_git.client import claiming, hub_client
@@ -77,15 +77,16 @@ def check_claims(invocation: Invocation, main: Branch, paths: Sequence[str], aut
     try:
         verdict = hub_client.judge(caller.hub, caller.agent, there.namespace(), tree, spelled).document
     except Refused as refusal:
-        if refusal.reason != "OWNER_UNREACHABLE":
+        if refusal.reason not in unchecked_changes.REASONS:
             raise
-        verdict = {"conflicts": [], "unconfirmed": str(refusal)}
+        verdict = {"conflicts": [], "unconfirmed": refusal.problem["detail"]}
+        verdict["unconfirmed_fix"] = unchecked_changes.advice(refusal.problem)
     if held := [claim for claim in verdict["conflicts"] if claim["worktree"] or claim["owner"] not in authors]:
         raise _claimed(invocation, f"it changes files that are claimed on {main.shown}", held)
-    if why := verdict.get("unconfirmed"):
+    if verdict.get("unconfirmed"):
         if guard_settings.of(there).owner_down == "refuse" or _is_claimed_elsewhere(invocation, there, spelled):
-            raise claiming.owner_unreachable(why)
-        invocation.reporter.message(f"note: the claims of other machines were not checked: {texts.said(why)}")
+            raise claiming.owner_unreachable(verdict)
+        invocation.reporter.message(claiming.unconfirmed_note(verdict))
 
 
 def _is_claimed_elsewhere(invocation: Invocation, there: Checkout, paths: Sequence[str]) -> bool:

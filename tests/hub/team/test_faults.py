@@ -172,7 +172,12 @@ def test_inv_mh_1_an_owner_from_a_plain_copy_grants_nothing_twice(between: tuple
     shutil.copytree(a.home / "copy", a.state)
     refused = a.synapse("claim", "src", agent="ana")
     assert refused.code == 3 and "b heard of its event" in refused.text and "hub import" in refused.text, refused.text
-    assert b.synapse("claim", "docs", agent="ben").code == 3 and a.commit("src/a.py", "ana").code == 1
+    assert b.synapse("claim", "docs", agent="ben").code == 3
+    for host in (a, b):
+        unchecked = host.commit("free", "cy")
+        assert unchecked.code == 0 and "put back to an older state" in unchecked.err, unchecked.text
+    a.done("git", "config", "synapse.guard.ownerDown", "refuse")
+    assert a.commit("src/a.py", "ana").code == 1
     assert "put back to an older state" in a.synapse("team", "status").out
     a.stop_hub()
     a.done("synapse-git", "hub", "import")

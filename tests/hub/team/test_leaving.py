@@ -38,7 +38,7 @@ def test_who_is_removed_may_ask_no_more(team: tuple[Host, Host]) -> None:
     assert "task login (src/a.py) is no longer yours, according to a" in told
     refused = b.synapse("claim", "docs", "--json", agent="ben").json()
     assert refused["reason"] == "NOT_AUTHORISED" and "team join" in refused["fix"]
-    assert b.commit("docs/guide.md", "ben").code == 1
+    assert "team leave" in refused["fix"]
 
 
 def test_an_owner_that_is_away_is_left_all_the_same(team: tuple[Host, Host]) -> None:

@@ -160,7 +160,9 @@ def test_a_file_that_is_gone_or_broken_grants_nothing(team: tuple[Host, Host]) -
                 file.write_text(broken)
             heard(host)
             until(partial(_ungoverned, host), PROMPTLY_S)
+            host.done("git", "config", "synapse.guard.ownerDown", "refuse")
             assert host.commit("docs/guide.md", "ana").code == 1
+            host.done("git", "config", "--unset", "synapse.guard.ownerDown")
             if broken and "ownr" in broken:
                 assert "hub.toml" in host.synapse("hub", "status").out
                 assert "hub.toml" in host.synapse("team", "status").out

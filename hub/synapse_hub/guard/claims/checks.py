@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 from msgspec.structs import replace
 
 from synapse_git.agents import agent_names, ended_holders
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import repo_paths, texts, unchecked_changes
 from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS
 from synapse_git.base.errors import EXIT_REFUSED, Refused
 from synapse_git.repo import checkout_ids, guard_settings
@@ -82,10 +82,15 @@ class ProposedChange(NamedTuple):
 
 
 class ClaimsVerdict(NamedTuple):
-    """``remarks``: what the author should know, also if there is no problem."""
+    """``remarks``: what the author should know, also if there is no problem.
+
+    ``unchecked``: not empty if the problem is only that the team's owner gave no verdict. It is the warning to show if
+    the change goes in.
+    """
 
     problem: Problem
     remarks: list[str]
+    unchecked: str = ""
 
 
 class ClaimChecks:
@@ -138,6 +143,12 @@ class ClaimChecks:
             if not near:
                 continue  # nobody has claimed anything there
             judgement = finished.result(CLIENT_DEADLINE_SECONDS)
+            if judgement.is_undecided:
+                problem = judgement.document()
+                why = self._why_unchecked(change.here, near, problem.get("detail", ""))
+                what = "push" if change.action is Action.PUSH else "change"
+                warning = f"warning: this {what} {why} {unchecked_changes.advice(problem)}"
+                return ClaimsVerdict(problem, remarks, warning)
             if judgement.verdict == "refuse":
                 return ClaimsVerdict(judgement.document(), remarks)
             if judgement.verdict == "warn":
@@ -193,8 +204,12 @@ class ClaimChecks:
         judgement = self._loop.wait(trial.finish(announces=claims))
         if judgement.verdict == "refuse":
             return _edit_problem(judgement, here, is_in_team=self.machine.is_in_team(namespace))
-        if why := judgement.document().get("unconfirmed"):
-            self._warn_unconfirmed(agent, here, paths, why)
+        document = judgement.document()
+        if "unconfirmed" in document:
+            why = self._why_unchecked(here, paths, document["unconfirmed"])
+            # Leaving a team or restoring a journal is for the user to decide, so the agent gets no such command.
+            notice = f"synapse-git: this call {why} Tell the user. {unchecked_changes.SEE_STATUS}"
+            self.lines.sessions.notices.add(agent, notice)
         if claims:
             checkout_ids.confirm(self._state_env, here.outer.common_dir, self._services.hub.hub_id)
         return {}
@@ -217,17 +232,16 @@ class ClaimChecks:
         hub = self._services.hub
         return problem_document(rejected.refusal, hub.state.seq, hub.now())
 
-    def _warn_unconfirmed(self, agent: str, here: Checkout, paths: Sequence[str], why: str) -> None:
-        """Tell an agent that its edit goes on without the owner, and who held the file when last heard."""
+    def _why_unchecked(self, here: Checkout, paths: Sequence[str], why: str) -> str:
+        """Say of a change that it goes on without the owner's verdict, and who held a file when last heard."""
         services, namespace = self._services, here.namespace()
-        text = f"synapse-git: this call was not checked against the claims of other machines: {texts.said(why)}."
+        text = f"was not checked against the claims of other machines: {texts.said(why, most=None)}."
         cache = services.leases.of(services.team.resolve(namespace).owner)
         for path in paths:
             if held := cache.of_others(namespace, here.tree(), path, services.hub.now()):
                 shown = repo_paths.show(Spelling(here).of(path))
-                text += f" At the last contact, {texts.said(held[0].owner)} held {shown}. Tell the user."
-                break
-        self.lines.sessions.notices.add(agent, text)
+                return f"{text} At the last contact, {texts.said(held[0].owner)} held {shown}."
+        return text
 
     def _wait_for_news(self, namespace: str) -> None:
         if _is_shared(namespace):
@@ -248,13 +262,18 @@ class ClaimChecks:
 def _edit_problem(judgement: Judgement, here: Checkout, *, is_in_team: bool) -> Problem:
     problem = Spelling(here).problem(judgement.document())
     if judgement.is_undecided:
-        detail = f"{problem['detail']}. Nothing may be changed meanwhile, since synapse.guard.ownerDown is refuse"
-        return problem | {"detail": detail, _BY_POLICY: True}
+        return by_policy(problem)
     conflicts = problem.get("conflicts")
     if is_in_team and conflicts and not conflicts[0]["worktree"]:
         path = texts.shell_path(repo_paths.from_wire(conflicts[0]["changed"][0]))
         problem[_RESERVE] = f"synapse-git claim --wait 100s {path} --for-edit -C {texts.shell(here.outer.root)}"
     return problem
+
+
+def by_policy(problem: Problem) -> Problem:
+    """Turn a missing verdict into the refusal that ``synapse.guard.ownerDown`` asks for."""
+    detail = f"{problem['detail']}. Nothing may be changed meanwhile, since synapse.guard.ownerDown is refuse"
+    return problem | {"detail": detail, _BY_POLICY: True}
 
 
 def is_decided(problem: Problem) -> bool:

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from synapse_git.base import texts
+from contextlib import suppress
+
+from synapse_git.base import texts, unchecked_changes
 from synapse_git.base.constants import MAX_NOTE_BYTES
 from synapse_git.base.errors import SynapseError
 from synapse_git.repo.checkout import Checkout
@@ -50,6 +52,13 @@ class GuardLog:
         if refusal := getattr(answered.outcome, "reason", ""):
             raise SynapseError(f"the override cannot be recorded ({refusal}), so it does not count")
         self._loop.post(self._services.reports.send_soon)
+
+    def unchecked(self, change: ProposedChange, reason: str) -> None:
+        """``change`` goes in without the owner's verdict, for the code ``reason``. Holders are told later."""
+        if reason == "NOT_AUTHORISED":
+            return  # a machine that is no member works alone, and must not report that work if it joins again
+        with suppress(SynapseError):  # a journal that cannot be written must not lock the user out
+            self.override(change, unchecked_changes.reason_text(reason))
 
     def _record(
         self, kind: type[GuardDenied | GuardOverridden], agent: str, here: Checkout | None, action: str, text: str

@@ -13,7 +13,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.checkouts.changed_paths import Changed, in_tree
 from synapse_hub.guard.claims import holders
-from synapse_hub.guard.claims.checks import Action, ProposedChange
+from synapse_hub.guard.claims.checks import Action, Problem, ProposedChange, by_policy
 from synapse_hub.guard.claims.guard_log import GuardLog
 from synapse_hub.guard.git import refusal_text
 from synapse_hub.guard.git.refusal_text import Refused
@@ -90,7 +90,7 @@ class ChangeChecks:
         if not paths or (reason and self._overridden.get(process, set()).issuperset(paths)):
             return []
         others = [*kept_out(staged.work)]
-        problem, remarks = self._guard.claims.judge_change(change, staged.giving_way)
+        problem, remarks, unchecked = self._guard.claims.judge_change(change, staged.giving_way)
         if not problem and not others:
             return remarks
         if reason:
@@ -99,9 +99,19 @@ class ChangeChecks:
             trim(self._overridden, _MAX_OVERRIDDEN)
             why = refusal_text.brief(problem, change.here) if problem else f"{repo_paths.show(others[0])} is not yours"
             return [f"{why}. The change is allowed, and your reason is recorded ({refusal_text.OVERRIDE})"]
-        if not others and problem["reason"] == "OWNER_UNREACHABLE" and change.policy.owner_down == "warn":
-            self._log.override(change, f"synapse.guard.ownerDown = warn, and {problem['reason']}")
-            return [f"{problem['detail']}. This change is allowed unchecked, and that is recorded"]
+        if not unchecked or change.policy.owner_down == "refuse":
+            self._object(hook, change, approval, staged, by_policy(problem) if unchecked else problem)
+            return remarks
+        if others:
+            self._object(hook, change, approval, staged, {})
+        self._log.unchecked(change, problem["reason"])
+        return [unchecked, *remarks]
+
+    def _object(
+        self, hook: HookCall, change: ProposedChange, approval: Approval, staged: Staged, problem: Problem
+    ) -> None:
+        """Refuse a change for ``problem``, or for others' work in it. Returns if the person can and does say yes."""
+        paths, others = change.changed.paths, [*kept_out(staged.work)]
         if changed_paths.overtaken(hook.git_env(), change.here.root, paths):
             moved = "somebody else committed at the same moment, so HEAD has moved. Run the same command again"
             raise Objection(moved, is_logged=bool(problem))
@@ -119,7 +129,6 @@ class ChangeChecks:
                 approval.ask(refusal_text.question(verdict.question, refused), text)
             else:
                 raise Objection(holders.with_code(text))
-        return remarks
 
     def _giving_way(self, agent: str, here: Checkout, paths: Sequence[str]) -> set[str]:
         recorder = self._guard.work.checkout(here).recorder

@@ -6,7 +6,7 @@ import os
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 
-from synapse_git.base import hub_process, processes
+from synapse_git.base import hub_process, processes, texts
 from synapse_git.base.errors import AnotherHub, SynapseError
 from synapse_git.repo import checkout, git, guard_settings, lfs
 from synapse_git.repo.checkout import Checkout
@@ -185,7 +185,11 @@ class GitHooks:
         verdict = self._guard.claims.judge_change(change)
         if not verdict.problem:
             return verdict.remarks
+        if verdict.unchecked:
+            return [verdict.unchecked, *verdict.remarks]
         brief = refusal_text.brief(verdict.problem, here)
+        if not verdict.problem.get("conflicts"):
+            return [f"warning: {texts.said(brief, most=None)}", *verdict.remarks]
         return [f"warning: this pushes what others are working on: {brief}", *verdict.remarks]
 
     def _check_forced(self, call: HookCall, here: Checkout) -> None:

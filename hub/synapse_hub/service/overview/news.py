@@ -6,7 +6,7 @@ import os
 from collections.abc import Iterable, Sequence
 from itertools import islice
 
-from synapse_git.base import texts
+from synapse_git.base import texts, unchecked_changes
 from synapse_git.base.constants import AUTOMATIC, HUB_AGENT
 from synapse_git.base.repo_paths import WirePath, from_wire, show
 from synapse_git.views import refusals
@@ -42,11 +42,8 @@ def news(event: Event, reader: Reader) -> News | None:
             kind, text = "refused", f"{was} refused: “{reader.quote(event.reason_text)}”"
         case ClaimDenied() | GuardDenied(moved=False) if not _is_wait(event):
             kind, text = "refused", f"{was} refused {_what(event)}: {_holders(event, reader, 'is')} working on it"
-        case GuardOverridden(action="allowed"):
-            kind, text = "override", f"was allowed by you: “{reader.quote(texts.said(event.reason_text))}”"
         case GuardOverridden():
-            held = f", although {_holders(event, reader, 'is')} working on it" if event.holders else ""
-            kind, text = "override", f"went ahead with {_what(event)}{held}: “{texts.said(event.reason_text)}”"
+            kind, text = "override", _let_through(event, reader)
         case ForeignEditSeen() if not _is_by_hand(event):
             kind, text = "conflict", f"changed {_what(event)} while {_holders(event, reader, 'was')} working on it"
         case WorkLost():
@@ -68,6 +65,15 @@ def news(event: Event, reader: Reader) -> News | None:
         case _:
             return None
     return News(event.at, kind, reader.name(event.agent or "somebody"), text, event.worktree)
+
+
+def _let_through(event: GuardOverridden, reader: Reader) -> str:
+    if event.action == "allowed":
+        return f"was allowed by you: “{reader.quote(texts.said(event.reason_text))}”"
+    if cause := unchecked_changes.cause(event.reason_text):
+        return f"changed {_what(event)} unchecked: {cause}"
+    held = f", although {_holders(event, reader, 'is')} working on it" if event.holders else ""
+    return f"went ahead with {_what(event)}{held}: “{texts.said(event.reason_text)}”"
 
 
 def _is_wait(event: Event) -> bool:

@@ -1,4 +1,4 @@
-"""The verdict on a change in a namespace that another hub owns."""
+"""The verdict on a change in a namespace that another hub owns, or in which no hub can grant just now."""
 
 from __future__ import annotations
 
@@ -13,6 +13,21 @@ from synapse_hub.core.verdict import Question, Verdict
 from synapse_hub.service.services import Services
 from synapse_hub.team.peer_client import Reply
 from synapse_hub.writer import Answered
+
+
+class MissingOwner:
+    """Stands in for `RemoteVerdict` where no hub can be asked, as with a broken hub.toml. ``refusal`` says why."""
+
+    def __init__(self, services: Services, refusal: Refusal) -> None:
+        self._hub = services.hub
+        self._refusal = refusal
+
+    def contested(self, paths: Iterable[str]) -> list[str]:
+        """Another machine may hold any of them."""
+        return list(paths)
+
+    async def ask(self, *_: object, **__: bool) -> Answered:
+        return Answered(self._refusal, self._hub.state.seq, self._hub.now())
 
 
 class RemoteVerdict:
