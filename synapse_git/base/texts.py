@@ -51,6 +51,13 @@ def said(text: object, *, most: int | None = _REPEATED) -> str:
     return (repo_paths.show(words[:most]) if words else "") + cut
 
 
+def without_credentials(url: str) -> str:
+    """A remote's URL without the password or access token that it may hold."""
+    scheme, mark, rest = url.partition("://")
+    place, slash, path = rest.partition("/")
+    return scheme + mark + place.rpartition("@")[2] + slash + path
+
+
 def first_line(text: str) -> str:
     """`said` for the start of a message."""
     first, _, rest = text.strip("\n").partition("\n")

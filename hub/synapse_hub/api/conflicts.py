@@ -37,7 +37,7 @@ async def predicted(host: Host, services: Services, request: Request) -> Respons
 async def outlines(services: Services, request: Request) -> Response:
     """``GET /v2/outlines?namespace=NAME``: `{machines, own, unheard, silent}`, what each machine has sent."""
     wanted = requests.filters(services, request, "namespace").get("namespace")
-    namespaces = [name for name in sorted(services.team.settings.namespaces) if wanted in (None, name)]
+    namespaces = [name for name in services.team.known() if wanted in (None, name)]
     await services.peer_feeds.wait_for_news()
     unheard = [name for name in namespaces if await _is_unheard(services, name)]
     board = services.outlines
@@ -53,7 +53,9 @@ async def outlines(services: Services, request: Request) -> Response:
 async def _is_unheard(services: Services, namespace: str) -> bool:
     """Does this member lack the team's outlines because it cannot reach the owner? A restart drops them all."""
     entry = services.team.settings.namespaces.get(namespace)
-    if entry is None or not entry.edits or entry.owner == services.team.id or services.outlines.machines(namespace):
+    if entry is None:  # hub.toml is broken, or has lost the team
+        return True
+    if not entry.edits or entry.owner == services.team.id or services.outlines.machines(namespace):
         return False
     return not await services.peer_feeds.is_following(entry.owner)
 

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable, Iterable
 from urllib.parse import quote, unquote
 
+import msgspec
 from starlette.requests import Request
 from starlette.responses import Response
 
@@ -16,8 +18,9 @@ from synapse_hub.core.commands import SendMessage
 from synapse_hub.core.messages import offer_document
 from synapse_hub.core.refusals import Rejected
 from synapse_hub.service.fields import agent_name
-from synapse_hub.service.recipients import host_of, suggestions
+from synapse_hub.service.recipients import addressee, host_of, suggestions
 from synapse_hub.service.services import Services
+from synapse_hub.team import dismissal
 
 # ---- messages ----
 
@@ -25,9 +28,15 @@ from synapse_hub.service.services import Services
 async def send(services: Services, request: Request) -> Response:
     """``POST /v2/messages``; ``seq`` of the answer is the message's number."""
     command = await read_command(services, request, SendMessage)
+    if command.to:
+        command = msgspec.structs.replace(command, to=addressee(services, command.to))
     if not peer(request) and (host := host_of(services, command.to)):
         admit(request, services.hub.state, command.agent, services.hub.now())
-        return responses.of_reply(services.hub, await services.forwarder.ask(host, "/v2/messages", request.scope[RAW]))
+        body = json.dumps(json.loads(request.scope[RAW]) | {"to": command.to}, ensure_ascii=False).encode()
+        reply = await services.forwarder.ask(host, "/v2/messages", body)
+        if dismissal.is_dismissal(reply):
+            reply = dismissal.refusal(host, min(services.team.shared_with(host), default=""))
+        return responses.of_reply(services.hub, reply)
     if peer(request) and command.to is None:
         raise Rejected("INVALID_REQUEST", "a hub passes on messages to one agent only", "Say to whom: to")
     return responses.of(await services.transact(command), stranger(services, command.to) if command.to else None)

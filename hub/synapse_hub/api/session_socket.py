@@ -22,7 +22,7 @@ from synapse_hub.service.callers import digest, named, recipient
 from synapse_hub.service.fields import checked
 from synapse_hub.service.json_bodies import parse
 from synapse_hub.service.problems import problem_document
-from synapse_hub.service.recipients import host_of
+from synapse_hub.service.recipients import addressee, host_of
 from synapse_hub.service.roster import Link
 from synapse_hub.service.services import Services
 from synapse_hub.writer import Answered
@@ -209,7 +209,7 @@ class _Conversation:
     async def _chat(self, link: Link, frame: ChatFrame) -> None:
         services = self._services
         try:
-            to = frame.to and recipient(services, peer(self._websocket), frame.to)
+            to = frame.to and addressee(services, recipient(services, peer(self._websocket), frame.to))
             command = checked(made_from(frame, SendMessage, agent=link.agent, session=link.secret_sha256, to=to))
         except Rejected as rejected:
             await self._refuse(rejected.refusal, client_msg_id=frame.client_msg_id)

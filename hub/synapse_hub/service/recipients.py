@@ -1,4 +1,4 @@
-"""Which hub a message goes to, and who may be meant by a name that nobody has."""
+"""Who a message is for, which hub it goes to, and who may be meant by a name that nobody has."""
 
 from __future__ import annotations
 
@@ -6,7 +6,43 @@ from collections.abc import Iterable, Iterator
 from difflib import get_close_matches
 from itertools import chain
 
+from synapse_git.agents import agent_names
+from synapse_git.base import hub_process, texts
+from synapse_hub.core.refusals import Rejected
 from synapse_hub.service.services import Services
+from synapse_hub.team.membership import PERSON
+
+_PERSON_SINCE = "0.6.6"
+
+
+def addressee(services: Services, to: str) -> str:
+    """The mailbox that a message for ``to`` goes into. The name of another machine means its person.
+
+    Raises: Rejected, if that machine is known to run a release that would not show the message.
+    """
+    if to == PERSON:
+        return agent_names.person()
+    if _is_machine(services, to):
+        to = f"{to}/{PERSON}"
+    machine, _, name = to.partition("/")
+    version = services.team.versions.get(machine)
+    if name == PERSON and version and hub_process.is_older(version, than=_PERSON_SINCE):
+        raise Rejected(
+            "INVALID_REQUEST",
+            f"{machine} runs synapse-git {version}, which cannot pass a message on to its person",
+            f"Upgrade it, or name the reader: synapse-git send --to {texts.shell(f'{machine}/USER@HOST')} TEXT",
+        )
+    return to
+
+
+def _is_machine(services: Services, name: str) -> bool:
+    """A member's agent may have the name of another member. Then the agent is meant."""
+    file = services.team.settings
+    if name in file.peers:
+        return True
+    reported = {machine.name for team in file.namespaces for machine in services.outlines.machines(team)}
+    others = (services.peer_feeds.machines() | reported) - {file.id}
+    return name in others and name not in _known(services)
 
 
 def host_of(services: Services, to: str | None) -> str:
@@ -33,7 +69,10 @@ _NEAR = 3
 
 def suggestions(services: Services, name: str) -> list[str] | None:
     """Known names that resemble ``name``, or None if the name itself is known."""
-    return None if name in _known(services) else _near(name, set(_known(services)))
+    machine, _, plain = name.partition("/")
+    if name in _known(services) or (plain == PERSON and machine in services.team.peers):
+        return None
+    return _near(name, set(_known(services)))
 
 
 def _near(name: str, known: Iterable[str]) -> list[str]:
@@ -46,6 +85,7 @@ def _known(services: Services) -> Iterator[str]:
     """Everyone; a name may come more than once."""
     state, now = services.hub.state, services.hub.now()
     mail, names = state.mail, state.names
+    yield agent_names.person()
     yield from chain(state.principals.entries, mail.watermarks.entries, names.live, names.absent.entries)
     yield from (message.sent.sender for message in chain(mail.chat, *mail.boxes.values()) if not message.notice)
     yield from (place.agent for place in state.worktrees.values() if place.agent)

@@ -77,7 +77,8 @@ class UpTo(Line, frozen=True, tag="up_to"):
     ``owns``: the namespaces that this hub says it owns (Spec: INV-CR-4); ``stamp``: see `RollbackCheck`;
     ``urls``: where it is found, if that may change; ``moved``: namespaces of the listener that it has transferred;
     ``edits``: that setting of each namespace in which the listener is a member. Releases before 0.6.0 send none.
-    ``new_url``: where this hub has moved its listener.
+    ``new_url``: where this hub has moved its listener. ``machines``: the members of the listener's teams, or None if
+    they have not changed. Releases before 0.6.6 send none.
     """
 
     seq: int
@@ -88,6 +89,7 @@ class UpTo(Line, frozen=True, tag="up_to"):
     moved: tuple[str, ...] = ()
     edits: dict[str, str] = {}
     new_url: str = ""
+    machines: tuple[str, ...] | None = None
 
 
 AnyLine = Snapshot | Claimed | Freed | Letter | Outlines | UpTo
@@ -122,6 +124,7 @@ class Listener:
         self.now = 0.0
         self.letters = 0
         self.shared: frozenset[str] = frozenset()
+        self.machines: set[str] = set()
         self.news = asyncio.Event()
 
 
@@ -190,6 +193,7 @@ class Feed:
         # Read together, before anything is yielded: a transfer changes all three.
         owned, moved = tuple(self._team.owned()), tuple(self._team.moved_for(peer))
         shared = frozenset(self._team.shared_with(peer)).intersection(owned)
+        machines = self._team.members_of(shared)
         if self._hub.state.seq != state.seq:
             known_until = state.last_at  # what came after it is about to be published here
         now = listener.now = max(listener.now, known_until)
@@ -208,9 +212,10 @@ class Feed:
         for namespace in shared:
             yield from map(Outlines, listener.outlines.updates(peer, namespace))
         edits: dict[str, str] = {name: self._team.edits(name) for name in shared}
-        yield UpTo(
-            state.seq, now, owned, self._team.rollback.stamp(), self._team.urls, moved, edits, self._team.new_url
-        )
+        new_machines = None if machines == listener.machines else tuple(sorted(machines))
+        listener.machines = machines
+        stamp = self._team.rollback.stamp()
+        yield UpTo(state.seq, now, owned, stamp, self._team.urls, moved, edits, self._team.new_url, new_machines)
 
     def _claimed(self, peer: str, claim: Claim) -> Claimed:
         host = self._team.names.host(claim.owner)

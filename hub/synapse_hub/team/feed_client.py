@@ -16,6 +16,8 @@ from functools import partial
 import msgspec
 
 from synapse_git import __version__
+from synapse_git.agents import agent_names
+from synapse_git.base import hub_process
 from synapse_git.base.constants import (
     FEED_IDLE_SECONDS,
     FEED_RENEWAL_SECONDS,
@@ -32,11 +34,11 @@ from synapse_hub.core.claim import Claim
 from synapse_hub.core.commands import SendMessage
 from synapse_hub.core.notices import lost_claim
 from synapse_hub.core.refusals import Refusal
-from synapse_hub.team import outline_relay
+from synapse_hub.team import dismissal, outline_relay
 from synapse_hub.team.feed import AnyLine, Claimed, Freed, Letter, Outlines, Snapshot, UpTo, decode_line
 from synapse_hub.team.forwarding import Forwarder, Reports
 from synapse_hub.team.lease_cache import CachedClaim, ClaimIndex, LeaseCache, Moment, OwnerClaims, OwnerClock
-from synapse_hub.team.membership import Membership
+from synapse_hub.team.membership import PERSON, Membership
 from synapse_hub.team.outline_sender import OutlineSender
 from synapse_hub.team.peer_client import JSON, VERSION, Unreachable, connection_errors, read_reply
 from synapse_hub.team.signatures import SignedRequest
@@ -49,6 +51,7 @@ _HOLDING_PAUSE_S = 1.0
 # So far the clocks may drift apart before a lease is measured anew.
 _CLOCK_STEP_S = 1.0
 _ROUTE = "/v2/team/feed"
+_NAMES_TEAMS_SINCE = "0.6.0"
 
 log = logging.getLogger("synapse_hub")
 
@@ -145,6 +148,10 @@ class Follower:
         self._new_url = ""
         # Why it cannot be followed.
         self.problem = ""
+        # The teams of this peer in which it no longer counts this hub as a member. Kept while it is unreachable.
+        self.dismissed: frozenset[str] = frozenset()
+        # The members of its teams, as it last said.
+        self.machines: tuple[str, ...] = ()
         # Set once it has answered or failed to.
         self.tried = asyncio.Event()
 
@@ -192,6 +199,9 @@ class Follower:
                         # It has removed this hub from the team, and with it all claims of its agents.
                         await self._lost(self._leases.of(self._name).replace(ClaimIndex(self._team.id), 0, ""))
                         self._outlines.board.drop_relayed_by(self._name)
+                    if dismissal.is_dismissal(reply):
+                        self.dismissed = frozenset(self._its_teams())
+                        raise Unreachable("it no longer counts this machine as a member")
                     raise Unreachable(f"{reply.reason}: {reply.document.get('detail')}")
                 await self.read(response.aiter_lines(), sent)
         raise Unreachable("it ended the connection")
@@ -225,6 +235,11 @@ class Follower:
         for namespace, edits in batch.end.edits.items():
             await self._team.hear_edits(self._name, namespace, edits)
         self.following, self.problem, self.heard_at = True, "", self._hub.now()
+        self.dismissed = frozenset(name for name in self._its_teams() if not self._is_member(name, batch.end))
+        for namespace in self.dismissed:
+            self._outlines.board.keep_only(namespace, ())
+        if batch.end.machines is not None:
+            self.machines = batch.end.machines
         self.tried.set()
         await self._lost([claim for claim in batch.lost if claim.namespace not in batch.end.moved])
         for claim in batch.taken:
@@ -241,6 +256,17 @@ class Follower:
         self._team.rollback.hear(self._name, batch.end.stamp)
         self._transfers.hear(self._name, batch.end.moved)
         await self._reports.send(self._name)
+
+    def _its_teams(self) -> list[str]:
+        return [name for name, entry in self._team.settings.namespaces.items() if entry.owner == self._name]
+
+    def _is_member(self, namespace: str, end: UpTo) -> bool:
+        """Is this hub still in that team? The feed goes on without it if the two hubs share another."""
+        if namespace in end.moved:
+            return True
+        if hub_process.is_older(self._team.versions.get(self._name, ""), than=_NAMES_TEAMS_SINCE):
+            return namespace in end.owns
+        return namespace in end.edits
 
     async def _hub_knows(self, claim: Claim) -> None:
         """Let others have the scope of a claim that was taken away: nothing here counts on it any more."""
@@ -261,15 +287,19 @@ class Follower:
         """Put messages into the mailbox of an agent here, in order, and let the peer know up to which they arrived."""
         if not _is_name(to):
             return
+        # A letter's number tells a copy. A peer that lost its journal counts anew, and has another key.
+        origin, reader = f"{self._name} {self._team.peers[self._name].key}", to
+        if to == PERSON:
+            # Count them apart from letters to the person's own name, which may overtake them.
+            origin, reader = f"{origin} {PERSON}", agent_names.person()
         arrived = 0
         for letter in letters:
             command = SendMessage(
                 agent=self._sender(letter.sender),
-                to=to,
+                to=reader,
                 body=letter.body.encode()[:MAX_MESSAGE_BYTES].decode(errors="ignore"),
                 client_msg_id=f"{self._name}:{letter.seq}",
-                # The number tells a copy. A peer that lost its journal counts anew, and has another key.
-                origin=f"{self._name} {self._team.peers[self._name].key}",
+                origin=origin,
                 number=letter.seq,
             )
             if isinstance((await self._transact(command)).outcome, Refusal):
@@ -347,6 +377,16 @@ class PeerFeeds:
         if self._hearing is None and self._team.peers:
             self._heard.clear()
             self._hearing = asyncio.create_task(self._hear_all())
+
+    def reconnect(self, peer: str) -> None:
+        """Follow ``peer`` afresh and at once, as after joining it again."""
+        if known := self._followed.pop(peer, None):
+            known[1].cancel()
+        self.keep_up()
+
+    def machines(self) -> set[str]:
+        """The members that the owners of this hub's teams have named."""
+        return {name for follower, _, _ in self._followed.values() for name in follower.machines}
 
     def meet(self, peer: str) -> None:
         """The peer asks something."""

@@ -13,7 +13,7 @@ from urllib.parse import quote
 
 import msgspec
 
-from synapse_git.base import files, hub_process
+from synapse_git.base import files, hub_process, texts
 from synapse_git.repo import checkout
 from synapse_hub import hub_config
 from synapse_hub.core.claim import peer_of
@@ -68,11 +68,16 @@ def owner_of(namespace: str, file: HubFile | None, problem: str, team: Team) -> 
     if not problem and not team.governed and not (file and file.namespaces):
         return Ownership("local")
     last = f"hub.toml names no owner any more. The last one was {known.owner}" if known else "hub.toml names no owner"
-    refusal = Refusal(
-        "UNGOVERNED",
-        f"no hub is known to grant in {namespace}: {problem or last}",
-        "Join its team (synapse-git team join), start one (synapse-git team init), or correct hub.toml",
-    )
+    if problem:
+        fix = "Then restart the hub: synapse-git hub stop"
+    elif known:
+        fix = (
+            "Restore hub.toml, or use `team join` or `team init` again. "
+            f"To work alone: synapse-git team leave {texts.shell_operand(namespace)}"
+        )
+    else:
+        fix = "Join its team (synapse-git team join), start one (synapse-git team init), or correct synapse.namespace"
+    refusal = Refusal("UNGOVERNED", f"no hub is known to grant in {namespace}: {problem or last}", fix)
     return Ownership("ungoverned", refusal=refusal)
 
 
@@ -295,6 +300,10 @@ class Membership:
             return Ownership("ungoverned", found.owner, refusal)
         return found
 
+    def known(self) -> list[str]:
+        """This hub's teams, also those that only the journal remembers."""
+        return sorted({*self.settings.namespaces, *self._hub.state.team.governed})
+
     def owned(self) -> list[str]:
         """The namespaces that this hub says it owns."""
         return [name for name, entry in self.settings.namespaces.items() if entry.owner == self.id]
@@ -306,6 +315,10 @@ class Membership:
             for name, entry in self.settings.namespaces.items()
             if peer == entry.owner or (peer in entry.members and entry.owner == self.id)
         ]
+
+    def members_of(self, namespaces: Collection[str]) -> set[str]:
+        """The members of these namespaces, which this hub owns."""
+        return {member for name in namespaces for member in self.settings.namespaces[name].members}
 
     def moved_for(self, peer: str) -> list[str]:
         """The namespaces that ``peer`` was a member of here, and that this hub has transferred."""
@@ -384,6 +397,9 @@ class Membership:
 
 
 # ---- what agents are called ----
+
+PERSON = "@person"
+"""In ``HUB/@person``, the user of that machine. Only their own hub knows what they are called."""
 
 
 class Names(msgspec.Struct, frozen=True):

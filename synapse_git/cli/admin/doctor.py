@@ -18,7 +18,7 @@ from synapse_git.agents import agent_names
 from synapse_git.base import hub_process, repo_paths, shared_mounts, texts
 from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS
 from synapse_git.base.errors import EXIT_REFUSED, AnotherHub, CheckoutError, SynapseError
-from synapse_git.cli.admin import agent_findings, history_findings, self_test, setting_findings
+from synapse_git.cli.admin import agent_findings, history_findings, self_test, setting_findings, team_findings
 from synapse_git.cli.admin.finding import Finding
 from synapse_git.cli.admin.install import other_sides
 from synapse_git.cli.common import agent_setup, output, worktree_setup
@@ -98,6 +98,7 @@ def _findings(context: Context, *, with_trial: bool = False) -> Iterator[Finding
     yield from _shared_journal(context.query("/v2/team").document)
     if not hub.ok:
         return
+    yield from team_findings.find(context)
     yield from _surroundings(context)
     here = context.checkout_if_any
     known = context.query("/v2/worktrees").document["worktrees"]
@@ -369,7 +370,7 @@ def _try(context: Context) -> Finding:
     try:
         wrong, fix = self_test.refused_commit(context, fit), "synapse-git install" if fit else ""
     except SynapseError as error:
-        elsewhere = error.reason in ("OWNER_UNREACHABLE", "UNGOVERNED", "CONTESTED")
+        elsewhere = error.reason in ("OWNER_UNREACHABLE", "UNGOVERNED", "CONTESTED", "NOT_AUTHORISED", "EXPIRED")
         wrong, fix = f"the test commit could not run: {error}", "synapse-git team status" if elsewhere else ""
     if wrong:
         return Finding(False, f"{wrong} (tried in {where})", fix)

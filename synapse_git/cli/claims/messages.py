@@ -34,7 +34,7 @@ _ttl = click.option("--ttl", metavar="TIME", type=duration, help="How long an of
 
 @command()
 @_words
-@click.option("--to", metavar="AGENT", type=text, help="Who it is for. Everyone, if not given.")
+@click.option("--to", metavar="AGENT", type=text, help="An agent, or a machine of your team. Everyone, if not given.")
 @click.option("--task", metavar="TASK", type=text, shell_complete=complete_tasks, help="Leave it as a note on a task.")
 @click.option("--offer", metavar="NAME", type=text, help="Offer something that others may use while it is listed.")
 @_ttl
@@ -44,7 +44,7 @@ def send(
     """Send a message to another agent, or to everyone.
 
     A message to one agent is kept until it is read, even if the agent is not running; one to everyone is shown for
-    a day.
+    a day. The name of another machine in your team means the person there.
 
     \b
       synapse-git send --to ben 'src/api is yours when login is merged'  # to one agent

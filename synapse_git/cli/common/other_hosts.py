@@ -12,7 +12,7 @@ from synapse_git.cli.common.output import Claim
 from synapse_git.client import hub_client
 
 if TYPE_CHECKING:
-    from synapse_git.views.replies.teams import PeerStatus, TeamStatus
+    from synapse_git.views.replies.teams import PeerStatus, TeamProblem, TeamStatus
 
 
 def team_status(context: Context) -> TeamStatus:
@@ -83,6 +83,11 @@ def show_other_machines(machines: Sequence[Mapping[str, Any]], now: float) -> No
     for machine in machines:
         fields = {**machine, "id": machine["host"], "claims": len(machine["claims"])}
         output.result(describe_peer(decoding.decode(fields, teams.PeerStatus), now))
+
+
+def describe_problem(problem: TeamProblem) -> str:
+    """One line: what is wrong with a team, and what to do."""
+    return texts.said(f"{problem.detail}. {problem.fix}", most=None)
 
 
 def describe_peer(peer: PeerStatus, now: float) -> str:

@@ -9,8 +9,9 @@ from contextlib import closing
 from typing import NamedTuple
 
 from synapse_git.agents import agent_tasks, pending_calls, running_calls, unchecked_calls
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import hub_process, repo_paths, texts
 from synapse_git.base.errors import CheckoutError
+from synapse_git.cli.common import other_hosts
 from synapse_git.cli.common.context import Context
 from synapse_git.history.storage import location
 from synapse_git.landing.model import results as landing_results
@@ -38,6 +39,7 @@ def find(context: Context, here: Checkout | None) -> Warnings:
     env, seen = context.hub, marks.SEEN.read(context.hub)
     seen_at = max(seen.get(marks.key_of_warnings(where), 0.0) for where in ("", here.outer.common_dir if here else ""))
     warnings = Warnings([], [], seen_at)
+    _add_teams(warnings, context, here)
     if here:
         warnings.other.extend(guard_settings.read(here).problems)
         _add_history(warnings, here, env, Reader.of(context))
@@ -53,6 +55,15 @@ def find(context: Context, here: Checkout | None) -> Warnings:
                 f"the last one {texts.span(time.time() - one.at)} ago: {texts.said(one.why, most=None)}"
             )
     return warnings
+
+
+def _add_teams(warnings: Warnings, context: Context, here: Checkout | None) -> None:
+    """A team that does not work sends no warnings, which would look like no conflicts."""
+    if not checkout.read_projects(hub_process.state_dir(context.hub)) or (here and not here.project()):
+        return
+    for team in other_hosts.team_status(context).namespaces:
+        if team.problem and (here is None or team.namespace == here.namespace()):
+            warnings.other.append(other_hosts.describe_problem(team.problem))
 
 
 def _add_history(warnings: Warnings, here: Checkout, env: Mapping[str, str], reader: Reader) -> None:

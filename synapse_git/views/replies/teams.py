@@ -32,6 +32,18 @@ class PeerStatus(Struct, frozen=True, kw_only=True):
     standbys: Sequence[str] = ()
 
 
+class TeamProblem(Struct, frozen=True):
+    """Why a team does not work for this machine, and what to do.
+
+    ``kind``: its owner is ``unreachable``; this machine was ``removed``, or the team has ended; this machine owns it
+    and ``cannot_listen``; or ``nobody_grants`` in it.
+    """
+
+    kind: Literal["unreachable", "removed", "cannot_listen", "nobody_grants"]
+    detail: str
+    fix: str
+
+
 class NamespaceStatus(Struct, frozen=True, kw_only=True):
     """A team. Only its owner knows the ``members``. ``detail``: why nobody grants claims in it, or ''."""
 
@@ -43,6 +55,7 @@ class NamespaceStatus(Struct, frozen=True, kw_only=True):
     remotes: Sequence[str]
     members: Sequence[str]
     detail: str
+    problem: TeamProblem | None = None
 
 
 class OwnerHub(Struct, frozen=True):

@@ -132,6 +132,9 @@ class Owner(Machine):
     def shared_with(self, _: str) -> list[str]:
         return [NAMESPACE]
 
+    def members_of(self, _namespaces: object) -> set[str]:
+        return set()
+
     def moved_for(self, _peer: str) -> list[str]:
         return []
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import base64
-import re
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -83,18 +82,13 @@ async def admit(services: Services, body: TeamAdmitBody) -> Admission:
         id=team.id,
         key=identity.public,
         namespace=namespace,
-        remotes=tuple(map(_without_credentials, entry.remotes)),
+        remotes=tuple(map(texts.without_credentials, entry.remotes)),
         exclusion=entry.exclusion,
         urls=team.urls,
         term=entry.term,
         edits=entry.edits,
         wall=time.time(),
     )
-
-
-def _without_credentials(url: str) -> str:
-    """A clone's URL may hold its user's password or access token. Members match remotes without that part."""
-    return re.sub(r"^(\w+://)[^/]*@", r"\1", url)
 
 
 async def _invited_to(services: Services, secret: bytes) -> tuple[str, Namespace]:

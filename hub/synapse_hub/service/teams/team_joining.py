@@ -126,6 +126,8 @@ async def _store(services: Services, name: str, url: str, certificate: str, admi
             file = joining.without_unused_peers(file)
             services.leases.of(known.owner).forget(admission.namespace)
         await services.change_team(file)
+        if known is not None:
+            services.peer_feeds.reconnect(admission.id)
 
 
 async def _has_taken_over(services: Services, known: Namespace, admission: Admission) -> bool:

@@ -5,15 +5,19 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from synapse_git import __version__
-from synapse_git.views.replies.teams import NamespaceStatus, PeerStatus, Standing, TeamStatus
+from synapse_git.base import texts
+from synapse_git.base.constants import OWNER_VERDICT_DEADLINE_SECONDS
+from synapse_git.base.unchecked_changes import SEE_STATUS
+from synapse_git.views.replies.teams import NamespaceStatus, PeerStatus, Standing, TeamProblem, TeamStatus
 from synapse_hub.service.services import Services
+from synapse_hub.team import dismissal
 from synapse_hub.team.feed_client import Follower
+from synapse_hub.team.membership import Ownership
 
 
 def status(services: Services) -> TeamStatus:
     """The reply to ``GET /v2/team``."""
     file, owners, now = services.team.settings, services.team.owners, services.hub.now()
-    names = sorted({*file.namespaces, *services.hub.state.team.governed})
     return TeamStatus(
         id=file.id,
         version=__version__,
@@ -23,7 +27,7 @@ def status(services: Services) -> TeamStatus:
         hubs=owners.known if owners else (),
         database=owners.database if owners else None,
         peers=[_peer(services, name) for name in file.peers],
-        namespaces=[_namespace(services, name) for name in names],
+        namespaces=[_namespace(services, name) for name in services.team.known()],
         receipts=sum(1 for _ in services.leases.own(now)),
         now=now,
     )
@@ -71,4 +75,34 @@ def _namespace(services: Services, name: str) -> NamespaceStatus:
         remotes=known.remotes,
         members=entry.members if entry and entry.owner == services.team.id else (),
         detail=found.refusal.detail if found.refusal else "",
+        problem=_problem(services, name, found),
+    )
+
+
+def _problem(services: Services, name: str, found: Ownership) -> TeamProblem | None:
+    if found.refusal:
+        return TeamProblem("nobody_grants", found.refusal.detail, found.refusal.fix)
+    if found.kind == "local":
+        return _owners_problem(services, name)
+    follower = services.peer_feeds.get(found.owner)
+    if follower is None or services.hub.behind:
+        return None
+    if name in follower.dismissed:
+        refusal = dismissal.refusal(found.owner, name)
+        return TeamProblem("removed", refusal.detail, refusal.fix)
+    is_overdue = services.hub.now() - follower.began_at >= OWNER_VERDICT_DEADLINE_SECONDS
+    if follower.following or not (follower.problem or is_overdue):
+        return None
+    detail = f"{found.owner}, the owner of {name}, cannot be reached, so you hear of no new claims or conflicts"
+    return TeamProblem("unreachable", detail, SEE_STATUS)
+
+
+def _owners_problem(services: Services, name: str) -> TeamProblem | None:
+    why = services.team.closed.get("listen")
+    if not why:
+        return None
+    return TeamProblem(
+        "cannot_listen",
+        f"this machine cannot listen at {services.team.settings.listen}, so no member of {name} can reach it: {why}",
+        f"Free that address, or choose another: synapse-git team init --listen HOST:PORT {texts.shell_operand(name)}",
     )

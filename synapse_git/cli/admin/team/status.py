@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from synapse_git.base import texts
+from synapse_git.base.errors import EXIT_REFUSED
 from synapse_git.cli.admin.team.common import describe_edits, describe_listener, init_command
 from synapse_git.cli.common import other_hosts, output
 from synapse_git.cli.common.command import command
 from synapse_git.cli.common.context import Context
+from synapse_git.views.replies.decoding import decode
 from synapse_git.views.replies.teams import NamespaceStatus, OwnerHub, PeerStatus, TeamStatus
 
 # Heartbeats come more often than this.
@@ -14,16 +16,24 @@ _SILENT_S = 10.0
 
 
 @command()
-def status(context: Context) -> None:
-    """Show this machine's teams, their settings, and who is connected."""
+def status(context: Context) -> int:
+    """Show this machine's teams, their settings, and who is connected.
+
+    The exit status is 1 if the hub cannot read its hub.toml.
+    """
+    reply = context.query("/v2/team")
+    found = decode(reply.document, TeamStatus)
     if context.json:
-        output.structure(context.query("/v2/team").body)
-        return
-    found = other_hosts.team_status(context)
-    if found.broken:
+        output.structure(reply.body)
+    elif found.broken:
         output.result(found.broken)
-        if not found.id:
-            return
+        output.result("Until then no team works on this machine. Afterwards, restart the hub: synapse-git hub stop")
+    else:
+        _show(found)
+    return EXIT_REFUSED if found.broken else 0
+
+
+def _show(found: TeamStatus) -> None:
     if not found.namespaces:
         output.result(
             "This machine is in no team, so claims count on this machine only. "
@@ -35,9 +45,10 @@ def status(context: Context) -> None:
         output.result(_owner_hub(hub) + _version(hub))
     for team in found.namespaces:
         _show_team(team, is_owner=team.owner == found.id)
-    if found.peers:
+    peers = [peer for peer in found.peers if not _has_dismissed(peer, found)]
+    if peers:
         output.result("")
-    for peer in found.peers:
+    for peer in peers:
         _show_peer(peer, found)
 
 
@@ -60,14 +71,35 @@ def _show_team(team: NamespaceStatus, *, is_owner: bool) -> None:
         heading = f"{team.namespace} is owned by {team.owner}."
         advice = f"To {other} instead, type on {team.owner}: {switch}"
     output.result(f"\n{heading}")
+    output.result(f"  {_repositories(team)}")
     if team.detail:
         output.result(f"  {team.ownership.upper()}: {team.detail}")
+        if team.problem:
+            output.result(f"  {team.problem.fix}")
         return
+    if team.problem and team.problem.kind == "removed":
+        output.result(f"  {other_hosts.describe_problem(team.problem)}")
+        return
+    if team.problem and team.problem.kind == "cannot_listen":
+        output.result(f"  No member can reach this machine. {team.problem.fix}")
     if team.exclusion == "worktree":
         output.result("  A claim counts only in its own worktree.")
     else:
         output.result("  A claim counts on all machines.")
     output.result(f"  {describe_edits(team.edits, team.exclusion)}\n  {advice}")
+
+
+def _repositories(team: NamespaceStatus) -> str:
+    if not team.remotes:
+        return f"It names no repository. To add a clone: git config synapse.namespace {texts.shell(team.namespace)}"
+    urls = dict.fromkeys(texts.said(texts.without_credentials(url), most=None) for url in team.remotes)
+    return f"Its repositories: {', '.join(urls)}"
+
+
+def _has_dismissed(peer: PeerStatus, found: TeamStatus) -> bool:
+    """Is this machine out of all teams of that owner? Then the lines about those teams have said it all."""
+    problems = [team.problem for team in found.namespaces if team.owner == peer.id]
+    return bool(problems) and all(problem and problem.kind == "removed" for problem in problems)
 
 
 def _show_peer(peer: PeerStatus, found: TeamStatus) -> None:
@@ -78,7 +110,7 @@ def _show_peer(peer: PeerStatus, found: TeamStatus) -> None:
     elif is_owner and peer.standing == "unreachable":
         output.message(
             f"note: `claim` is refused in its teams until {peer.id} answers again. If it has a new address, join "
-            "again. If it is gone for good: synapse-git team transfer --help"
+            "again. If the team has ended, use `team leave`. If it is gone for good: synapse-git team transfer --help"
         )
 
 

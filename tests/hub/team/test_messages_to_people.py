@@ -1,0 +1,33 @@
+"""`send --to MACHINE` reaches the person there."""
+
+from tests.hub.team.hosts import PROMPTLY_S, Host, found, join
+from tests.waiting import until
+
+
+def bodies(host, agent=""):
+    return [message["body"] for message in host.synapse("inbox", "--json", agent=agent).json()["messages"]]
+
+
+def test_every_machine_reaches_the_person_of_every_other_once(tmp_path):
+    """The owner, a member that listens and one that does not, in a team that sends no outlines."""
+    with Host(tmp_path, "a") as a, Host(tmp_path, "b") as b, Host(tmp_path, "c") as c:
+        assert join(b, *found(a)).code == 0
+        assert join(c, *found(a), "--listen", "127.0.0.1:0").code == 0
+        until(lambda: a.synapse("team", "status").out.count("(version") == 2, PROMPTLY_S)
+        hosts = (a, b, c)
+        for sender in hosts:
+            for reader in set(hosts) - {sender}:
+                sent = sender.synapse("send", "--to", reader.name, f"from {sender.name}")
+                assert sent.code == 0 and "no agent called" not in sent.err, sent.text
+        for reader in hosts:
+            expected = [f"from {host.name}" for host in hosts if host is not reader]
+            until(lambda reader=reader, expected=expected: sorted(bodies(reader)) == expected, PROMPTLY_S)
+        assert "2 messages for" in b.synapse("status").err
+
+
+def test_a_message_waits_for_a_machine_that_is_off_and_leaves_its_namesake_agent_alone(team):
+    a, b = team
+    b.stop_hub()
+    a.done("synapse-git", "send", "--to", "b", "for the person")
+    a.done("synapse-git", "send", "--to", "b/b", "for the agent")
+    until(lambda: (bodies(b), bodies(b, "b")) == (["for the person"], ["for the agent"]), PROMPTLY_S)

@@ -1,0 +1,78 @@
+"""What people and agents read while the owner cannot be reached, and afterwards."""
+
+import os
+import signal
+import socket
+from contextlib import contextmanager
+
+import pytest
+
+from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, free_port
+from tests.waiting import until
+
+
+@contextmanager
+def asleep(host):
+    pid = host.hub_pid()
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        os.kill(pid, signal.SIGCONT)
+
+
+def test_status_warns_in_the_teams_repositories_until_the_owner_is_back(team):
+    a, b = team
+    assert "warning" not in b.synapse("status").out
+    a.stop_hub()
+    b.stop_hub()  # also a hub that has never heard the owner knows
+    assert f"warning: a, the owner of {NAMESPACE}, cannot be reached" in b.synapse("status").out
+    assert "cannot be reached" not in b.synapse("status", cwd=b.init("other")).text
+    assert f"the team {NAMESPACE} is out of reach" in b.synapse("doctor", cwd=b.home).out
+    a.done("synapse-git", "hub", "start")
+    until(lambda: "warning" not in b.synapse("status").out, 3 * PROMPTLY_S)
+
+
+def test_doctor_fails_on_an_owner_that_cannot_listen_and_names_a_cure(box):
+    port = free_port()
+    box.done("synapse-git", "team", "init", NAMESPACE, "--listen", f"127.0.0.1:{port}")
+    box.stop_hub()
+    with socket.create_server(("127.0.0.1", port)):
+        diagnosis = box.synapse("doctor", "--json")
+        (wrong,) = [finding for finding in diagnosis.json()["findings"] if finding["ok"] is False]
+        assert diagnosis.code == 1 and "cannot listen" in wrong["what"]
+        assert "cannot listen" in box.synapse("status").out
+        cure = wrong["fix"].partition(": ")[2].replace("HOST:PORT", f"127.0.0.1:{free_port()}")
+        box.done("sh", "-c", cure)
+        assert box.synapse("doctor").code == 0
+
+
+def test_an_unanswered_check_is_no_override_and_no_push_of_others_work(team):
+    a, b = team
+    a.done("synapse-git", "claim", "src/a.py", agent="ana")
+    until(lambda: "a/ana" in b.synapse("status", "--all-hosts").out, PROMPTLY_S)
+    a.stop_hub()
+    assert "At the last contact, a/ana held src/a.py" in b.commit("src/a.py", "ben").err
+    pushed = b.git("push", "-q", "origin", "HEAD:topic")
+    assert pushed.code == 0 and "this push was not checked" in pushed.err and "working on" not in pushed.err
+    a.done("synapse-git", "hub", "start")
+    until(lambda: "was not checked against your claim" in a.synapse("inbox", agent="ana").out, PROMPTLY_S)
+    for host in team:
+        logged = host.synapse("log").out
+        assert "ben made an unchecked change (commit) on src/a.py" in logged and "overrode" not in logged
+
+
+@pytest.mark.parametrize("action", ["commit", "claim"])
+def test_a_holder_hears_only_of_refusals_that_somebody_waited_for(team, action):
+    a, b = team
+
+    def attempt():
+        return b.commit("src/a.py", "ben") if action == "commit" else b.synapse("claim", "src/a.py", agent="ben")
+
+    a.done("synapse-git", "claim", "src", agent="ana")
+    b.done("synapse-git", "check", "docs")  # leaves a connection open, in which the next request waits
+    with asleep(a):
+        assert "did not answer" in attempt().err
+    assert b.commit("src/b.py", "cy").code == 1
+    told = a.synapse("inbox", agent="ana").out
+    assert "b/cy was refused" in told and "b/ben was refused" not in told
