@@ -55,6 +55,7 @@ class TeamInitBody(Body, frozen=True, kw_only=True):
     namespace: str
     listen: str = ""
     remotes: tuple[str, ...] = ()
+    remove_remotes: tuple[str, ...] = ()
     exclusion: Literal["", "repository", "worktree"] = ""
     edits: Edits = ""
     name: str = ""

@@ -22,7 +22,7 @@ from synapse_hub.hub_config import HubFile, Namespace, Place
 from synapse_hub.service.services import Services
 from synapse_hub.service.teams import team_admission
 from synapse_hub.service.teams.namespace_change import convert
-from synapse_hub.team import joining
+from synapse_hub.team import dismissal, joining
 from synapse_hub.team.joining import OpenForPeers, TeamInitBody, TeamInviteBody, TeamJoinBody, TeamRemoveBody
 
 
@@ -80,12 +80,21 @@ def _owning(file: HubFile, body: TeamInitBody) -> HubFile:
     before = known or Namespace(file.id)
     entry = msgspec.structs.replace(
         before,
-        remotes=tuple(dict.fromkeys((*before.remotes, *body.remotes))),
+        remotes=tuple(dict.fromkeys((*_kept_remotes(before, body), *body.remotes))),
         exclusion=body.exclusion or before.exclusion,
         edits=body.edits or before.edits,
     )
     listen = place_to_listen(file, body.listen) or Place(hub_config.ANYWHERE[0], 0)
     return msgspec.structs.replace(file, listen=listen, namespaces={**file.namespaces, body.namespace: entry})
+
+
+def _kept_remotes(entry: Namespace, body: TeamInitBody) -> list[str]:
+    """The team's remotes without those to be removed. Raises: Rejected, if it lacks one of those."""
+    removed = {*map(canonical, body.remove_remotes)}
+    if unknown := removed - {*map(canonical, entry.remotes)}:
+        detail = f"{min(unknown)} is no repository of {body.namespace}"
+        raise Rejected("INVALID_REQUEST", detail, "See its repositories: synapse-git team status")
+    return [url for url in entry.remotes if canonical(url) not in removed]
 
 
 async def convert_claims(services: Services, body: TeamInitBody | TeamJoinBody, namespace: str) -> list[str]:
@@ -144,8 +153,7 @@ async def leave(services: Services, namespace: str) -> Left:
         raise Rejected("INVALID_REQUEST", f"this hub is not a member of {namespace}", "See: synapse-git team status")
     owners = [entry.owner] if entry and entry.owner != me else known.contested_by if known else ()
     # Notify the owners first: their addresses and keys are about to be deleted.
-    farewell = msgspec.json.encode(TeamRemoveBody(namespace=namespace, hub=me))
-    told = [not (await services.forwarder.ask(owner, "/v2/team/remove", farewell)).reason for owner in owners]
+    told = [await _tell_of_leaving(services, owner, namespace) for owner in owners]
     ended = [claim.task_id for _, claim in services.leases.own(services.hub.now()) if claim.namespace == namespace]
     async with services.team.lock:
         await services.change_team(joining.without(services.team.settings, namespace))
@@ -153,6 +161,15 @@ async def leave(services: Services, namespace: str) -> Left:
     held = [claim for claim in services.hub.state.claims.values() if claim.namespace == namespace]
     ended += await _take_away(services, held, f"{me} left the team of {namespace}")
     return Left(namespace=namespace, owner=", ".join(owners), told=all(told), ended=sorted(ended), id=me)
+
+
+async def _tell_of_leaving(services: Services, owner: str, namespace: str) -> bool:
+    """Returns whether the owner knows now that this hub is no member."""
+    follower = services.peer_feeds.get(owner)
+    was_dismissed = follower is not None and namespace in follower.dismissed
+    farewell = msgspec.json.encode(TeamRemoveBody(namespace=namespace, hub=services.team.id))
+    reply = await services.forwarder.ask(owner, "/v2/team/remove", farewell)
+    return not reply.reason or was_dismissed or dismissal.is_dismissal(reply)
 
 
 async def remove(services: Services, namespace: str, hub: str, *, leaves: bool) -> Removed:

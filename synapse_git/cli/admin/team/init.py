@@ -20,7 +20,7 @@ from synapse_git.cli.admin.team.common import (
     name_option,
 )
 from synapse_git.cli.admin.team.invite import instructions
-from synapse_git.cli.admin.team.repositories import conversion, note_converted, register_current
+from synapse_git.cli.admin.team.repositories import conversion, note_converted, note_remotes, register_current
 from synapse_git.cli.admin.team.standby import share_journal
 from synapse_git.cli.common import confirmation, other_hosts, output, worktree_setup
 from synapse_git.cli.common.command import command, text
@@ -45,8 +45,13 @@ Either way, machines share branch names, paths and line numbers, but no code."""
 )
 @listen_option
 @click.option(
-    "--remote", metavar="URL", type=text, multiple=True, help="Add a repository. [for a new team, this one's remotes]"
+    "--remote",
+    metavar="URL",
+    type=text,
+    multiple=True,
+    help="Add an address of the project's repository. [for a new team, this clone's remotes]",
 )
+@click.option("--remove-remote", metavar="URL", type=text, multiple=True, help="Remove such an address.")
 @click.option(
     "--exclusion",
     type=click.Choice(["repository", "worktree"]),
@@ -56,21 +61,32 @@ Either way, machines share branch names, paths and line numbers, but no code."""
 @click.option("--journal", metavar="URL", type=text, help="A database for the hub's journal: postgresql://HOST/NAME")
 @convert_option
 def init(
-    context: Context, namespace: str, remote: tuple[str, ...], journal: str | None, convert: bool, **options: str | None
+    context: Context,
+    namespace: str,
+    remote: tuple[str, ...],
+    remove_remote: tuple[str, ...],
+    journal: str | None,
+    convert: bool,
+    **options: str | None,
 ) -> None:
     """Start a team, or change its settings.
 
     This machine becomes the owner of NAMESPACE, and grants its claims. Prints an address, and a token for one machine.
     Without --listen, it listens on all interfaces. Without --edits, it asks on a terminal, and locks in a script.
     Repeating it changes only what you name. With --journal, other hubs can take over; see `team standby`.
+    All remotes of a team share their paths, so give each project a NAMESPACE of its own.
 
     \b
       synapse-git team init acme/api --edits warn            # for the remotes of this repository
       synapse-git team init acme/api --listen 10.0.0.7:8731  # listen at this address only
+      synapse-git team init acme/web --remote URL            # another project, or on a server without a clone
     """
     before = other_hosts.team_status(context)
-    is_new = not any(team.namespace == namespace for team in before.namespaces)
+    known = next((team for team in before.namespaces if team.namespace == namespace), None)
+    is_new = known is None
     body = given(options) | {"namespace": namespace, "remotes": remote}
+    if remove_remote:
+        body["remove_remotes"] = remove_remote
     if is_new and not remote and context.checkout_if_any:
         body["remotes"] = context.checkout.remotes()
     if is_new and "edits" not in body and _can_ask(context):
@@ -86,8 +102,11 @@ def init(
             f"note: the address was {before.listen}. Connected machines follow by themselves, from version 0.6.0 on. "
             "Others that cannot reach this one any more must join again, and keep their claims"
         )
+    note_remotes(namespace, known, remote, remove_remote)
+    if is_new and not body["remotes"] and not context.checkout_if_any:
+        output.message(f"note: the team has no repository yet. Add it: {init_command(namespace, '--remote URL')}")
     note_converted(namespace, started.converted)
-    here = register_current(context, namespace)
+    here = register_current(context, namespace, is_expected=not remove_remote)
     if here and not context.json and not worktree_setup.hooks(here.root, context.env).active:
         output.message("note: commits are not checked here yet: synapse-git install")
 

@@ -52,7 +52,7 @@ def join(context: Context, convert: bool, **options: str | None) -> None:
     note_converted(joined.namespace, joined.converted)
     if here := register_current(context, joined.namespace):
         _guard(context, here)
-    elif context.checkout_if_any is None and not context.json:
+    elif context.checkout_if_any is None and not context.json and not options["listen"]:  # a server needs no clone
         output.message("note: this directory is not in a repository. Type in your clone: synapse-git install")
 
 

@@ -2,27 +2,38 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 import click
 
+from synapse_git.agents import agent_names
 from synapse_git.base import texts
+from synapse_git.base.errors import EXIT_REFUSED
 from synapse_git.cli.admin.team.common import TIMEOUT_S, only_team
-from synapse_git.cli.common import other_hosts, output
+from synapse_git.cli.common import confirmation, other_hosts, output
 from synapse_git.cli.common.command import command, text
 from synapse_git.cli.common.context import Context
 from synapse_git.views.replies.decoding import decode
-from synapse_git.views.replies.teams import Left, Removed, Transferred
+from synapse_git.views.replies.teams import Left, Removed, TeamStatus, Transferred
 
 _TRANSFER_S = 120.0
 
 
 @command()
 @click.argument("namespace", metavar="[NAMESPACE]", type=text, required=False)
-def leave(context: Context, namespace: str | None) -> None:
+def leave(context: Context, namespace: str | None) -> int:
     """Leave a team.
 
-    This machine's claims in it end, and commits here are not checked against it any more.
+    This machine's claims in it end, and commits here are not checked against it any more. If this machine owns the
+    team, that ends it for all members, so on a terminal you are asked first. To keep the team, use `team transfer`.
     """
-    namespace = namespace or only_team(other_hosts.team_status(context).namespaces)
+    status = other_hosts.team_status(context)
+    namespace = namespace or only_team(status.namespaces)
+    members = [member for team in status.namespaces if team.namespace == namespace for member in team.members]
+    is_asked = not context.json and confirmation.is_interactive() and not agent_names.by_agent(context.env)
+    if members and is_asked and not _confirm_end(status, namespace, members):
+        output.result("Nothing was changed.")
+        return EXIT_REFUSED
     reply = context.command("/v2/team/leave", {"namespace": namespace}, patience_s=TIMEOUT_S)
     left = decode(reply.document, Left)
     sentences = [f"Left {namespace}."]
@@ -37,6 +48,28 @@ def leave(context: Context, namespace: str | None) -> None:
             f"note: {left.owner} could not be told. If it still lists this machine, type there: "
             f"synapse-git team remove {texts.shell_operand(namespace)} {texts.shell(left.id)}"
         )
+    if members and not context.json:
+        output.message(
+            f"note: the team has ended for {', '.join(members)}. Each works alone, with a warning, until it leaves too"
+        )
+    return 0
+
+
+def _confirm_end(status: TeamStatus, namespace: str, members: Sequence[str]) -> bool:
+    """Ask an owner whether its team is to end."""
+    output.message(
+        f"This machine owns {namespace}. Leaving ends the team and all its claims, also for {', '.join(members)}."
+    )
+    listening = [peer.id for peer in status.peers if peer.id in members and peer.url]
+    heir = (listening or members)[0]
+    transfer = f"synapse-git team transfer {texts.shell_operand(namespace)} {texts.shell(heir)}"
+    output.message(f"To keep the team, make a member its owner first: {transfer}")
+    if not listening:
+        output.message(
+            f"{heir} must listen for that. Invite it again, and type there: "
+            "synapse-git team join URL --listen HOST:PORT"
+        )
+    return confirmation.confirm("End the team?")
 
 
 @command()
@@ -52,7 +85,7 @@ def remove(context: Context, namespace: str, hub: str) -> None:
     """
     reply = context.command("/v2/team/remove", {"namespace": namespace, "hub": hub})
     removed = decode(reply.document, Removed)
-    lines = [f"Removed {hub} from {namespace}."]
+    lines = [f"Removed {hub} from {namespace}. It works alone from now on."]
     if removed.released:
         lines.append(f"Its claims are free for others in a minute: {', '.join(removed.released)}")
     if removed.revoked:
@@ -60,7 +93,7 @@ def remove(context: Context, namespace: str, hub: str) -> None:
     context.answer(reply.body, "\n".join(lines))
 
 
-@command(hidden=True)
+@command()
 @click.argument("namespace", metavar="NAMESPACE", type=text)
 @click.argument("hub", metavar="HUB", type=text)
 @click.option("--from-dead", is_flag=True, help="Take over on this machine, which is HUB, from an owner that is dead.")

@@ -7,10 +7,12 @@ from contextlib import suppress
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
+from synapse_git.cli.admin.team.common import init_command
 from synapse_git.cli.common import output, worktree_setup
 from synapse_git.cli.common.context import Context
 from synapse_git.repo import checkout
 from synapse_git.repo.checkout import Checkout
+from synapse_git.views.replies.teams import NamespaceStatus
 
 
 def conversion(context: Context) -> dict[str, object]:
@@ -32,8 +34,32 @@ def note_converted(namespace: str, tasks: Sequence[str]) -> None:
         output.message(f"note: {texts.relocation({'moved': tasks}, namespace)}")
 
 
-def register_current(context: Context, namespace: str) -> Checkout | None:
-    """Tell the hub that the current repository belongs to the team, and return it. If it does not, tell the user."""
+def note_remotes(namespace: str, before: NamespaceStatus | None, given: Sequence[str], removed: Sequence[str]) -> None:
+    """Say what follows from the remotes that `team init` was given. ``before``: None for a new team."""
+    known = {checkout.canonical(url) for url in before.remotes} if before else set()
+    added = [*{checkout.canonical(url): url for url in given if checkout.canonical(url) not in known}.values()]
+    if before and before.members and (added or removed):
+        # A member takes remotes only when it joins, so that an owner cannot draw its other clones into the team.
+        invite = f"synapse-git team invite --uses {len(before.members)} {texts.shell_operand(namespace)}"
+        output.message(
+            f"note: members must join again to follow this change: {', '.join(before.members)}. "
+            f"They keep their claims. Invite them: {invite}"
+        )
+    for url in added if known else added[1:]:
+        shown = texts.without_credentials(url)
+        output.message(
+            f"note: {texts.said(shown, most=None)} now counts as another address of the same project, so a claim on a "
+            "path covers that path in all of them. An unrelated repository needs a second namespace instead:\n"
+            f"  {init_command(namespace, f'--remove-remote {texts.shell(shown)}')}\n"
+            f"  synapse-git team init OTHER_NAMESPACE --remote {texts.shell(shown)}"
+        )
+
+
+def register_current(context: Context, namespace: str, *, is_expected: bool = True) -> Checkout | None:
+    """Tell the hub that the current repository belongs to the team, and return it.
+
+    If it does not, and ``is_expected`` to, tell the user.
+    """
     here = context.checkout_if_any
     if here is None:
         return None
@@ -45,9 +71,10 @@ def register_current(context: Context, namespace: str) -> Checkout | None:
     except CheckoutError as error:
         output.message(f"note: {error}")
         return None
-    if not context.json:
+    if is_expected and not context.json:
         output.message(
-            f"note: this repository does not belong to {namespace}. To add it on this machine: "
+            f"note: this repository does not belong to {namespace}. Another project needs a team of its own. "
+            "If it is the same project, add it on this machine: "
             f"git config synapse.namespace {texts.shell(namespace)} && synapse-git install"
         )
     return None

@@ -1,15 +1,11 @@
 """What `team init` asks, where it listens, and which address it prints."""
 
-import os
-import pty
 import re
 import socket
-import subprocess
-from contextlib import suppress
 
 import pytest
 
-from tests.box import PROGRAMS
+from tests.cli.admin.team.terminal import typed_into
 from tests.hub.team import network
 from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, edits_of, free_port, invite, join, pair
 from tests.waiting import until
@@ -20,15 +16,7 @@ INIT = ("team", "init", NAMESPACE, "--listen", "127.0.0.1:0")
 def on_a_terminal(box, typed, *options):
     """The exit status of `team init`, where the person types ``typed``."""
     box.done("synapse-git", "hub", "start")
-    ours, theirs = pty.openpty()
-    command = [PROGRAMS / "synapse-git", *INIT, *options]
-    with subprocess.Popen(command, env=box.env, cwd=box.home, stdin=theirs, stdout=theirs, stderr=theirs) as process:
-        os.close(theirs)
-        with open(ours, "r+b", buffering=0) as terminal, suppress(OSError):  # Linux ends a terminal with EIO
-            terminal.write(typed)
-            while terminal.read(4096):
-                pass
-    return process.returncode
+    return typed_into(box, [*INIT, *options], typed).code
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,37 @@
+"""What an owner is asked and told when it leaves its team."""
+
+import re
+
+from tests.cli.admin.team.terminal import typed_into
+from tests.hub.team.hosts import invite, join, pair
+
+
+def leave(host, answer):
+    return typed_into(host, ["team", "leave"], answer, after=b"[y/N]")
+
+
+def owners(host):
+    return [team["owner"] for team in host.synapse("team", "status", "--json").json()["namespaces"]]
+
+
+def test_an_owner_is_asked_and_offered_a_transfer_that_works(box, tmp_path):
+    with pair(box, tmp_path) as (a, b):
+        declined = leave(a, b"\n")
+        assert declined.code == 1 and "also for b." in declined.out and "b must listen" in declined.out
+        assert owners(a) == ["a"]
+
+        assert join(b, *invite(a), "--listen", "127.0.0.1:0").code == 0
+        declined = leave(a, b"n\n")
+        assert "must listen" not in declined.out
+        a.done("sh", "-c", re.search("owner first: (.*)", declined.out)[1])
+        assert owners(a) == ["b"]
+
+        ended = leave(b, b"y\n")
+        assert ended.code == 0 and "the team has ended for a" in ended.out and owners(b) == []
+        as_member = leave(a, b"")
+        assert as_member.code == 0 and as_member.out == "Left acme/api.\n"
+
+
+def test_the_help_says_what_a_team_is_for_and_lists_transfer(box):
+    shown = box.done("synapse-git", "team", "--help")
+    assert "conflicts" in shown and re.search(r"^  transfer ", shown, re.MULTILINE)

@@ -1,0 +1,45 @@
+"""Adding and removing a team's repositories."""
+
+import re
+
+from tests.hub.team.hosts import NAMESPACE, invite, join, pair
+
+
+def test_an_added_remote_is_listed_without_credentials_and_reaches_a_member_that_joins_again(box, tmp_path):
+    mirror = "https://example.org/acme/api.git"
+    with pair(box, tmp_path) as (a, b):
+        b.done("synapse-git", "claim", "src", agent="ben")
+        added = a.synapse("team", "init", NAMESPACE, "--remote", "https://ana:secret@example.org/acme/api.git")
+        listed = a.synapse("team", "status").out
+        assert "must join again to follow this change: b" in added.err
+        assert mirror in listed and "secret" not in listed + added.text
+        assert mirror not in b.synapse("team", "status").out
+
+        invited = a.done("sh", "-c", re.search("Invite them: (.*)", added.err)[1])
+        assert join(b, *re.search(r"team join (\S+)\n.*once: (\S+)", invited).groups()).code == 0
+        assert mirror in b.synapse("team", "status").out
+        b.done("synapse-git", "renew", agent="ben")
+        assert "note" not in a.synapse("team", "init", NAMESPACE, "--remote", "git@example.org:acme/api").err
+
+
+def test_the_advised_second_namespace_keeps_unrelated_repositories_apart(box, tmp_path):
+    with pair(box, tmp_path) as (a, b):
+        web = a.init("web")
+        a.done("git", "remote", "add", "origin", "https://example.org/acme/web.git", cwd=web)
+        a.done("synapse-git", "install", cwd=web)
+        b.done("synapse-git", "claim", "src/a.py", agent="ben")
+        added = a.synapse("team", "init", NAMESPACE, "--remote", "https://example.org/acme/web.git", cwd=web)
+        assert "needs a second namespace" in added.err
+        assert a.synapse("check", "src/a.py", cwd=web).code == 1
+
+        for advised in re.findall(r"^  (synapse-git team init .*)", added.err, re.MULTILINE):
+            a.done("sh", "-c", advised.replace("OTHER_NAMESPACE", "acme/web"), cwd=web)
+        a.done("synapse-git", "claim", "src/a.py", cwd=web)
+        assert a.synapse("check", "src/a.py").code == 1
+        assert join(b, *invite(a, "acme/web")).code == 0
+        assert "is no repository of" in a.synapse("team", "init", NAMESPACE, "--remove-remote", "nonsense").err
+
+
+def test_a_team_that_is_started_outside_a_clone_is_told_to_name_its_repository(box):
+    assert "--remote URL" in box.synapse("team", "init", NAMESPACE, "--listen", "127.0.0.1:0").err
+    assert "It names no repository" in box.synapse("team", "status").out
