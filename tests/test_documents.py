@@ -6,6 +6,7 @@ import ast
 import os
 import re
 import signal
+import sys
 from collections.abc import Iterator
 from contextlib import ExitStack
 from functools import cache
@@ -48,7 +49,7 @@ from synapse_hub.team.joining import (
 )
 from synapse_hub.team.outline_board import Report
 from synapse_hub.team.transfer import TeamInheritBody, TeamTransferBody
-from tests import cli_reference, kinds
+from tests import cli_reference, kinds, systemd
 from tests.box import Box
 from tests.faults.scale import long_only, variants
 from tests.hub.team.hosts import Host, free_port, join, origin
@@ -122,12 +123,13 @@ def _sections(text: str, level: int) -> dict[str, str]:
 # ---- sessions ----
 
 
-def _steps(page: Path) -> list[tuple[str, list[str]]]:
-    """Each command of the page's console fences with the lines that it should print."""
+def _steps(page: Path, section: str = "") -> list[tuple[str, list[str]]]:
+    """Each command of the console fences of a page or a section, with the lines that it should print."""
+    text = _sections(page.read_text(), 2)[section] if section else page.read_text()
     steps: list[tuple[str, list[str]]] = []
-    for fence in re.findall(r"^```console\n(.*?)^```$", page.read_text(), flags=re.MULTILINE | re.DOTALL):
+    for fence in re.findall(r"^```console\n(.*?)^```$", text, flags=re.MULTILINE | re.DOTALL):
         for line in fence.splitlines():
-            if re.match(r"(?:first|second)?\$ ", line):
+            if re.match(r"(?:first|second|server)?\$ ", line):
                 steps.append((line.removeprefix("$ "), []))
             elif line.startswith("> "):
                 steps[-1] = (f"{steps[-1][0]}\n{line[2:]}", [])
@@ -173,25 +175,66 @@ def test_the_sessions_in_a_page_run_as_printed(page: Path, box: Box) -> None:
         assert _matches(expected, actual), f"$ {command}\n{actual}\nis not what the page shows:\n" + "\n".join(expected)
 
 
+def _play(sections: list[str], hosts: list[Host], real: dict[str, str]) -> list[int]:
+    """Run sections of the team's page, and return the exit statuses. ``real``: what stands in for its addresses."""
+
+    def here(text: str) -> str:
+        for shown, actual in real.items():
+            text = text.replace(shown, actual)
+        return text
+
+    token, codes = b"", list[int]()
+    for step, expected in (step for section in sections for step in _steps(TWO_MACHINES, section)):
+        name, _, command = here(step).partition("$ ")
+        host = next(host for host in hosts if host.name == name)
+        ended = host.run("bash", "-c", f"exec 2>&1\n{command}", stdin=token)
+        lines = [*map(here, expected)]
+        assert _matches(lines, ended.out), f"{step}\n{ended.out}\nis not what the page shows:\n" + "\n".join(lines)
+        codes.append(ended.code)
+        if told := re.search(r"which counts .*: (\S+)", ended.out):
+            token = told[1].encode()
+    return codes
+
+
 def test_two_machines_come_to_a_refused_commit_as_the_page_shows(box: Box, tmp_path: Path) -> None:
     """Its commands, on two hosts, with a free port for the one in the page."""
     upstream = origin(box)
-    place = f"127.0.0.1:{free_port()}"
-    token, codes = b"", list[int]()
     with Host(tmp_path, "first") as first, Host(tmp_path, "second") as second:
         for host in (first, second):
             host.clone(upstream)
             host.done("synapse-git", "uninstall")
-        for step, expected in _steps(TWO_MACHINES):
-            name, _, command = step.replace("10.0.0.7:8731", place).partition("$ ")
-            host = first if name == "first" else second
-            ended = host.run("bash", "-c", f"exec 2>&1\n{command}", stdin=token)
-            lines = [line.replace("10.0.0.7:8731", place) for line in expected]
-            assert _matches(lines, ended.out), f"{step}\n{ended.out}\nis not what the page shows:\n" + "\n".join(lines)
-            codes.append(ended.code)
-            if told := re.search(r"which counts .*: (\S+)", ended.out):
-                token = told[1].encode()
+        sections = ["Start a team", "Join it", "Keep a file to yourself"]
+        codes = _play(sections, [first, second], {"10.0.0.7:8731": f"127.0.0.1:{free_port()}"})
     assert codes == [0, 0, 0, 0, 0, 1]
+
+
+@pytest.mark.skipif(not sys.platform.startswith("linux"), reason="plays systemd's part")
+@pytest.mark.parametrize(
+    "sections",
+    [["Let a server own the team"], ["Start a team", "Join it", "Move a team to a server"]],
+    ids=["new", "moved"],
+)
+def test_a_server_without_a_clone_owns_the_team_as_the_page_shows(
+    box: Box, tmp_path: Path, sections: list[str]
+) -> None:
+    """Its hub runs as a service, and still decides between the laptops after a reboot."""
+    upstream = origin(box)
+    real = {f"10.0.0.{number}:8731": f"127.0.0.1:{free_port()}" for number in (7, 9)}
+    real["git@example.com:acme/api.git"] = str(upstream)
+    with Host(tmp_path, "first") as first, Host(tmp_path, "second") as second, Host(tmp_path, "server") as server:
+        systemd.provide(server)
+        for host in (first, second):
+            host.clone(upstream)
+            host.done("synapse-git", "uninstall")
+        assert set(_play(sections, [first, second, server], real)) == {0}
+        assert "enable-linger" in (server.home / "asked").read_text()
+        first.done("synapse-git", "claim", "src/a.py", "-t", "login", agent="ana")
+        server.stop_hub()
+        server.done("systemctl", "--user", "restart", "synapse-git.service")
+        until(lambda: second.synapse("claim", "docs", agent="ben").code == 0, 30)
+        assert "task login" in second.commit("src/a.py", "ben").err
+        assert f"Its repositories: {upstream}" in server.synapse("team", "status").out
+        assert server.synapse("doctor").code == 0
 
 
 @long_only

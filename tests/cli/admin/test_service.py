@@ -11,29 +11,18 @@ import pytest
 
 from synapse_git.base.errors import UsageError
 from synapse_git.cli.admin.hub import service
+from tests import systemd
 from tests.box import Box
 from tests.faults.scale import long_only
 from tests.waiting import until
 
 pytestmark = pytest.mark.skipif(not sys.platform.startswith("linux"), reason="plays systemd's part")
 
-# Writes down what it is asked; `restart` starts what the unit names, as systemd would.
-_SYSTEMCTL = """#!/bin/sh
-echo "$*" >> "$HOME/asked"
-unit="$XDG_CONFIG_HOME/systemd/user/synapse-git.service"
-case "$*" in
-*restart*)
-    command=$(sed -n 's/^ExecStart=//p' "$unit")
-    ( eval "exec $command" >/dev/null 2>"$HOME/hub.err" ) &;;
-esac
-"""
-
 
 @pytest.fixture
 def managed(box: Box) -> Box:
     """A box whose systemd can be reached."""
-    box.write("bin/systemctl", _SYSTEMCTL).chmod(0o755)
-    box.env["PATH"] = f"{box.cwd}/bin:{box.env['PATH']}"
+    systemd.provide(box)
     return box
 
 
