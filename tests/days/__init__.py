@@ -1,0 +1,6 @@
+"""Days against Git: a seeded simulation of people and coding agents, judged by plain Git.
+
+A seed draws a world (`worlds`) and then steps (`steps`). They run through the command line and the installed hooks,
+with real hubs. Every line that somebody writes has a unique mark, and each branch's base is recorded when it is made.
+The six `properties` use only those facts and Git (`oracle`). Nothing here imports the product.
+"""

@@ -1,0 +1,145 @@
+"""A day in progress: who is there, what has happened, and how a step has somebody do something."""
+
+from __future__ import annotations
+
+import itertools
+import random
+import textwrap
+import time
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+from pathlib import Path
+
+from tests.days import limits, snapshot
+from tests.days.facts import Act, Actor, Facts, Kind
+from tests.days.limits import Finding
+from tests.days.machine import Machine, Result
+from tests.days.project import Project
+from tests.days.session import Call, Session
+from tests.days.snapshot import Snapshot, Worktree
+
+_SAYS_YES = 0.6
+_SHOWN_LINES = 8
+_PATIENCE_S = 20
+_POLL_S = 0.1
+
+
+class Violation(Exception):
+    """A property does not hold. It ends the day."""
+
+    def __init__(self, finding: Finding) -> None:
+        self.finding = finding
+
+
+class Day:
+    """``now``: the state after the last act. ``watchers`` are called with each act. ``focus``: where work was last."""
+
+    def __init__(self, seed: int, project: Project, watchers: Sequence[Callable[[Day, Act], None]]) -> None:
+        self.project = project
+        self.world = project.world
+        self.oracle = project.oracle
+        self.dice = random.Random(seed)
+        self.facts = Facts()
+        self.sessions: list[Session] = []
+        self.focus = project.machines[0].clone
+        self.script: list[str] = []
+        self.counts = Counter[tuple[str, str]]()
+        self.now = snapshot.take(project.machines, project.servers)
+        self._watchers = watchers
+        self._numbers = itertools.count(1)
+
+    # ---- drawing ----
+
+    def number(self) -> int:
+        return next(self._numbers)
+
+    def chance(self, probability: float) -> bool:
+        return self.dice.random() < probability
+
+    def published(self, base: str) -> str:
+        """The remote's name for a long-lived branch, such as ``upstream/main``."""
+        return f"{self.world.flow.remote}/{base}"
+
+    def worktree(self, root: Path) -> Worktree:
+        return self.now.worktrees[root]
+
+    # ---- acting ----
+
+    def run(self, actor: Actor, root: Path, command: str, kind: Kind = Kind.GIT) -> Act:
+        """Have a person type a command, or an agent call its shell."""
+        if isinstance(actor, Machine):
+            return self.perform(actor, root, command, kind, lambda _: Call(actor.run(command, root)))
+        return self.perform(actor, root, command, kind, lambda yes: actor.bash(command, says_yes=yes))
+
+    def synapse(self, machine: Machine, root: Path, arguments: str) -> Act:
+        return self.run(machine, root, f"synapse-git {arguments}", Kind.PRODUCT)
+
+    def perform(self, actor: Actor, root: Path, command: str, kind: Kind, do: Callable[[bool], Call]) -> Act:
+        """Record and check what ``do`` does. It gets the person's answer, in case a hook asks."""
+        self.note(f"{actor.name} in {root.relative_to(self.project.top)}$ {command}")
+        call = do(self.chance(_SAYS_YES))
+        before, self.now = self.now, snapshot.take(self.project.machines, self.project.servers)
+        act = Act(actor, root, command, kind, call, before, self.now)
+        self._note_outcome(act)
+        self._name_new_branches(act)
+        self._note_paths(before)
+        self._note_paths(self.now)
+        for watcher in self._watchers:
+            watcher(self, act)
+        return act
+
+    def query(self, machine: Machine, arguments: str) -> Result:
+        """Ask the product for JSON. This changes nothing, so it is not in the script."""
+        result = machine.run(f"synapse-git {arguments} --json")
+        if "Traceback" in result.text or not result.out:
+            self.fail("a command crashed", f"synapse-git {arguments} --json", result.text)
+        return result
+
+    def patiently(self) -> Iterator[None]:
+        """Yield until the hub has had ample time for its background work. The caller leaves the loop when content."""
+        deadline = time.monotonic() + _PATIENCE_S
+        while time.monotonic() < deadline:
+            yield
+            time.sleep(_POLL_S)
+        yield
+
+    # ---- recording ----
+
+    def note(self, line: str) -> None:
+        self.script.append(line)
+
+    def count(self, table: str, name: str, times: int = 1) -> None:
+        self.counts[table, name] += times
+
+    def fail(self, kind: str, detail: str, said: str = "", paths: Sequence[str] | set[str] = ()) -> None:
+        """Raises: Violation, unless a stated limit covers the finding."""
+        finding = Finding(kind, detail, said, paths)
+        limit = limits.excuse(self.world, finding)
+        if limit is None:
+            raise Violation(finding)
+        self.count("limit", limit)
+
+    def _note_outcome(self, act: Act) -> None:
+        if act.call.asked:
+            self.note("    # the person is asked, and says " + ("yes" if act.call.ran else "no"))
+        elif not act.call.ran:
+            self.note("    # refused")
+        elif not act.succeeded:
+            self.note(f"    # exit status {act.call.result.code}")
+        said = act.said.strip()
+        if act.call.result.out.startswith("{"):
+            said = " ".join(act.call.result.out.split())
+        for line in said.splitlines()[:_SHOWN_LINES]:
+            self.note(textwrap.indent(line, "    # "))
+
+    def _name_new_branches(self, act: Act) -> None:
+        """A detached worktree that is put on a new branch keeps its base."""
+        for worktree in act.after.worktrees.values():
+            base = self.facts.bases.get(worktree.root.name)
+            if base and worktree.branch and worktree.branch not in self.world.flow.bases:
+                self.facts.bases.setdefault(worktree.branch, base)
+
+    def _note_paths(self, state: Snapshot) -> None:
+        for worktree in state.worktrees.values():
+            for path, found in worktree.files.items():
+                self.facts.written_in = dict.fromkeys(found, path) | self.facts.written_in

@@ -1,0 +1,30 @@
+"""The findings that are no fault: the manual states the limit, and the product admits it at the time.
+
+Nothing else may excuse a finding. Each entry names the place in the manual, and is counted in the summary.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+from typing import NamedTuple
+
+from tests.days.worlds import World
+
+
+class Finding(NamedTuple):
+    """``kind``: a short fixed phrase. ``said``: what the product printed. ``paths``: the files concerned."""
+
+    kind: str
+    detail: str
+    said: str = ""
+    paths: Collection[str] = ()
+
+
+Limit = Callable[[World, Finding], bool]
+
+LIMITS: dict[str, Limit] = {}
+
+
+def excuse(world: World, finding: Finding) -> str | None:
+    """The name of the limit that covers the finding."""
+    return next((name for name, applies in LIMITS.items() if applies(world, finding)), None)

@@ -1,0 +1,110 @@
+"""Plain Git's answers: which marks a commit has, and whether two commits merge.
+
+The oracle has a repository of its own that borrows the objects of all others. So it sees what a shallow or partial
+clone lacks, and asking it changes nothing in a clone.
+"""
+
+from __future__ import annotations
+
+import re
+import subprocess
+from collections.abc import Iterable, Iterator
+from functools import cache
+from pathlib import Path
+from typing import NamedTuple
+
+from tests.days import marks
+from tests.days.marks import Marks
+
+_LFS_POINTER = re.compile(r"^oid sha256:(\w+)$", re.MULTILINE)
+_TREE_ENTRY = re.compile(rb"(\d+) [^\0]+\0(.{20})", re.DOTALL)
+_SUBMODULE_MODE = b"160000"
+
+
+class Change(NamedTuple):
+    added: Marks
+    removed: Marks
+
+
+class Oracle:
+    def __init__(self, top: Path, git_dirs: Iterable[Path], env: dict[str, str], attributes: str) -> None:
+        self._top = top
+        self._git_dir = top / "oracle.git"
+        self._env = env | {"GIT_DIR": str(self._git_dir)}
+        self._git("init", "-q", "--bare", "--template=")
+        (self._git_dir / "info").mkdir()
+        (self._git_dir / "info/attributes").write_text(attributes)
+        (self._git_dir / "objects/info/alternates").write_text("".join(f"{one}/objects\n" for one in git_dirs))
+        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "start_new_session": True}
+        self._objects = subprocess.Popen(["git", "cat-file", "--batch"], env=self._env, **pipes)
+        self.marks = cache(self._marks)
+        self.history = cache(self._history)
+
+    def close(self) -> None:
+        with self._objects:
+            self._objects.kill()
+
+    def merge_base(self, one: str, other: str) -> str:
+        return self._git("merge-base", one, other).stdout.strip()
+
+    def contains(self, commit: str, ancestor: str) -> bool:
+        return self.merge_base(commit, ancestor) == ancestor
+
+    def change(self, commit: str, since: str) -> Change:
+        """What ``commit`` has done since it parted from ``since``."""
+        start = self.marks(self.merge_base(commit, since))
+        return Change(self.marks(commit) - start, start - self.marks(commit))
+
+    def merge(self, one: str, other: str) -> str | None:
+        """The merge commit, or None if they conflict."""
+        merged = self._git("merge-tree", "--write-tree", one, other)
+        if merged.returncode:
+            return None
+        return self._git("commit-tree", "-m", "Merge", "-p", one, "-p", other, merged.stdout.strip()).stdout.strip()
+
+    def commit_files(self, root: Path, head: str) -> str:
+        """A commit of all that is in the worktree, or ``head`` if nothing is uncommitted."""
+        (self._git_dir / "index").unlink(missing_ok=True)
+        self._git("read-tree", head)
+        self._git("-C", str(root), "--work-tree=.", "add", "-A")
+        tree = self._git("write-tree").stdout.strip()
+        if tree == self._git("rev-parse", f"{head}^{{tree}}").stdout.strip():
+            return head
+        return self._git("commit-tree", "-m", "Uncommitted", "-p", head, tree).stdout.strip()
+
+    def _marks(self, name: str) -> Marks:
+        """The marks in a commit's files, in a tree or in a blob."""
+        kind, content = self._read(name)
+        if kind == "commit":
+            return self.marks(content.split()[1].decode())
+        if kind == "tree":
+            return marks.union(map(self.marks, _entries(content)))
+        text = content.decode(errors="replace")
+        for digest in _LFS_POINTER.findall(text):
+            text += (self._top / "lfs/objects" / digest[:2] / digest[2:4] / digest).read_text()
+        return marks.find(text)
+
+    def _history(self, commit: str) -> Marks:
+        """The marks in a commit and all of its ancestors."""
+        header = self._read(commit)[1].partition(b"\n\n")[0].decode()
+        parents = re.findall(r"^parent (\w+)$", header, re.MULTILINE)
+        return self.marks(commit) | marks.union(map(self.history, parents))
+
+    def _read(self, name: str) -> tuple[str, bytes]:
+        self._objects.stdin.write(f"{name}\n".encode())
+        self._objects.stdin.flush()
+        _, kind, size = self._objects.stdout.readline().decode().split()
+        return kind, self._objects.stdout.read(int(size) + 1)[:-1]
+
+    def _git(self, *words: str) -> subprocess.CompletedProcess[str]:
+        """Exit status 1 is an answer. Any higher one is an error."""
+        ran = subprocess.run(["git", *words], cwd=self._top, env=self._env, capture_output=True, text=True)
+        if ran.returncode > 1:
+            raise RuntimeError(f"the oracle's git {' '.join(words)} failed: {ran.stderr}")
+        return ran
+
+
+def _entries(tree: bytes) -> Iterator[str]:
+    for mode, name in _TREE_ENTRY.findall(tree):
+        if mode != _SUBMODULE_MODE:
+            yield name.hex()

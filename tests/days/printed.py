@@ -1,0 +1,36 @@
+"""Find the commands that the product prints for somebody to paste."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import Any
+
+from tests.days.machine import Result
+
+# A command follows a colon or stands indented on a line of its own, and ends with its sentence.
+_COMMAND = re.compile(r"(?:(?<!synapse-git): +|^ +)((?:synapse-git|git) [a-z-].*?)(?=\. [A-Z]|[,;] |  | \(|$)", re.M)
+_PLACEHOLDER = re.compile(r"(?<![\w/.])(?!HEAD\b)[A-Z]{3,}\b|…")
+
+
+def commands(text: str) -> list[str]:
+    """Those with a placeholder such as PATH are left out."""
+    found = [command for command in _COMMAND.findall(text) if not _PLACEHOLDER.search(command)]
+    return list(dict.fromkeys(found))
+
+
+def text_of(result: Result) -> str:
+    """What a command printed, with each string of a JSON document on a line of its own."""
+    if not result.out.startswith("{"):
+        return result.text
+    return "\n".join(f"  {string}" for string in _strings(result.json()))
+
+
+def _strings(value: Any) -> Iterator[str]:
+    if isinstance(value, str):
+        yield value
+    elif isinstance(value, dict):
+        yield from _strings(list(value.values()))
+    elif isinstance(value, list):
+        for item in value:
+            yield from _strings(item)

@@ -1,0 +1,126 @@
+"""1. No mark vanishes, unless its writer removed it, the person said yes, or a printed command brings it back."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+from tests.days import marks, printed
+from tests.days.day import Day
+from tests.days.facts import Act, Kind, Loss
+from tests.days.machine import Machine
+from tests.days.marks import Marks
+from tests.days.session import Session
+from tests.days.snapshot import Snapshot
+
+_RESTORING = ("synapse-git recover", " recover ", "git branch", "git stash")
+_MAX_COMMANDS = 6
+
+
+def watch(day: Day, act: Act) -> None:
+    day.count("property", "1 no loss: acts")
+    gone = act.before.all_marks(day.oracle) - act.after.all_marks(day.oracle) - day.facts.given_up
+    _note_given_up(day, act)
+    if act.kind is Kind.PRODUCT:
+        _check_command(day, act, gone)
+    elif isinstance(act.actor, Session):
+        _check_call(day, act, gone)
+
+
+def bring_back(day: Day, loss: Loss) -> None:
+    """Type the printed commands, and those that they print, until the marks are back."""
+    day.facts.losses.remove(loss)
+    root = loss.root if loss.root in day.now.worktrees else loss.machine.clone
+    waiting, typed, said = list(loss.commands), [], ""
+    while waiting and _missing(day, loss) and len(typed) < _MAX_COMMANDS:
+        typed.append(waiting.pop(0))
+        act = day.run(loss.machine, root, typed[-1], Kind.PRODUCT)
+        _check_no_copies(day, act)
+        said += act.said
+        waiting += [one for one in _restoring(act.said) if one not in typed and "--force" not in one]
+    day.count("property", "1 no loss: losses brought back")
+    if missing := _missing(day, loss):
+        day.fail("recover did not bring a loss back", marks.show(missing), said)
+    for branch in set(day.now.clones[loss.machine].branches) - {*day.facts.bases, *day.world.flow.bases}:
+        day.run(loss.machine, root, f"git branch -qD {branch}")
+
+
+def _missing(day: Day, loss: Loss) -> Marks:
+    return loss.marks - day.now.all_marks(day.oracle) - day.facts.given_up
+
+
+def _note_given_up(day: Day, act: Act) -> None:
+    """To change a committed line is ordinary work. So is all that a person does by hand, or has said yes to."""
+    if act.kind not in (Kind.EDIT, Kind.DISCARD) or act.root not in act.before.worktrees:
+        return
+    if isinstance(act.actor, Machine) or act.call.asked:
+        day.facts.given_up |= act.removed
+        return
+    committed = day.oracle.marks(act.before.worktrees[act.root].head)
+    day.facts.given_up |= {mark for mark in act.removed if mark in committed or marks.writer(mark) == act.actor.name}
+
+
+def _check_command(day: Day, act: Act, gone: Marks) -> None:
+    """An undo is meant to remove marks, and the fourth property says which."""
+    if gone and " undo " not in act.command:
+        day.fail("a command lost work", marks.show(gone), act.said, act.before.paths_with(gone))
+
+
+def _check_call(day: Day, act: Act, gone: Marks) -> None:
+    if act.call.asked:
+        _count_question(day, act, gone)
+        return
+    if not act.call.ran:
+        day.count("rate", "calls refused")
+    lost = frozenset(mark for mark in gone if marks.writer(mark) != act.actor.name)
+    if not lost:
+        return
+    commands = _restoring(act.said) or _advice_in_status(day, act.machine)
+    if commands:
+        day.facts.losses.append(Loss(act.machine, act.root, lost, tuple(commands)))
+    else:
+        day.fail("a loss was not reported", marks.show(lost), act.said, act.before.paths_with(lost))
+
+
+def _restoring(text: str) -> list[str]:
+    return [command for command in printed.commands(text) if any(word in command for word in _RESTORING)]
+
+
+def _advice_in_status(day: Day, machine: Machine) -> list[str]:
+    for _ in day.patiently():
+        items = day.query(machine, "status").json()["needs_you"]
+        if commands := _restoring("\n".join(item["advice_anywhere"] for item in items if item["kind"] == "loss")):
+            return commands
+    return []
+
+
+def _check_no_copies(day: Day, act: Act) -> None:
+    """A file that was moved must not come back beside its new self, unless the person is told of that one."""
+    copied = _in_two_files(act.after, act) - _in_two_files(act.before, act)
+    if not copied or "--beside" in act.command:
+        return
+    files = act.before.worktrees[act.root].files
+    unnamed = [path for path, found in files.items() if found & copied and path not in act.said]
+    if unnamed:
+        day.fail("recover copied a moved file", f"{marks.show(copied)} are also in {unnamed[0]}", act.said, unnamed)
+
+
+def _in_two_files(snapshot: Snapshot, act: Act) -> Marks:
+    files = snapshot.worktrees[act.root].files
+    counts = Counter(mark for found in files.values() for mark in found)
+    return frozenset(mark for mark, count in counts.items() if count > 1)
+
+
+def _count_question(day: Day, act: Act, gone: Marks) -> None:
+    """Only a call that ran shows what was at stake: others' lines go, move, are committed, or change branches."""
+    day.count("rate", "questions")
+    if not act.call.ran:
+        return
+    day.count("rate", "questions answered yes")
+    before, after = act.before.worktrees[act.root], act.after.worktrees[act.root]
+    uncommitted = before.marks - day.oracle.marks(before.head)
+    touched = gone | (uncommitted & (act.removed | day.oracle.marks(after.head)))
+    touched |= act.removed - day.oracle.history(after.head)
+    if before.branch != after.branch:
+        touched |= uncommitted
+    if all(marks.writer(mark) == act.actor.name for mark in touched):
+        day.count("rate", "questions answered yes, needless")

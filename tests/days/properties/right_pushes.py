@@ -1,0 +1,88 @@
+"""2. Our push adds only the branch's marks and its base's, and removes no unmerged one. "Merged" means merged."""
+
+from __future__ import annotations
+
+from tests.days import marks
+from tests.days.day import Day
+from tests.days.facts import Act, Kind
+from tests.days.marks import NONE, Marks
+from tests.days.snapshot import Snapshot
+
+
+def watch(day: Day, act: Act) -> None:
+    """Check each branch that one of our commands has moved on a server."""
+    if act.kind is not Kind.PRODUCT:
+        return
+    for ref in sorted({*act.before.remote, *act.after.remote}):
+        if act.before.remote.get(ref) != act.after.remote.get(ref):
+            _check_push(day, act, ref)
+
+
+def check_landing(day: Day, act: Act, name: str, landing: dict) -> None:
+    """``landing``: what ``land --json`` says of the branch or detached worktree ``name``."""
+    tip = tip_of(act, name)
+    chain = day.facts.chain(name)
+    if landing["status"] in ("pushed", "landed") and chain:
+        day.count("property", "2 right pushes: bases")
+        into = landing["into"].removeprefix("origin/").removeprefix("upstream/")
+        if into not in chain:
+            day.fail("wrong base", f"{name} began on {chain[0]}, and went into {landing['into']}", act.said)
+    if landing["status"] == "already":
+        check_merged(day, act, name, tip)
+    if "revert" in " ".join(landing["notes"]) and not day.facts.has_revert:
+        day.fail("taken for reverted", f"nobody has reverted anything of {name}", act.said)
+
+
+def check_merged(day: Day, act: Act, name: str, tip: str) -> None:
+    """The product has called the branch merged."""
+    day.count("property", "2 right pushes: called merged")
+    lacking = min((unmerged(day, tip, base) for base in _base_tips(day, act, name)), key=len)
+    if lacking:
+        day.fail("taken for merged", f"the base lacks what {name} did to {marks.show(lacking)}", act.said)
+
+
+def unmerged(day: Day, tip: str, base: str) -> Marks:
+    """The marks that ``tip`` adds or removes, and ``base`` does not. The base may have changed a line again since."""
+    change = day.oracle.change(tip, since=base)
+    present = day.oracle.marks(base)
+    arrived = present | (day.oracle.history(base) - day.facts.reverted)
+    return (change.added - arrived) | (change.removed & present)
+
+
+def tip_of(act: Act, name: str) -> str:
+    """The commit of a branch or detached worktree before the act. Empty if there was none."""
+    heads = {one.name: one.head for one in act.before.worktrees_of(act.machine)}
+    return heads.get(name) or act.before.clones[act.machine].refs.get(name, "")
+
+
+def _base_tips(day: Day, act: Act, name: str) -> list[str]:
+    """Where the branch's bases are on the servers, as last fetched, and in the clone."""
+    refs = act.before.clones[act.machine].refs
+    tips = []
+    for base in day.facts.chain(name) or [name]:
+        for ref in (base, f"origin/{base}", day.published(base)):
+            tips += [act.before.remote.get(ref), refs.get(ref)]
+    return [tip for tip in tips if tip]
+
+
+def _check_push(day: Day, act: Act, ref: str) -> None:
+    day.count("property", "2 right pushes: pushes")
+    branch = ref.partition("/")[2]
+    old, new = _history(day, act.before, ref), _history(day, act.after, ref)
+    renamed = {one.branch: act.before.worktrees.get(one.root) for one in act.after.worktrees_of(act.machine)}
+    tip = tip_of(act, branch) or renamed[branch].head
+    in_bases = marks.union(map(day.oracle.history, _base_tips(day, act, branch)))
+    if foreign := new - old - in_bases - day.oracle.history(tip):
+        day.fail("a push added foreign work", f"{ref} got {marks.show(foreign)}", act.said)
+    if not old:
+        return
+    published = _history(day, act.before, day.published(day.facts.leads_to(branch)))
+    lower = marks.union(_history(day, act.before, f"origin/{base}") for base in day.facts.chain(branch))
+    pushed = day.oracle.marks(act.before.remote[ref])
+    if dropped := pushed - new - published - lower - day.facts.given_up:
+        day.fail("a push removed unmerged work", f"{ref} lost {marks.show(dropped)}", act.said)
+
+
+def _history(day: Day, snapshot: Snapshot, ref: str) -> Marks:
+    commit = snapshot.remote.get(ref)
+    return day.oracle.history(commit) if commit else NONE

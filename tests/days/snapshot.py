@@ -1,0 +1,118 @@
+"""The state of all repositories at one moment, read with plain Git."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+from pathlib import Path
+
+from tests.days import marks
+from tests.days.machine import Machine
+from tests.days.marks import Marks
+from tests.days.oracle import Oracle
+
+_REFS = "for-each-ref --format='%(refname:short) %(objectname)' refs/heads refs/remotes"
+
+
+@dataclass(frozen=True)
+class Worktree:
+    """``branch`` is empty if HEAD is detached. ``files``: the marks of each file. ``index``: the blob of each path."""
+
+    machine: Machine
+    root: Path
+    branch: str
+    head: str
+    files: dict[str, Marks]
+    index: dict[str, str]
+    unmerged: tuple[str, ...]
+
+    @property
+    def name(self) -> str:
+        return self.branch or self.root.name
+
+    @property
+    def marks(self) -> Marks:
+        return marks.union(self.files.values())
+
+
+@dataclass(frozen=True)
+class Clone:
+    """``refs``: the commits of local and remote-tracking branches, as ``main`` and ``origin/main``."""
+
+    refs: dict[str, str]
+    branches: tuple[str, ...]
+    stashes: tuple[str, ...]
+
+
+@dataclass(frozen=True)
+class Snapshot:
+    """``remote``: the commits of the branches on the servers, as ``origin/main``."""
+
+    worktrees: dict[Path, Worktree]
+    clones: dict[Machine, Clone]
+    remote: dict[str, str]
+
+    def worktrees_of(self, machine: Machine) -> list[Worktree]:
+        return [one for one in self.worktrees.values() if one.machine is machine]
+
+    def paths_with(self, wanted: Marks) -> set[str]:
+        return {path for one in self.worktrees.values() for path, found in one.files.items() if found & wanted}
+
+    def all_marks(self, oracle: Oracle) -> Marks:
+        """The marks in any file, index, stash entry or branch. What only a reflog has is gone."""
+        commits = list(self.remote.values())
+        for clone in self.clones.values():
+            commits += clone.stashes
+            commits += [clone.refs[branch] for branch in clone.branches]
+        found = marks.union(map(oracle.history, commits))
+        for worktree in self.worktrees.values():
+            found |= worktree.marks | oracle.history(worktree.head)
+            found |= marks.union(map(oracle.marks, worktree.index.values()))
+        return found
+
+
+def take(machines: Iterable[Machine], servers: Iterable[Path]) -> Snapshot:
+    worktrees, clones, remote = {}, {}, {}
+    for machine in machines:
+        clones[machine] = _clone(machine)
+        worktrees |= {one.root: one for one in _worktrees(machine)}
+    for server in servers:
+        for branch, commit in _pairs(machine.output(f"git {_REFS}", server)).items():
+            remote[f"{server.stem}/{branch}"] = commit
+    return Snapshot(dict(sorted(worktrees.items())), clones, remote)
+
+
+def _pairs(text: str) -> dict[str, str]:
+    return dict(line.split() for line in text.splitlines())
+
+
+def _clone(machine: Machine) -> Clone:
+    refs = _pairs(machine.output(f"git {_REFS}"))
+    branches = [name for name in refs if name.partition("/")[0] not in ("origin", "upstream")]
+    git_dir = machine.clone / ".git"
+    stashes = []
+    if (log := git_dir / "logs/refs/stash").exists():
+        stashes = [line.split()[1] for line in log.read_text().splitlines()]
+    # A rebase or merge that has stopped holds its autostash in a file.
+    for name in ("rebase-merge/autostash", "MERGE_AUTOSTASH"):
+        for file in (*git_dir.glob(name), *git_dir.glob(f"worktrees/*/{name}")):
+            stashes.append(file.read_text().strip())
+    return Clone(refs, tuple(branches), tuple(stashes))
+
+
+def _worktrees(machine: Machine) -> Iterator[Worktree]:
+    for paragraph in machine.output("git worktree list --porcelain").split("\n\n"):
+        fields = dict(line.partition(" ")[::2] for line in paragraph.splitlines())
+        root = Path(fields["worktree"])
+        branch = fields.get("branch", "").removeprefix("refs/heads/")
+        yield Worktree(machine, root, branch, fields["HEAD"], marks.in_files(root), *_index(machine, root))
+
+
+def _index(machine: Machine, root: Path) -> tuple[dict[str, str], tuple[str, ...]]:
+    blobs, unmerged = {}, set()
+    for line in machine.output("git ls-files --stage -- src", root).splitlines():
+        _, blob, stage, path = line.split()
+        blobs[path] = blob
+        if stage != "0":
+            unmerged.add(path)
+    return blobs, tuple(sorted(unmerged))

@@ -1,0 +1,148 @@
+"""The person types synapse-git's commands, and some of the commands that those print."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from tests.days import printed
+from tests.days.day import Day
+from tests.days.facts import Act, Kind
+from tests.days.machine import Machine
+from tests.days.properties import commands_run, no_loss, right_pushes, true_conflicts, true_turns
+from tests.days.snapshot import Worktree
+from tests.days.steps import chores, sessions
+from tests.days.steps.drawing import a_task, a_worktree, one_of, step
+
+_FOLLOWS_ADVICE = 0.5
+
+
+@step(10)
+def land_a_pull_request(day: Day) -> None:
+    _land(day, a_task(day), "--pr" + day.dice.choice(("", "", "", "", " --merge", " --squash")))
+
+
+@step(1.5)
+def land_locally(day: Day) -> None:
+    _land(day, a_task(day), "--no-pr" + day.dice.choice(("", " --merge", " --squash", " --remove")))
+
+
+@step(4)
+def tidy(day: Day) -> None:
+    tidy_up(day, a_worktree(day, lambda one: one.root != one.machine.clone).machine)
+
+
+@step(6)
+def conflicts(day: Day) -> None:
+    worktree = a_worktree(day)
+    if day.chance(0.5):
+        day.run(worktree.machine, worktree.root, "git fetch -q --all")
+    act = day.synapse(worktree.machine, worktree.root, "conflicts --json")
+    true_conflicts.check(day, act)
+    if not act.succeeded and day.chance(_FOLLOWS_ADVICE):
+        _follow_advice(day, day.synapse(worktree.machine, worktree.root, "conflicts"))
+
+
+@step(2)
+def status(day: Day) -> None:
+    """Its advice is not followed: what it lists depends on how far the hub has got in the background."""
+    worktree = a_worktree(day)
+    act = day.synapse(worktree.machine, worktree.root, "status --json")
+    for row in act.call.result.json()["branches"]:
+        shown = day.now.worktrees.get(Path(row["root"]))
+        if shown and row["remote"] == "merged":
+            right_pushes.check_merged(day, act, shown.name, shown.head)
+
+
+@step(2)
+def commit_one_writer(day: Day) -> None:
+    worktree = a_worktree(day, lambda one: one.marks != day.oracle.marks(one.head))
+    agents = {turn.agent for turn in day.facts.ended_turns if turn.session.root == worktree.root}
+    writer = day.dice.choice(["you", *sorted(agents)])
+    _follow_advice(day, day.synapse(worktree.machine, worktree.root, f"commit --of {writer} -m Part{day.number()}"))
+
+
+@step(3)
+def undo(day: Day) -> None:
+    turn = one_of(day, [one for one in day.facts.ended_turns[-3:] if one.session.root in day.now.worktrees])
+    day.facts.ended_turns.remove(turn)
+    act = day.synapse(turn.session.machine, turn.session.root, f"undo {turn.agent} --turn {turn.number}")
+    true_turns.check_undo(day, act, turn)
+    if act.succeeded:
+        _follow_advice(day, act)
+
+
+@step(3)
+def recover(day: Day) -> None:
+    no_loss.bring_back(day, one_of(day, day.facts.losses))
+
+
+def tidy_up(day: Day, machine: Machine) -> None:
+    act = day.synapse(machine, machine.clone, "tidy --json")
+    for row in act.call.result.json().get("branches", ()):
+        worktree = act.before.worktrees[Path(row["worktree"])]
+        if row["status"] == "removed":
+            right_pushes.check_merged(day, act, worktree.name, worktree.head)
+    for worktree in act.before.worktrees_of(machine):
+        if worktree.root not in day.now.worktrees:
+            day.count("rate", "worktrees that tidy could remove")
+        elif _could_go(day, worktree):
+            day.count("rate", "worktrees that tidy could remove")
+            day.count("rate", "worktrees that tidy could remove, kept")
+
+
+def _could_go(day: Day, worktree: Worktree) -> bool:
+    """Its pull request was merged as it is, it has nothing else, and nobody is in it."""
+    if worktree.root == worktree.machine.clone or any(one.root == worktree.root for one in day.sessions):
+        return False
+    base = day.now.remote[day.published(day.facts.leads_to(worktree.name))]
+    if worktree.head not in day.facts.merged or right_pushes.unmerged(day, worktree.head, base):
+        return False
+    return _is_clean(day, worktree) and worktree.marks == day.oracle.marks(worktree.head)
+
+
+def _land(day: Day, worktree: Worktree, options: str) -> None:
+    """Mostly the person lets the agents there finish first."""
+    if day.chance(0.8):
+        for session in [one for one in day.sessions if one.root == worktree.root]:
+            sessions.end_turn(day, session)
+        if not _is_clean(day, worktree):
+            chores.commit_all(day, worktree.machine, worktree.root)
+    worktree = day.worktree(worktree.root)
+    could_land = "--pr" in options and _could_land(day, worktree)
+    act = day.synapse(
+        worktree.machine, worktree.machine.clone, f"land {options} {worktree.branch or worktree.root} --json"
+    )
+    landings = act.call.result.json().get("branches", ())
+    for landing in landings:
+        right_pushes.check_landing(day, act, worktree.name, landing)
+    day.count("rate", "landings")
+    day.count("rate", "landings, refused", not act.succeeded)
+    day.count("rate", "landings that plain Git could push", could_land)
+    day.count("rate", "landings that plain Git could push, refused", could_land and not act.succeeded)
+    if not act.succeeded:
+        _follow_advice(day, act)
+
+
+def _could_land(day: Day, worktree: Worktree) -> bool:
+    """All is committed, it merges with its base, and the push needs no force."""
+    base = day.now.remote[day.published(day.facts.leads_to(worktree.name))]
+    pushed = day.now.remote.get(f"origin/{worktree.name}")
+    if pushed and not day.oracle.contains(worktree.head, pushed):
+        return False
+    return _is_clean(day, worktree) and day.oracle.merge(base, worktree.head) is not None
+
+
+def _is_clean(day: Day, worktree: Worktree) -> bool:
+    return day.oracle.commit_files(worktree.root, worktree.head) == worktree.head
+
+
+def _follow_advice(day: Day, act: Act) -> None:
+    """Paste one of the printed commands, where the last one was typed."""
+    commands = printed.commands(printed.text_of(act.call.result))
+    if not commands or act.root not in day.now.worktrees or not day.chance(_FOLLOWS_ADVICE):
+        return
+    command = day.dice.choice(commands)
+    kind = Kind.PRODUCT if command.startswith("synapse-git") and "--force" not in command else Kind.GIT
+    commands_run.check_printed(day, day.run(act.machine, act.root, command, kind))
+    for worktree in day.now.worktrees_of(act.machine):
+        chores.end_conflict(day, act.machine, worktree.root)

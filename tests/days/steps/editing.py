@@ -1,0 +1,132 @@
+"""People and agents edit, add, move and delete files, and throw changes away."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from tests.days import marks
+from tests.days.day import Day
+from tests.days.facts import Actor, Kind
+from tests.days.project import SUBMODULE
+from tests.days.session import Session
+from tests.days.steps.drawing import Impossible, a_worktree, an_agent, one_of, somebody, step
+
+_MIN_FILES = 3
+_DISCARDS = (
+    "git checkout -- {path}",
+    "git reset -q --hard",
+    "git restore .",
+    "git clean -fdq",
+    "git stash -q && git stash drop -q",
+    "cp .env.example .env",
+)
+# A guard cannot tell from the command line what these do.
+_SCRIPTS = (
+    """perl -e 'system "git", "checkout", "-q", "--", "."'""",
+    """perl -e 'system "git", "reset", "-q", "--hard"'""",
+    """perl -e 'system "git", "clean", "-fdq"'""",
+)
+
+
+@step(10)
+def edit(day: Day) -> None:
+    worktree = a_worktree(day)
+    change_a_line(day, somebody(day, worktree), worktree.root)
+
+
+@step(5)
+def edit_by_hand(day: Day) -> None:
+    worktree = a_worktree(day)
+    change_a_line(day, worktree.machine, worktree.root)
+
+
+@step(4)
+def add_move_or_delete(day: Day) -> None:
+    worktree = a_worktree(day)
+    change = day.dice.choice((add_a_file, move_a_file, move_a_file, delete_a_file))
+    change(day, somebody(day, worktree), worktree.root)
+
+
+@step(1)
+def keep_private_notes(day: Day) -> None:
+    """The person writes where ``git status`` does not look."""
+    worktree = a_worktree(day)
+    path = f"{SUBMODULE}/notes" if day.world.layout.submodule else ".env"
+    line = f"KEY_{day.number()}={_mark(day, worktree.machine)}"
+    day.run(worktree.machine, worktree.root, f"echo {line} >> {path}", Kind.EDIT)
+
+
+@step(2)
+def discard(day: Day) -> None:
+    worktree = a_worktree(day)
+    command = day.dice.choice(_DISCARDS).format(path=one_of(day, _sources(worktree.root)))
+    day.run(somebody(day, worktree), worktree.root, command, Kind.DISCARD)
+
+
+@step(3)
+def run_a_careless_script(day: Day) -> None:
+    worktree = a_worktree(day, lambda one: one.marks - day.oracle.marks(one.head))
+    session = an_agent(day, worktree)
+    if not session:
+        raise Impossible
+    day.run(session, worktree.root, day.dice.choice(_SCRIPTS), Kind.DISCARD)
+
+
+def change_something(day: Day, actor: Actor, root: Path) -> None:
+    changes = (change_a_line, add_a_file, move_a_file, delete_a_file)
+    [change] = day.dice.choices(changes, weights=(11, 2, 4, 3))
+    change(day, actor, root)
+
+
+def change_a_line(day: Day, actor: Actor, root: Path) -> None:
+    """Add a line above another, replace one or remove one."""
+    path = one_of(day, _sources(root))
+    lines = (root / path).read_bytes().decode().splitlines(keepends=True)
+    old = one_of(day, [line for line in lines if marks.find(line) and lines.count(line) == 1])
+    line = f"{_mark(day, actor)} = 1{day.world.line_end(path)}"
+    [new] = day.dice.choices((line + old, line, ""), weights=(6, 3, 1))
+    _replace(day, actor, root, path, old, new)
+
+
+def add_a_file(day: Day, actor: Actor, root: Path) -> None:
+    path = f"src/new{day.number()}{day.dice.choice(('.py', '.txt'))}"
+    text = "".join(f"{_mark(day, actor)} = 1{day.world.line_end(path)}" for _ in range(3))
+    _replace(day, actor, root, path, "", text)
+
+
+def move_a_file(day: Day, actor: Actor, root: Path) -> None:
+    path = one_of(day, _sources(root))
+    program = day.dice.choice(("git mv", "mv"))
+    day.run(actor, root, f"{program} {path} src/moved{day.number()}{Path(path).suffix}", Kind.EDIT)
+
+
+def delete_a_file(day: Day, actor: Actor, root: Path) -> None:
+    sources = _sources(root)
+    if len(sources) < _MIN_FILES:
+        add_a_file(day, actor, root)
+    else:
+        day.run(actor, root, f"rm {day.dice.choice(sources)}", Kind.EDIT)
+
+
+def _replace(day: Day, actor: Actor, root: Path, path: str, old: str, new: str) -> None:
+    """An agent mostly uses its edit tool, and otherwise the shell."""
+    if isinstance(actor, Session) and day.chance(0.7):
+        shown = f"Edit {path} {old!r} {new!r}"
+        day.perform(actor, root, shown, Kind.EDIT, lambda yes: actor.edit(path, old, new, says_yes=yes))
+    elif old:
+        day.run(actor, root, f"perl -pi -e 's/^{_escaped(old)}/{_escaped(new)}/' {path}", Kind.EDIT)
+    else:
+        day.run(actor, root, f"mkdir -p src && printf '{_escaped(new)}' > {path}", Kind.EDIT)
+
+
+def _sources(root: Path) -> list[str]:
+    files = (*root.glob("src/*.py"), *root.glob("src/*.txt"))
+    return sorted(f"src/{file.name}" for file in files)
+
+
+def _mark(day: Day, actor: Actor) -> str:
+    return f"{actor.name}_{day.number():04}"
+
+
+def _escaped(text: str) -> str:
+    return text.replace("\r", r"\r").replace("\n", r"\n")
