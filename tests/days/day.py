@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import json
 import random
 import textwrap
 import time
@@ -20,8 +21,8 @@ from tests.days.snapshot import Snapshot, Worktree
 
 _SAYS_YES = 0.6
 _SHOWN_LINES = 8
-_PATIENCE_S = 20
-_POLL_S = 0.1
+_PATIENCE_S = 15
+_FIRST_PAUSE_S = 0.1
 
 
 class Violation(Exception):
@@ -98,9 +99,11 @@ class Day:
     def patiently(self) -> Iterator[None]:
         """Yield until the hub has had ample time for its background work. The caller leaves the loop when content."""
         deadline = time.monotonic() + _PATIENCE_S
+        pause_s = _FIRST_PAUSE_S
         while time.monotonic() < deadline:
             yield
-            time.sleep(_POLL_S)
+            time.sleep(pause_s)
+            pause_s *= 1.5
         yield
 
     # ---- recording ----
@@ -128,7 +131,7 @@ class Day:
             self.note(f"    # exit status {act.call.result.code}")
         said = act.said.strip()
         if act.call.result.out.startswith("{"):
-            said = " ".join(act.call.result.out.split())
+            said = textwrap.fill(json.dumps(json.loads(act.call.result.out, object_hook=_without_empty)), 140)
         for line in said.splitlines()[:_SHOWN_LINES]:
             self.note(textwrap.indent(line, "    # "))
 
@@ -143,3 +146,7 @@ class Day:
         for worktree in state.worktrees.values():
             for path, found in worktree.files.items():
                 self.facts.written_in = dict.fromkeys(found, path) | self.facts.written_in
+
+
+def _without_empty(fields: dict) -> dict:
+    return {name: value for name, value in fields.items() if value}

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import random
 import tempfile
 import traceback
@@ -14,11 +15,10 @@ from tests.days.day import Day, Violation
 from tests.days.limits import Finding
 from tests.days.properties import WATCHERS
 from tests.days.steps import STEPS, branches, evening
-from tests.days.steps.drawing import Impossible
+from tests.days.steps.drawing import Impossible, Theme
 
-STEPS_A_DAY = 30
-# Each day favours some steps and leaves others out. That reaches states which an even mix seldom does.
-_EMPHASES = (0, 1, 1, 1, 3)
+STEPS_A_DAY = 36
+_EMPHASIS = 6
 
 
 class Outcome(NamedTuple):
@@ -45,11 +45,18 @@ def play(seed: int, programs: Path) -> Outcome:
     return Outcome(seed, [f"# seed {seed}. {world}", *script], day.counts, finding)
 
 
+def theme_of(seed: int) -> Theme:
+    return random.Random(f"{seed} theme").choice(list(Theme))
+
+
 def _play(day: Day, seed: int) -> Finding | None:
-    weights = [one.weight * random.Random(f"{seed} {name}").choice(_EMPHASES) for name, one in STEPS.items()]
+    theme = theme_of(seed)
+    day.count("theme", theme.value)
+    weights = [one.weight * (_EMPHASIS if theme in one.themes else 1) for one in STEPS.values()]
     try:
         day.note("\n# morning")
-        branches.start_a_branch(day)
+        with contextlib.suppress(Impossible):
+            branches.start_a_branch(day)
         for number in range(1, STEPS_A_DAY + 1):
             day.dice.seed(f"{seed} {number}")
             _play_a_step(day, number, weights)

@@ -14,7 +14,7 @@ from tests.days.oracle import Oracle
 from tests.days.worlds import World
 
 SUBMODULE = "vendor"
-_SOURCES = ("src/cart.py", "src/price.py", "src/rates.txt", "src/terms.txt")
+_SOURCES = ("src/cart.py", "src/rates.txt", "src/terms.txt")
 _LINES = 8
 
 

@@ -44,7 +44,7 @@ def mostly_refused(counts: Counts) -> list[str]:
 
 def summary(outcomes: Sequence[Outcome]) -> str:
     counts = total(outcomes)
-    expected = {**worlds.ROWS, "step": STEPS, "property": (), "rate": (), "limit": limits.LIMITS}
+    expected = {**worlds.ROWS, "theme": (), "step": STEPS, "property": (), "rate": (), "limit": limits.LIMITS}
     lines = []
     for table, names in expected.items():
         counted = sorted(name for one, name in counts if one == table and name not in names)

@@ -6,12 +6,12 @@ from tests.days.day import Day
 from tests.days.facts import Kind
 from tests.days.machine import Machine
 from tests.days.steps import chores
-from tests.days.steps.drawing import Impossible, a_worktree, one_of, somebody, step
+from tests.days.steps.drawing import Impossible, Theme, a_worktree, one_of, somebody, step
 
 _MAX_WORKTREES = 4
 
 
-@step(7)
+@step(3, Theme.REVIEW, Theme.MERGING)
 def start_a_branch(day: Day) -> None:
     machine = a_worktree(day).machine
     if len(day.now.worktrees_of(machine)) >= _MAX_WORKTREES:
@@ -36,7 +36,7 @@ def switch(day: Day) -> None:
     day.run(somebody(day, day.worktree(machine.clone)), machine.clone, f"git switch -q {branch}")
 
 
-@step(4)
+@step(2, Theme.REVIEW)
 def use_a_branch_again(day: Day) -> None:
     """New work starts under a name that was pushed before, whether that was merged or not."""
     worktree = a_worktree(day, lambda one: one.branch in day.facts.bases and _was_pushed(day, one.machine, one.branch))
@@ -47,7 +47,7 @@ def use_a_branch_again(day: Day) -> None:
         chores.work(day, actor, worktree.root)
 
 
-@step(1.5)
+@step(3)
 def look_at_anothers_branch(day: Day) -> None:
     machine = a_worktree(day).machine
     pushed = [name for name in day.facts.bases if f"origin/{name}" in day.now.remote]

@@ -8,32 +8,32 @@ from tests.days.day import Day
 from tests.days.facts import Actor, Kind
 from tests.days.snapshot import Worktree
 from tests.days.steps import editing
-from tests.days.steps.drawing import Impossible, a_task, a_worktree, git_dir, one_of, somebody, step
+from tests.days.steps.drawing import Impossible, Theme, a_task, a_worktree, git_dir, one_of, somebody, step
 
 _OPERATIONS = {"rebase-merge": "rebase", "MERGE_HEAD": "merge", "CHERRY_PICK_HEAD": "cherry-pick"}
 _KEEP_BOTH = "perl -ni -e 'print unless /^(<{7}|={7}|>{7})/'"
 
 
-@step(7)
+@step(3, Theme.MERGING)
 def change_and_commit(day: Day) -> None:
     worktree = a_worktree(day) if day.chance(0.2) else a_task(day)
     work(day, somebody(day, worktree), worktree.root)
 
 
-@step(3)
+@step(1.5, Theme.CHECKOUT)
 def commit(day: Day) -> None:
     worktree = a_worktree(day, lambda one: one.marks != day.oracle.marks(one.head))
     commit_all(day, somebody(day, worktree), worktree.root)
 
 
-@step(3)
+@step(2, Theme.CHECKOUT)
 def stash(day: Day) -> None:
     worktree = a_worktree(day, lambda one: one.marks != day.oracle.marks(one.head))
     ways = ("git stash -q", "git stash -qu", "git stash -q && git stash pop -q")
     _git(day, worktree, day.dice.choice(ways))
 
 
-@step(3)
+@step(3, Theme.CHECKOUT)
 def pop(day: Day) -> None:
     _git(day, a_worktree(day, lambda one: day.now.clones[one.machine].stashes), "git stash pop -q")
 
@@ -46,7 +46,7 @@ def amend(day: Day) -> None:
     day.run(actor, worktree.root, f"git commit -qa --amend -m 'Change {day.number()}'")
 
 
-@step(2)
+@step(3)
 def squash(day: Day) -> None:
     _git(day, _with_commits(day, 2), f"git reset -q --soft HEAD~2 && git commit -qm 'Change {day.number()}'")
 
@@ -58,14 +58,14 @@ def reset(day: Day) -> None:
     _git(day, worktree, f"git reset -q {mode} HEAD~", Kind.DISCARD if mode == "--hard" else Kind.GIT)
 
 
-@step(3)
+@step(1.5, Theme.CHECKOUT)
 def rebase(day: Day) -> None:
     worktree = a_task(day)
     base = day.published(day.facts.leads_to(worktree.name))
     _git(day, worktree, f"git fetch -q --all && git rebase -q --autostash {base}")
 
 
-@step(4)
+@step(1.5, Theme.CHECKOUT)
 def pull(day: Day) -> None:
     worktree = a_worktree(day)
     source = f"{day.world.flow.remote} {day.facts.leads_to(worktree.name)}"
@@ -77,7 +77,7 @@ def pull(day: Day) -> None:
     _git(day, worktree, day.dice.choice(ways).format(source))
 
 
-@step(2)
+@step(1)
 def fetch(day: Day) -> None:
     _git(day, a_worktree(day), "git fetch -q --all --prune")
 
@@ -91,7 +91,7 @@ def cherry_pick(day: Day) -> None:
     _git(day, worktree, f"git cherry-pick -x {source}")
 
 
-@step(3)
+@step(1.5, Theme.REVIEW)
 def push(day: Day) -> None:
     worktree = a_worktree(day, lambda one: one.branch)
     if worktree.branch in day.world.flow.bases:
@@ -100,7 +100,7 @@ def push(day: Day) -> None:
         _git(day, worktree, "git push -q -u origin HEAD")
 
 
-@step(1)
+@step(1.5)
 def force_push(day: Day) -> None:
     worktree = a_worktree(day, lambda one: one.branch in day.facts.bases and f"origin/{one.branch}" in day.now.remote)
     _git(day, worktree, f"git push -q {day.dice.choice(('--force', '--force-with-lease'))} origin HEAD")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from tests.days.day import Day
 from tests.days.steps import chores, editing
-from tests.days.steps.drawing import one_of, step
+from tests.days.steps.drawing import Theme, one_of, step
 
 _MERGES = {
     "squash": "git merge -q --squash {tip} && git commit -qm 'Squash {branch}'",
@@ -13,7 +13,7 @@ _MERGES = {
 }
 
 
-@step(4)
+@step(1.5, Theme.MERGING)
 def colleague_changes_a_base(day: Day) -> None:
     base = day.published(_a_busy_base(day))
     _check_out(day, base)
@@ -21,7 +21,7 @@ def colleague_changes_a_base(day: Day) -> None:
     _push(day, base)
 
 
-@step(3)
+@step(2, Theme.REVIEW)
 def colleague_renames(day: Day) -> None:
     base = day.published(_a_busy_base(day))
     _check_out(day, base)
@@ -39,7 +39,7 @@ def colleague_opens_a_pull_request(day: Day) -> None:
     _push(day, f"origin/{branch}")
 
 
-@step(1)
+@step(1.5)
 def colleague_adds_to_a_pull_request(day: Day) -> None:
     ref = f"origin/{one_of(day, _open_pull_requests(day))}"
     _check_out(day, ref)
@@ -47,14 +47,14 @@ def colleague_adds_to_a_pull_request(day: Day) -> None:
     _push(day, ref)
 
 
-@step(6)
+@step(4, Theme.REVIEW)
 def colleague_merges(day: Day) -> None:
     branch = one_of(day, _open_pull_requests(day))
     if merge(day, branch, day.dice.choice(list(_MERGES.values()))) and day.chance(0.5):
         _run(day, f"git push -q origin :{branch}")
 
 
-@step(1)
+@step(4)
 def colleague_reverts(day: Day) -> None:
     """The last commit of a base, if that came from a pull request."""
     bases = map(day.published, day.world.flow.bases)

@@ -11,14 +11,15 @@ from tests.days.machine import Machine
 from tests.days.properties import commands_run, no_loss, right_pushes, true_conflicts, true_turns
 from tests.days.snapshot import Worktree
 from tests.days.steps import chores, sessions
-from tests.days.steps.drawing import a_task, a_worktree, one_of, step
+from tests.days.steps.drawing import Theme, a_task, a_worktree, one_of, step
 
 _FOLLOWS_ADVICE = 0.5
 
 
-@step(10)
+@step(4, Theme.REVIEW)
 def land_a_pull_request(day: Day) -> None:
-    _land(day, a_task(day), "--pr" + day.dice.choice(("", "", "", "", " --merge", " --squash")))
+    worktree = a_worktree(day, lambda one: one.name in day.facts.bases and not _is_up_to_date(day, one))
+    _land(day, worktree, "--pr" + day.dice.choice(("", "", "", "", " --merge", " --squash")))
 
 
 @step(1.5)
@@ -26,12 +27,12 @@ def land_locally(day: Day) -> None:
     _land(day, a_task(day), "--no-pr" + day.dice.choice(("", " --merge", " --squash", " --remove")))
 
 
-@step(4)
+@step(1, Theme.REVIEW)
 def tidy(day: Day) -> None:
     tidy_up(day, a_worktree(day, lambda one: one.root != one.machine.clone).machine)
 
 
-@step(6)
+@step(2.5, Theme.MERGING)
 def conflicts(day: Day) -> None:
     worktree = a_worktree(day)
     if day.chance(0.5):
@@ -42,7 +43,7 @@ def conflicts(day: Day) -> None:
         _follow_advice(day, day.synapse(worktree.machine, worktree.root, "conflicts"))
 
 
-@step(2)
+@step(0.5, Theme.REVIEW)
 def status(day: Day) -> None:
     """Its advice is not followed: what it lists depends on how far the hub has got in the background."""
     worktree = a_worktree(day)
@@ -61,7 +62,7 @@ def commit_one_writer(day: Day) -> None:
     _follow_advice(day, day.synapse(worktree.machine, worktree.root, f"commit --of {writer} -m Part{day.number()}"))
 
 
-@step(3)
+@step(1.5, Theme.CHECKOUT)
 def undo(day: Day) -> None:
     turn = one_of(day, [one for one in day.facts.ended_turns[-3:] if one.session.root in day.now.worktrees])
     day.facts.ended_turns.remove(turn)
@@ -71,7 +72,7 @@ def undo(day: Day) -> None:
         _follow_advice(day, act)
 
 
-@step(3)
+@step(2)
 def recover(day: Day) -> None:
     no_loss.bring_back(day, one_of(day, day.facts.losses))
 
@@ -121,6 +122,12 @@ def _land(day: Day, worktree: Worktree, options: str) -> None:
     day.count("rate", "landings that plain Git could push, refused", could_land and not act.succeeded)
     if not act.succeeded:
         _follow_advice(day, act)
+
+
+def _is_up_to_date(day: Day, worktree: Worktree) -> bool:
+    """It is pushed, and its base has not moved since."""
+    base = day.now.remote[day.published(day.facts.leads_to(worktree.name))]
+    return day.now.remote.get(f"origin/{worktree.name}") == worktree.head and day.oracle.contains(worktree.head, base)
 
 
 def _could_land(day: Day, worktree: Worktree) -> bool:

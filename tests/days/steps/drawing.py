@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import enum
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import NamedTuple, TypeVar
@@ -12,13 +13,22 @@ from tests.days.session import Session
 from tests.days.snapshot import Worktree
 
 T = TypeVar("T")
-_STAYS = 0.6
+_STAYS = 0.7
 _BY_AGENT = 0.55
+
+
+class Theme(enum.Enum):
+    """Each day favours the steps of one theme. That reaches states which an even mix seldom does."""
+
+    CHECKOUT = "sharing a checkout"
+    REVIEW = "pull requests"
+    MERGING = "branches side by side"
 
 
 class Step(NamedTuple):
     play: Callable[[Day], None]
     weight: float
+    themes: tuple[Theme, ...]
 
 
 class Impossible(Exception):
@@ -28,9 +38,9 @@ class Impossible(Exception):
 STEPS: dict[str, Step] = {}
 
 
-def step(weight: float) -> Callable[[Callable[[Day], None]], Callable[[Day], None]]:
+def step(weight: float, *themes: Theme) -> Callable[[Callable[[Day], None]], Callable[[Day], None]]:
     def register(play: Callable[[Day], None]) -> Callable[[Day], None]:
-        STEPS[play.__name__] = Step(play, weight)
+        STEPS[play.__name__] = Step(play, weight, themes)
         return play
 
     return register

@@ -9,7 +9,7 @@ from tests.days.day import Day
 from tests.days.facts import Actor, Kind
 from tests.days.project import SUBMODULE
 from tests.days.session import Session
-from tests.days.steps.drawing import Impossible, a_worktree, an_agent, one_of, somebody, step
+from tests.days.steps.drawing import Impossible, Theme, a_worktree, an_agent, one_of, somebody, step
 
 _MIN_FILES = 3
 _DISCARDS = (
@@ -28,19 +28,19 @@ _SCRIPTS = (
 )
 
 
-@step(10)
+@step(4, Theme.CHECKOUT, Theme.MERGING)
 def edit(day: Day) -> None:
     worktree = a_worktree(day)
     change_a_line(day, somebody(day, worktree), worktree.root)
 
 
-@step(5)
+@step(4, Theme.CHECKOUT)
 def edit_by_hand(day: Day) -> None:
     worktree = a_worktree(day)
     change_a_line(day, worktree.machine, worktree.root)
 
 
-@step(4)
+@step(3, Theme.CHECKOUT)
 def add_move_or_delete(day: Day) -> None:
     worktree = a_worktree(day)
     change = day.dice.choice((add_a_file, move_a_file, move_a_file, delete_a_file))
@@ -56,14 +56,14 @@ def keep_private_notes(day: Day) -> None:
     day.run(worktree.machine, worktree.root, f"echo {line} >> {path}", Kind.EDIT)
 
 
-@step(2)
+@step(1, Theme.CHECKOUT)
 def discard(day: Day) -> None:
     worktree = a_worktree(day)
     command = day.dice.choice(_DISCARDS).format(path=one_of(day, _sources(worktree.root)))
     day.run(somebody(day, worktree), worktree.root, command, Kind.DISCARD)
 
 
-@step(3)
+@step(4, Theme.CHECKOUT)
 def run_a_careless_script(day: Day) -> None:
     worktree = a_worktree(day, lambda one: one.marks - day.oracle.marks(one.head))
     session = an_agent(day, worktree)
@@ -74,15 +74,15 @@ def run_a_careless_script(day: Day) -> None:
 
 def change_something(day: Day, actor: Actor, root: Path) -> None:
     changes = (change_a_line, add_a_file, move_a_file, delete_a_file)
-    [change] = day.dice.choices(changes, weights=(11, 2, 4, 3))
+    [change] = day.dice.choices(changes, weights=(12, 1, 2, 4))
     change(day, actor, root)
 
 
 def change_a_line(day: Day, actor: Actor, root: Path) -> None:
     """Add a line above another, replace one or remove one."""
-    path = one_of(day, _sources(root))
+    path = _a_busy_one(day, _sources(root))
     lines = (root / path).read_bytes().decode().splitlines(keepends=True)
-    old = one_of(day, [line for line in lines if marks.find(line) and lines.count(line) == 1])
+    old = _a_busy_one(day, [line for line in lines if marks.find(line) and lines.count(line) == 1])
     line = f"{_mark(day, actor)} = 1{day.world.line_end(path)}"
     [new] = day.dice.choices((line + old, line, ""), weights=(6, 3, 1))
     _replace(day, actor, root, path, old, new)
@@ -95,9 +95,9 @@ def add_a_file(day: Day, actor: Actor, root: Path) -> None:
 
 
 def move_a_file(day: Day, actor: Actor, root: Path) -> None:
-    path = one_of(day, _sources(root))
+    path = _a_busy_one(day, _sources(root))
     program = day.dice.choice(("git mv", "mv"))
-    day.run(actor, root, f"{program} {path} src/moved{day.number()}{Path(path).suffix}", Kind.EDIT)
+    day.run(actor, root, f"{program} {path} src/to{day.number()}{Path(path).suffix}", Kind.EDIT)
 
 
 def delete_a_file(day: Day, actor: Actor, root: Path) -> None:
@@ -105,7 +105,7 @@ def delete_a_file(day: Day, actor: Actor, root: Path) -> None:
     if len(sources) < _MIN_FILES:
         add_a_file(day, actor, root)
     else:
-        day.run(actor, root, f"rm {day.dice.choice(sources)}", Kind.EDIT)
+        day.run(actor, root, f"rm {_a_busy_one(day, sources)}", Kind.EDIT)
 
 
 def _replace(day: Day, actor: Actor, root: Path, path: str, old: str, new: str) -> None:
@@ -117,6 +117,11 @@ def _replace(day: Day, actor: Actor, root: Path, path: str, old: str, new: str) 
         day.run(actor, root, f"perl -pi -e 's/^{_escaped(old)}/{_escaped(new)}/' {path}", Kind.EDIT)
     else:
         day.run(actor, root, f"mkdir -p src && printf '{_escaped(new)}' > {path}", Kind.EDIT)
+
+
+def _a_busy_one(day: Day, choices: list[str]) -> str:
+    """Half of all changes go to the last file, or the last line, so that they meet."""
+    return one_of(day, choices[-1:] if day.chance(0.5) else choices)
 
 
 def _sources(root: Path) -> list[str]:

@@ -5,15 +5,15 @@ from __future__ import annotations
 from tests.days.day import Day
 from tests.days.properties import true_turns
 from tests.days.session import Session
-from tests.days.steps.drawing import one_of, step
+from tests.days.steps.drawing import Theme, one_of, step
 
 
-@step(7)
+@step(2, Theme.CHECKOUT)
 def end_a_turn(day: Day) -> None:
     end_turn(day, one_of(day, list(day.facts.open_turns)))
 
 
-@step(3)
+@step(2)
 def end_a_session(day: Day) -> None:
     end_session(day, one_of(day, day.sessions))
 
