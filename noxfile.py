@@ -127,6 +127,13 @@ def faults(session: nox.Session) -> None:
     session.run(*pytest, *session.posargs, env={"SYNAPSE_FAULTS": "long"})
 
 
+@nox.session
+def days(session: nox.Session) -> None:
+    """An hour of simulated days with new seeds, or the seeds and options after ``--``. Needs Git LFS."""
+    _prepare(session)
+    session.run("python", "-m", "tests.days", *(session.posargs or ["--minutes", "60", "--jobs", "2"]))
+
+
 @nox.session(name="git-versions")
 def git_versions(session: nox.Session) -> None:
     """The guard's suites under this machine's Git and newer ones from Debian's archive. Needs apt; takes minutes."""

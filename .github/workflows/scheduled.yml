@@ -1,4 +1,4 @@
-# What is too slow for every push: the long fault suites, newer Git versions, and the real coding agents.
+# What is too slow for every push: the long fault suites, new simulated days, newer Git versions, and the real coding agents.
 name: scheduled
 
 on:
@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        session: [faults, git-versions, agents]
+        session: [faults, days, git-versions, agents]
     steps:
       - uses: actions/checkout@v7
         with:

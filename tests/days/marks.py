@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import os
 import re
 from collections.abc import Iterable
@@ -14,6 +15,12 @@ _MARK = re.compile(r"\b[a-z]+[0-9]*_[0-9]{4}\b")
 
 def find(text: str) -> Marks:
     return frozenset(_MARK.findall(text))
+
+
+def line(mark: str) -> str:
+    """Lines have no word in common. Otherwise one that replaces another would look like a rename."""
+    digest = hashlib.sha256(mark.encode()).hexdigest()
+    return f"{mark} = f{digest[:4]}(a{digest[4:8]}, b{digest[8:12]})"
 
 
 def writer(mark: str) -> str:

@@ -9,6 +9,7 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
+from tests.days import marks
 from tests.days.machine import Machine
 from tests.days.oracle import Oracle
 from tests.days.worlds import World
@@ -63,7 +64,7 @@ def _write_history(world: World, colleague: Machine, top: Path) -> None:
 
     def commit(path: str, lines: int) -> None:
         with open(root / path, "a", newline="") as file:
-            file.writelines(f"old_{next(numbers):04} = 1{world.line_end(path)}" for _ in range(lines))
+            file.writelines(marks.line(f"old_{next(numbers):04}") + world.line_end(path) for _ in range(lines))
         colleague.output(f"git add -A && git commit -qm 'Write {path}'")
 
     (root / "src").mkdir(parents=True)

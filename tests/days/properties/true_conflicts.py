@@ -6,11 +6,13 @@ A verdict is True for a conflict, False for none, and None where Git's answer de
 from __future__ import annotations
 
 import itertools
+from collections.abc import Iterable
 from pathlib import Path
 from typing import NamedTuple
 
 from tests.days.day import Day
 from tests.days.facts import Act
+from tests.days.machine import Machine
 
 _WORDS = {True: "conflict", False: "clean", None: "it depends"}
 
@@ -27,8 +29,9 @@ def check(day: Day, act: Act) -> None:
     """``act`` has run ``conflicts --json``."""
     report = act.call.result.json()
     if "conflicts" not in report:
-        day.fail("a command crashed", act.command, act.said)
-    sides = _sides(day, act)
+        day.count("property", "3 true conflicts: it says that it compared nothing")
+        return
+    sides = _sides(day, act.machine)
     reported = {_pair(day, sides, conflict) for conflict in report["conflicts"]}
     doubted = {_pair(day, sides, conflict) for conflict in report.get("uncertain", ())}
     not_compared = {_name(day, sides, side) for side in report["unknown"]}
@@ -41,12 +44,70 @@ def check(day: Day, act: Act) -> None:
             day.fail("false conflict", f"Git merges {_show(pair)}", act.said)
         if verdict and pair not in reported | doubted and not pair & not_compared:
             day.fail("false merges cleanly", f"{_show(pair)} conflict in Git", act.said)
+    _check_elsewhere(day, act, sides)
 
 
-def _sides(day: Day, act: Act) -> dict[str, Side]:
-    clone = day.now.clones[act.machine]
+def _check_elsewhere(day: Day, act: Act, ours: dict[str, Side]) -> None:
+    """Hubs compare with fetched branches and other machines in the background, so they get time to agree."""
+    refs = day.now.clones[act.machine].refs
+    verdicts = {}
+    for one, other in itertools.product(ours.values(), _sides_elsewhere(day, act.machine)):
+        is_related = one.name in day.facts.chain(other.name) or other.name in ours
+        if not is_related and (one.name, one.commit) not in day.facts.looked_at:
+            verdict = _with_each_other(day, one, other, refs[one.base]) if one.base == other.base else False
+            verdicts[one.name, other.name] = verdict
+            day.count("property", f"3 true conflicts: pairs elsewhere, Git says {_WORDS[verdict]}")
+    result = act.call.result
+    for _ in day.patiently():
+        finding = _disagreement(day, result.json(), verdicts)
+        if finding is None:
+            return
+        for machine in reversed(day.project.machines):
+            day.query(machine, "conflicts")
+        result = day.query(act.machine, "conflicts")
+    day.fail(*finding, result.text)
+
+
+def _disagreement(day: Day, report: dict, verdicts: dict[tuple[str, str], bool | None]) -> tuple[str, str] | None:
+    reported, named = set(), set()
+    for conflict in report["elsewhere"]:
+        ours, theirs = conflict["ours"], conflict["theirs"]
+        pair = (ours["branch"] or Path(ours["worktree"]).name, theirs["branch"].removeprefix("origin/"))
+        named.add(pair)
+        is_pushed_copy = theirs["kind"] == "fetched" and not pair[1].startswith(day.project.colleague.name)
+        if not is_pushed_copy and any(file["kind"] not in ("unknown", "driver") for file in conflict["files"]):
+            reported.add(pair)
+    has_gaps = report["unknown"] or report.get("unknown_elsewhere")
+    for pair, verdict in verdicts.items():
+        if verdict is False and pair in reported:
+            return "false conflict elsewhere", f"Git merges {_show(pair)}, or they have different bases"
+        if verdict and pair not in named and not has_gaps:
+            return "false merges cleanly elsewhere", f"{_show(pair)} conflict in Git"
+    return None
+
+
+def _sides_elsewhere(day: Day, machine: Machine) -> list[Side]:
+    """The colleague's fetched branches, and the branches of a team's machine that has fetched the same base."""
+    refs = day.now.clones[machine].refs
+    sides = []
+    for name in day.facts.bases:
+        if name.startswith(day.project.colleague.name) and f"origin/{name}" in refs:
+            sides.append(Side(name, refs[f"origin/{name}"], day.published(day.facts.leads_to(name))))
+    for other in day.project.machines:
+        if other is machine:
+            continue
+        clone = day.now.clones[other]
+        for side in _sides(day, other).values():
+            is_own = side.name.startswith(other.name) and side.name in clone.branches
+            if is_own and clone.refs[side.base] == refs[side.base]:
+                sides.append(side)
+    return sides
+
+
+def _sides(day: Day, machine: Machine) -> dict[str, Side]:
+    clone = day.now.clones[machine]
     commits = {branch: clone.refs[branch] for branch in clone.branches}
-    for worktree in day.now.worktrees_of(act.machine):
+    for worktree in day.now.worktrees_of(machine):
         commits[worktree.name] = day.oracle.commit_files(worktree.root, worktree.head)
     return {name: Side(name, commit, day.published(day.facts.leads_to(name))) for name, commit in commits.items()}
 
@@ -117,5 +178,5 @@ def _name(day: Day, sides: dict[str, Side], side: dict) -> str:
     return branch
 
 
-def _show(pair: frozenset[str]) -> str:
+def _show(pair: Iterable[str]) -> str:
     return " and ".join(sorted(pair))

@@ -83,14 +83,14 @@ def change_a_line(day: Day, actor: Actor, root: Path) -> None:
     path = _a_busy_one(day, _sources(root))
     lines = (root / path).read_bytes().decode().splitlines(keepends=True)
     old = _a_busy_one(day, [line for line in lines if marks.find(line) and lines.count(line) == 1])
-    line = f"{_mark(day, actor)} = 1{day.world.line_end(path)}"
+    line = _new_line(day, actor, path)
     [new] = day.dice.choices((line + old, line, ""), weights=(6, 3, 1))
     _replace(day, actor, root, path, old, new)
 
 
 def add_a_file(day: Day, actor: Actor, root: Path) -> None:
     path = f"src/new{day.number()}{day.dice.choice(('.py', '.txt'))}"
-    text = "".join(f"{_mark(day, actor)} = 1{day.world.line_end(path)}" for _ in range(3))
+    text = "".join(_new_line(day, actor, path) for _ in range(3))
     _replace(day, actor, root, path, "", text)
 
 
@@ -114,7 +114,8 @@ def _replace(day: Day, actor: Actor, root: Path, path: str, old: str, new: str) 
         shown = f"Edit {path} {old!r} {new!r}"
         day.perform(actor, root, shown, Kind.EDIT, lambda yes: actor.edit(path, old, new, says_yes=yes))
     elif old:
-        day.run(actor, root, f"perl -pi -e 's/^{_escaped(old)}/{_escaped(new)}/' {path}", Kind.EDIT)
+        script = f"s/^{old.split()[0]} .*\\n/{_escaped(new).replace(_escaped(old), '$&')}/"
+        day.run(actor, root, f"perl -pi -e '{script}' {path}", Kind.EDIT)
     else:
         day.run(actor, root, f"mkdir -p src && printf '{_escaped(new)}' > {path}", Kind.EDIT)
 
@@ -127,6 +128,10 @@ def _a_busy_one(day: Day, choices: list[str]) -> str:
 def _sources(root: Path) -> list[str]:
     files = (*root.glob("src/*.py"), *root.glob("src/*.txt"))
     return sorted(f"src/{file.name}" for file in files)
+
+
+def _new_line(day: Day, actor: Actor, path: str) -> str:
+    return marks.line(_mark(day, actor)) + day.world.line_end(path)
 
 
 def _mark(day: Day, actor: Actor) -> str:
