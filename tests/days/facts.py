@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from tests.days.machine import Machine
-from tests.days.marks import NONE, Marks
+from tests.days.marks import NONE, Marks, union
 from tests.days.session import Call, Session
 from tests.days.snapshot import Snapshot
 
@@ -58,6 +58,12 @@ class Act:
     @property
     def removed(self) -> Marks:
         return self._in_files(self.before) - self._in_files(self.after)
+
+    @property
+    def touched(self) -> Marks:
+        """The marks that came into a file of its worktree, or left one."""
+        before, after = self.before.worktrees[self.root].files, self.after.worktrees[self.root].files
+        return union(before.get(path, NONE) ^ after.get(path, NONE) for path in {*before, *after})
 
     def _in_files(self, snapshot: Snapshot) -> Marks:
         worktree = snapshot.worktrees.get(self.root)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -33,6 +34,12 @@ class Worktree:
     @property
     def marks(self) -> Marks:
         return marks.union(self.files.values())
+
+    @property
+    def copies(self) -> Marks:
+        """The marks that are in several files, as when Git has restored a file that was moved."""
+        counts = Counter(mark for found in self.files.values() for mark in found)
+        return frozenset(mark for mark, count in counts.items() if count > 1)
 
 
 @dataclass(frozen=True)

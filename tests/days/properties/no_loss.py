@@ -2,15 +2,12 @@
 
 from __future__ import annotations
 
-from collections import Counter
-
 from tests.days import marks, printed
 from tests.days.day import Day
 from tests.days.facts import Act, Kind, Loss
 from tests.days.machine import Machine
 from tests.days.marks import Marks
 from tests.days.session import Session
-from tests.days.snapshot import Snapshot
 
 _RESTORING = ("synapse-git recover", " recover ", "git branch", "git stash")
 _MAX_COMMANDS = 6
@@ -49,19 +46,19 @@ def _missing(day: Day, loss: Loss) -> Marks:
 
 
 def _note_given_up(day: Day, act: Act) -> None:
-    """To change a committed line is ordinary work. So is all that a person does by hand, or has said yes to."""
+    """To edit a committed line is ordinary work. So is all that a person does by hand, or has said yes to."""
     if act.kind not in (Kind.EDIT, Kind.DISCARD) or act.root not in act.before.worktrees:
         return
-    if isinstance(act.actor, Machine) or act.call.asked:
-        day.facts.given_up |= act.removed
-        return
     committed = day.oracle.marks(act.before.worktrees[act.root].head)
-    day.facts.given_up |= {mark for mark in act.removed if mark in committed or marks.writer(mark) == act.actor.name}
+    if act.kind is Kind.EDIT:
+        day.facts.given_up |= act.removed & committed
+    has_yes = isinstance(act.actor, Machine) or act.call.asked
+    day.facts.given_up |= {one for one in act.removed - committed if has_yes or marks.writer(one) == act.actor.name}
 
 
 def _check_command(day: Day, act: Act, gone: Marks) -> None:
-    """An undo is meant to remove marks, and the fourth property says which."""
-    if gone and " undo " not in act.command:
+    """An undo and its reversal are meant to remove marks, and the fourth property says which."""
+    if gone and "undo " not in act.command:
         day.fail("a command lost work", marks.show(gone), act.said, act.before.paths_with(gone))
 
 
@@ -95,19 +92,13 @@ def _advice_in_status(day: Day, machine: Machine) -> list[str]:
 
 def _check_no_copies(day: Day, act: Act) -> None:
     """A file that was moved must not come back beside its new self, unless the person is told of that one."""
-    copied = _in_two_files(act.after, act) - _in_two_files(act.before, act)
+    copied = act.after.worktrees[act.root].copies - act.before.worktrees[act.root].copies
     if not copied or "--beside" in act.command:
         return
     files = act.before.worktrees[act.root].files
     unnamed = [path for path, found in files.items() if found & copied and path not in act.said]
     if unnamed:
         day.fail("recover copied a moved file", f"{marks.show(copied)} are also in {unnamed[0]}", act.said, unnamed)
-
-
-def _in_two_files(snapshot: Snapshot, act: Act) -> Marks:
-    files = snapshot.worktrees[act.root].files
-    counts = Counter(mark for found in files.values() for mark in found)
-    return frozenset(mark for mark, count in counts.items() if count > 1)
 
 
 def _count_question(day: Day, act: Act, gone: Marks) -> None:

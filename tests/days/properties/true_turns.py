@@ -17,8 +17,9 @@ def watch(day: Day, act: Act) -> None:
     if act.kind is Kind.EDIT:
         turn.removed |= act.removed - turn.wrote
         turn.wrote = (turn.wrote - act.removed) | act.added
+        turn.either |= act.touched & act.before.worktrees[act.root].copies
     elif act.kind is Kind.DISCARD:
-        turn.either |= act.added | act.removed
+        turn.either |= act.touched
     elif act.kind is Kind.RESOLVE:
         worktree = act.before.worktrees[act.root]
         turn.either |= marks.union(worktree.files.get(path, marks.NONE) for path in worktree.unmerged)

@@ -68,8 +68,8 @@ def undo(day: Day) -> None:
     day.facts.ended_turns.remove(turn)
     act = day.synapse(turn.session.machine, turn.session.root, f"undo {turn.agent} --turn {turn.number}")
     true_turns.check_undo(day, act, turn)
-    if act.succeeded:
-        _follow_advice(day, act)
+    if act.succeeded and (reversal := _follow_advice(day, act)):
+        true_turns.check_undo(day, reversal, turn)
 
 
 @step(2)
@@ -143,13 +143,15 @@ def _is_clean(day: Day, worktree: Worktree) -> bool:
     return day.oracle.commit_files(worktree.root, worktree.head) == worktree.head
 
 
-def _follow_advice(day: Day, act: Act) -> None:
+def _follow_advice(day: Day, act: Act) -> Act | None:
     """Paste one of the printed commands, where the last one was typed."""
     commands = printed.commands(printed.text_of(act.call.result))
     if not commands or act.root not in day.now.worktrees or not day.chance(_FOLLOWS_ADVICE):
-        return
+        return None
     command = day.dice.choice(commands)
     kind = Kind.PRODUCT if command.startswith("synapse-git") and "--force" not in command else Kind.GIT
-    commands_run.check_printed(day, day.run(act.machine, act.root, command, kind))
+    followed = day.run(act.machine, act.root, command, kind)
+    commands_run.check_printed(day, followed)
     for worktree in day.now.worktrees_of(act.machine):
         chores.end_conflict(day, act.machine, worktree.root)
+    return followed
