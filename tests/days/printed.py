@@ -9,7 +9,10 @@ from typing import Any
 from tests.days.machine import Result
 
 # A command follows a colon or stands indented on a line of its own, and ends with its sentence.
-_COMMAND = re.compile(r"(?:(?<!synapse-git): +|^ +)((?:synapse-git|git) [a-z-].*?)(?=\. [A-Z]|[,;] |  | \(|$)", re.M)
+_COMMAND = re.compile(
+    r"(?:(?<!synapse-git): +|^ +)((?:cd \S+ && )?(?:synapse-git|git) [a-z-].*?)(?=\. [A-Z]|[,;] |  | \(|$)",
+    re.MULTILINE,
+)
 _PLACEHOLDER = re.compile(r"(?<![\w/.])(?!HEAD\b)[A-Z]{3,}\b|…")
 
 

@@ -36,7 +36,7 @@ def switch(day: Day) -> None:
     day.run(somebody(day, day.worktree(machine.clone)), machine.clone, f"git switch -q {branch}")
 
 
-@step(2, Theme.REVIEW)
+@step(1.5, Theme.REVIEW)
 def use_a_branch_again(day: Day) -> None:
     """New work starts under a name that was pushed before, whether that was merged or not."""
     worktree = a_worktree(day, lambda one: one.branch in day.facts.bases and _was_pushed(day, one.machine, one.branch))

@@ -21,7 +21,7 @@ def colleague_changes_a_base(day: Day) -> None:
     _push(day, base)
 
 
-@step(2, Theme.REVIEW)
+@step(2.5, Theme.REVIEW)
 def colleague_renames(day: Day) -> None:
     base = day.published(_a_busy_base(day))
     _check_out(day, base)
@@ -47,7 +47,7 @@ def colleague_adds_to_a_pull_request(day: Day) -> None:
     _push(day, ref)
 
 
-@step(4, Theme.REVIEW)
+@step(3, Theme.REVIEW)
 def colleague_merges(day: Day) -> None:
     branch = one_of(day, _open_pull_requests(day))
     if merge(day, branch, day.dice.choice(list(_MERGES.values()))) and day.chance(0.5):

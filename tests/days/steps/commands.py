@@ -13,13 +13,21 @@ from tests.days.snapshot import Worktree
 from tests.days.steps import chores, sessions
 from tests.days.steps.drawing import Theme, a_task, a_worktree, one_of, step
 
-_FOLLOWS_ADVICE = 0.5
+_FOLLOWS_ADVICE = 0.7
 
 
 @step(4, Theme.REVIEW)
 def land_a_pull_request(day: Day) -> None:
     worktree = a_worktree(day, lambda one: one.name in day.facts.bases and not _is_up_to_date(day, one))
     _land(day, worktree, "--pr" + day.dice.choice(("", "", "", "", " --merge", " --squash")))
+
+
+@step(0.5, Theme.REVIEW)
+def land_all(day: Day) -> None:
+    machine = a_worktree(day, lambda one: one.root != one.machine.clone).machine
+    act = day.synapse(machine, machine.clone, "land --all --pr --json")
+    for landing in act.call.result.json().get("branches", ()):
+        right_pushes.check_landing(day, act, act.before.worktrees[Path(landing["worktree"])].name, landing)
 
 
 @step(1.5)
@@ -32,7 +40,7 @@ def tidy(day: Day) -> None:
     tidy_up(day, a_worktree(day, lambda one: one.root != one.machine.clone).machine)
 
 
-@step(2.5, Theme.MERGING)
+@step(3, Theme.MERGING)
 def conflicts(day: Day) -> None:
     worktree = a_worktree(day)
     if day.chance(0.5):
@@ -54,7 +62,7 @@ def status(day: Day) -> None:
             right_pushes.check_merged(day, act, shown.name, shown.head)
 
 
-@step(2)
+@step(1, Theme.CHECKOUT)
 def commit_one_writer(day: Day) -> None:
     worktree = a_worktree(day, lambda one: one.marks != day.oracle.marks(one.head))
     agents = {turn.agent for turn in day.facts.ended_turns if turn.session.root == worktree.root}
@@ -72,7 +80,7 @@ def undo(day: Day) -> None:
         true_turns.check_undo(day, reversal, turn)
 
 
-@step(2)
+@step(1, Theme.CHECKOUT)
 def recover(day: Day) -> None:
     no_loss.bring_back(day, one_of(day, day.facts.losses))
 
@@ -139,13 +147,22 @@ def _could_land(day: Day, worktree: Worktree) -> bool:
     return _is_clean(day, worktree) and day.oracle.merge(base, worktree.head) is not None
 
 
+def _keeps_the_base(day: Day, command: str) -> bool:
+    """Where a choice of bases is offered, the person takes the right one."""
+    words = command.split()
+    if "--into" not in words:
+        return True
+    base = words[words.index("--into") + 1].removeprefix("origin/").removeprefix("upstream/")
+    return base in day.facts.chain(Path(words[-1]).name)
+
+
 def _is_clean(day: Day, worktree: Worktree) -> bool:
     return day.oracle.commit_files(worktree.root, worktree.head) == worktree.head
 
 
 def _follow_advice(day: Day, act: Act) -> Act | None:
     """Paste one of the printed commands, where the last one was typed."""
-    commands = printed.commands(printed.text_of(act.call.result))
+    commands = [one for one in printed.commands(printed.text_of(act.call.result)) if _keeps_the_base(day, one)]
     if not commands or act.root not in day.now.worktrees or not day.chance(_FOLLOWS_ADVICE):
         return None
     command = day.dice.choice(commands)

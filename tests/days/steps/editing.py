@@ -56,6 +56,17 @@ def keep_private_notes(day: Day) -> None:
     day.run(worktree.machine, worktree.root, f"echo {line} >> {path}", Kind.EDIT)
 
 
+@step(2, Theme.MERGING)
+def run_a_notebook(day: Day) -> None:
+    """A tool writes what the clean filter keeps out of Git, and something else each time."""
+    if "filter=trim" not in day.world.attributes.rule:
+        raise Impossible
+    worktree = a_worktree(day)
+    path = one_of(day, [path for path in _sources(worktree.root) if path.endswith(".txt")])
+    command = f"""perl -pi -e 's/ *$/" " x {day.number()}/e if $. == 1' {path}"""
+    day.run(somebody(day, worktree), worktree.root, command, Kind.EDIT)
+
+
 @step(1, Theme.CHECKOUT)
 def discard(day: Day) -> None:
     worktree = a_worktree(day)
@@ -74,7 +85,7 @@ def run_a_careless_script(day: Day) -> None:
 
 def change_something(day: Day, actor: Actor, root: Path) -> None:
     changes = (change_a_line, add_a_file, move_a_file, delete_a_file)
-    [change] = day.dice.choices(changes, weights=(12, 1, 2, 4))
+    [change] = day.dice.choices(changes, weights=(11, 3, 2, 4))
     change(day, actor, root)
 
 
@@ -89,7 +100,7 @@ def change_a_line(day: Day, actor: Actor, root: Path) -> None:
 
 
 def add_a_file(day: Day, actor: Actor, root: Path) -> None:
-    path = f"src/new{day.number()}{day.dice.choice(('.py', '.txt'))}"
+    path = f"src/work{day.number()}{day.dice.choice(('.py', '.txt'))}"
     text = "".join(_new_line(day, actor, path) for _ in range(3))
     _replace(day, actor, root, path, "", text)
 
