@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 from tests.days import marks, printed
 from tests.days.day import Day
 from tests.days.facts import Act, Kind, Loss
@@ -9,8 +11,9 @@ from tests.days.machine import Machine
 from tests.days.marks import Marks
 from tests.days.session import Session
 
-_RESTORING = ("synapse-git recover", " recover ", "git branch", "git stash")
-_MAX_COMMANDS = 6
+_RESTORING = (" recover ", "git branch", "git stash")
+_REPLACING = re.compile(r"--force|--at (?!.*--beside)")
+_MAX_COMMANDS = 8
 
 
 def watch(day: Day, act: Act) -> None:
@@ -24,7 +27,10 @@ def watch(day: Day, act: Act) -> None:
 
 
 def bring_back(day: Day, loss: Loss) -> None:
-    """Type the printed commands, and those that they print, until the marks are back."""
+    """Type the printed commands until the marks are back.
+
+    One that fails may print another. One that succeeds may have restored a later loss of the file, so it is repeated.
+    """
     day.facts.losses.remove(loss)
     root = loss.root if loss.root in day.now.worktrees else loss.machine.clone
     waiting, typed, said = list(loss.commands), [], ""
@@ -33,7 +39,10 @@ def bring_back(day: Day, loss: Loss) -> None:
         act = day.run(loss.machine, root, typed[-1], Kind.PRODUCT)
         _check_no_copies(day, act)
         said += act.said
-        waiting += [one for one in _restoring(act.said) if one not in typed and "--force" not in one]
+        if act.succeeded:
+            waiting.append(act.command)
+        else:
+            waiting += [one for one in _restoring(act.said) if one not in typed and not _REPLACING.search(one)]
     day.count("property", "1 no loss: losses brought back")
     if missing := _missing(day, loss):
         day.fail("recover did not bring a loss back", marks.show(missing), said)
