@@ -21,6 +21,7 @@ from tests.days.snapshot import Snapshot, Worktree
 
 _SAYS_YES = 0.6
 _SHOWN_LINES = 8
+_WIDTH = 140
 _PATIENCE_S = 15
 _FIRST_PAUSE_S = 0.1
 
@@ -131,7 +132,8 @@ class Day:
             self.note(f"    # exit status {act.call.result.code}")
         said = act.said.strip()
         if act.call.result.out.startswith("{"):
-            said = textwrap.fill(json.dumps(json.loads(act.call.result.out, object_hook=_without_empty)), 140)
+            document = json.loads(act.call.result.out, object_hook=_without_empty)
+            said = textwrap.fill(json.dumps(document), _WIDTH, break_long_words=False, break_on_hyphens=False)
         for line in said.splitlines()[:_SHOWN_LINES]:
             self.note(textwrap.indent(line, "    # "))
 

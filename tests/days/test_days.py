@@ -12,7 +12,7 @@ from tests.days import printed, programs, report, worlds
 from tests.days.play import play, theme_of
 from tests.days.steps.drawing import Theme
 
-SEEDS = (304,)
+SEEDS = (1, 7, 15, 29, 199, 304, 559, 733, 839)
 
 
 @pytest.fixture(scope="module")

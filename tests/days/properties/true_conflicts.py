@@ -37,7 +37,7 @@ def check(day: Day, act: Act) -> None:
     not_compared = {_name(day, sides, side) for side in report["unknown"]}
     verdicts = _verdicts(day, act, sides)
     for pair in sorted(reported - verdicts.keys(), key=sorted):
-        day.fail("wrong base", f"{_show(pair)} are compared, and will never be merged", act.said)
+        day.fail("false conflict", f"{_show(pair)} have different bases, and will never be merged", act.said)
     for pair, verdict in verdicts.items():
         day.count("property", f"3 true conflicts: pairs, Git says {_WORDS[verdict]}")
         if verdict is False and pair in reported:
