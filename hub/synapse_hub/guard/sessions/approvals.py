@@ -73,7 +73,9 @@ class ApprovalBeforeCall:
         if self._unattended:
             return "\n".join([*for_agent, pending_calls.BY_ALLOW, "None of this call ran."])
         lines = self.questions if self._call.attended else for_agent
-        return "\n".join(lines if self._is_single else [*lines, "A yes runs the whole command line, and a no runs none of it."])
+        if not self._is_single:
+            lines = [*lines, "A yes runs the whole command line, and a no runs none of it."]
+        return "\n".join(lines)
 
     def conclude(self) -> RunningCall:
         """All checks have passed, so the yes is used up. Returns the call with what it has a yes for, if it runs.
