@@ -130,8 +130,5 @@ class ChangeSearch:
 
     def _read_lines(self, entry: TreeEntry | None) -> Counter[bytes] | None:
         """How often each line occurs. None if the file cannot be read."""
-        try:
-            content = self._objects.read(entry.id, _MAX_READ_BYTES) if entry else b""
-        except git.GitFailed:  # in a partial clone, an older Git exits at a missing object
-            return None
+        content = self._objects.read(entry.id, _MAX_READ_BYTES) if entry else b""
         return None if content is None else Counter(content.splitlines())

@@ -19,7 +19,7 @@ from typing import NamedTuple
 
 from synapse_git.base import repo_paths
 from synapse_git.base.bounded import trim
-from synapse_git.repo import git
+from synapse_git.repo import git, partial_clones
 
 GITLINK = 0o160000
 
@@ -85,8 +85,6 @@ class GitObjects:
             try:
                 self._request([name])
                 return len(self._header()) == 3
-            except git.GitFailed:  # an older Git exits when it may not fetch
-                return False
             finally:
                 self.close()  # instead of reading the content
 
@@ -108,7 +106,7 @@ class GitObjects:
                     self._request(batch)
                     for _ in batch:
                         contents[waiting.popleft()] = self._receive(most)
-                        if not self._child:  # it was ended to skip a large object
+                        if not self._child:  # it has ended at a large object, or a missing one
                             break
             except BaseException:
                 self.close()  # the stream is out of step now
@@ -147,8 +145,16 @@ class GitObjects:
             raise self._ended() from None
 
     def _header(self) -> list[bytearray]:
-        while (end := self._buffer.find(b"\n")) < 0:
-            self._fill()
+        """Three fields for an object that is here, and fewer otherwise."""
+        try:
+            while (end := self._buffer.find(b"\n")) < 0:
+                self._fill()
+        except git.GitFailed:
+            # An older Git exits at an object that it may not fetch, where a newer one says that it is missing.
+            if not partial_clones.is_partial(self._common_dir):
+                raise
+            self.close()
+            return []
         header = self._buffer[:end].split()
         del self._buffer[: end + 1]
         return header

@@ -121,10 +121,7 @@ class CommitGraph:
 
     def _committed_at(self, commit: str) -> float | None:
         """In Unix seconds. None if the repository has no such commit."""
-        try:
-            raw = self._objects.read(f"{commit}^{{commit}}", _MAX_COMMIT_BYTES)
-        except git.GitFailed:  # in a partial clone, Git gives up when it may not fetch
-            return None
+        raw = self._objects.read(f"{commit}^{{commit}}", _MAX_COMMIT_BYTES)
         if raw is None:
             return None
         found = _COMMITTER.search(raw)

@@ -18,6 +18,7 @@ from synapse_git.merging.conflict import Clash, Party
 from synapse_git.merging.outlines import file_clashes, ranges
 from synapse_git.merging.outlines.commit_graph import CommitGraph
 from synapse_git.merging.outlines.contents import Contents, MissingBlob
+from synapse_git.merging.outlines.moved_by_base import MovedByBase
 from synapse_git.merging.outlines.outline import File, Span
 from synapse_git.merging.outlines.sides import LocalSide, PeerSide, Side
 from synapse_git.repo.branch_origins import BranchOrigins
@@ -37,10 +38,11 @@ class Comparison:
         self._contents = contents
         self._origins = origins
         self._root = root
+        self._moved = MovedByBase(graph, contents, main)
 
     def may_conflict(self, ours: LocalSide, theirs: Side) -> bool:
         """A quick check. Sides that share a commit conflict also if one takes back what the other changes."""
-        return ours.meets(theirs) or self._share_commits(ours, theirs)
+        return ours.meets(theirs) or self._share_commits(ours, theirs) or self._moved.may_concern(ours, theirs)
 
     def clashes(self, ours: LocalSide, theirs: Side) -> Iterator[Clash]:
         """The files in which the two conflict."""
@@ -101,11 +103,19 @@ class Comparison:
                 clash = Clash(to_wire(path), "unknown")
             if clash:
                 yield clash
+        yield from self._under_other_names(ours, theirs)
         for path in _files_in_the_way(ours, theirs):
             yield Clash(to_wire(path), "moved")
         if ours.numbered:
             for path, other in numbered_files.taken_twice(ours.numbered, theirs.numbered):
                 yield Clash(to_wire(path), "numbered", other=to_wire(other))
+
+    def _under_other_names(self, ours: LocalSide, theirs: Side) -> Iterator[Clash]:
+        for path, our_file, their_file in self._moved.pairs(ours, theirs):
+            rules = self._contents.attributes.of(ours.source.root or self._root, path)
+            verdict = file_clashes.judge(our_file, their_file, is_whole=rules.merge == "binary")
+            if verdict and (kind := rules.kind_of(verdict.kind, is_uncommitted=path in ours.source.uncommitted)):
+                yield Clash(our_file.path, kind, ours.lines(our_file, verdict.spans), verdict.ours_first)
 
     def _compare_file(self, ours: LocalSide, theirs: Side, path: str, shared: str, rules: FileRules) -> Clash | None:
         if shared == ours.base:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import stat
 import time
-from contextlib import suppress
 from functools import lru_cache
 from typing import NamedTuple
 
@@ -104,10 +103,9 @@ class Contents:
 
     def _read_blob(self, blob: str) -> bytes | None:
         if blob not in self._missing:
-            with suppress(git.GitFailed):
-                content = self._objects.read(blob, MAX_FILE_BYTES)
-                if content is not None or self._objects.has(blob):
-                    return content
+            content = self._objects.read(blob, MAX_FILE_BYTES)
+            if content is not None or self._objects.has(blob):
+                return content
             self._missing.add(blob)
         raise MissingBlob(f"the object {blob[:10]} is missing")
 

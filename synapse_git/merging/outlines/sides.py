@@ -39,7 +39,7 @@ class Source(NamedTuple):
 
 
 class _Changes(ABC):
-    """The ``paths`` that differ between the commit ``base`` and a side. ``pending`` is the cache of `Comparison`."""
+    """The ``paths`` that differ between the commit ``base`` and a side. ``pending``, ``gone``: comparisons' caches."""
 
     def __init__(self, party: Party, base: str, tip: str, paths: frozenset[str]) -> None:
         self.party = party
@@ -47,6 +47,7 @@ class _Changes(ABC):
         self.tip = tip
         self.paths = paths
         self.pending: dict[tuple[str, str, str], File | None] = {}
+        self.gone: dict[str, list[str]] = {}
 
     @abstractmethod
     def letter(self, path: str) -> str:

@@ -282,3 +282,15 @@ def test_pushed_work_may_be_merged_if_the_other_side_has_a_newer_base(clones):
     theirs.sh("git fetch -q; git merge -q --squash origin/ours; save; git push -q origin HEAD:main; put five cinq")
     with ours.survey([theirs.report(ours.report())]) as survey:
         assert [found.caveat for found in survey.conflicts(survey.own()[0])] == ["unfetched"]
+
+
+@pytest.mark.parametrize(("line", "kinds"), [(5, ["changed"]), (9, [])])
+def test_a_file_that_main_has_renamed_between_two_bases_is_compared(clones, line, kinds):
+    ours, theirs = clones
+    ours.sh("put 'line 5' a; save; git push -q origin HEAD")
+    theirs.sh("(echo top; cat text) >moved; rm text; save; git push -q origin HEAD:main")
+    theirs.sh(f"put 'line {line}' b moved; save; git push -q origin HEAD; git fetch -q")
+    ours.sh("git fetch -q")
+    assert [*ours.conflicts().get("origin/theirs", {}).values()] == kinds
+    assert [*theirs.conflicts().get("origin/ours", {}).values()] == kinds
+    assert ours.merges_with(theirs) == (not kinds)
