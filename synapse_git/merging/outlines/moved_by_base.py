@@ -39,14 +39,14 @@ class MovedByBase:
                 continue
             their_blob = self._contents.in_commit(theirs.base, their_path)
             between = self._contents.diff(their_blob, self._contents.in_commit(ours.base, our_path))
-            spans = ranges.mapped(their_file.spans, between) if their_file.spans and between else None
+            spans = ranges.mapped(their_file.spans, between) if their_file.spans is not None and between else None
             yield our_path, our_file, msgspec.structs.replace(their_file, spans=spans)
 
     def _renamed(self, older: Side, newer: Side) -> Iterator[tuple[str, str]]:
         """The paths of ``older`` that the base has renamed, each with the name under which ``newer`` changes it."""
         in_old, in_new = (partial(self._contents.in_commit, side.base) for side in (older, newer))
         gone = [path for path in self._gone(older) if not in_new(path)]
-        candidates = [path for path in newer.paths if gone and newer.letter(path) == "M" and not in_old(path)]
+        candidates = [path for path in newer.paths if gone and newer.letter(path) != "A" and not in_old(path)]
         for path in gone:
             if new_path := renames.counterpart(self._contents, path, in_old(path), candidates, in_new):
                 yield path, new_path

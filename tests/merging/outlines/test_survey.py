@@ -284,12 +284,15 @@ def test_pushed_work_may_be_merged_if_the_other_side_has_a_newer_base(clones):
         assert [found.caveat for found in survey.conflicts(survey.own()[0])] == ["unfetched"]
 
 
-@pytest.mark.parametrize(("line", "kinds"), [(5, ["changed"]), (9, [])])
-def test_a_file_that_main_has_renamed_between_two_bases_is_compared(clones, line, kinds):
+@pytest.mark.parametrize(
+    ("change", "kinds"),
+    [("put 'line 5' b moved", ["changed"]), ("put 'line 9' b moved", []), ("rm moved", ["deleted"])],
+)
+def test_a_file_that_main_has_renamed_between_two_bases_is_compared(clones, change, kinds):
     ours, theirs = clones
     ours.sh("put 'line 5' a; save; git push -q origin HEAD")
     theirs.sh("(echo top; cat text) >moved; rm text; save; git push -q origin HEAD:main")
-    theirs.sh(f"put 'line {line}' b moved; save; git push -q origin HEAD; git fetch -q")
+    theirs.sh(f"{change}; save; git push -q origin HEAD; git fetch -q")
     ours.sh("git fetch -q")
     assert [*ours.conflicts().get("origin/theirs", {}).values()] == kinds
     assert [*theirs.conflicts().get("origin/ours", {}).values()] == kinds
