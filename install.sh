@@ -275,6 +275,14 @@ for tree in json.loads(sys.stdin.read() or "{}").get("worktrees", []):
     (cd / && "$program" uninstall --all) 2>/dev/null </dev/null | grep 'claude plugin uninstall' || true
 }
 
+# The coding agents that the installed release supports, one a line.
+agent_names() {
+    (cd / && "$program" agents status --user --json) 2>/dev/null </dev/null | "$environment/bin/python" -I -c '
+import json, sys
+for agent in json.loads(sys.stdin.read() or "{}").get("agents", []):
+    print(agent["name"])' || true
+}
+
 # What knows where the guards are is gone already.
 by_hand() {
     step "repositories with the guard could not be looked up. One that still has it checks nothing, and says so."
@@ -302,7 +310,7 @@ uninstall_program() {
     if [ -x "$program" ]; then
         rm -f "$state/setup/on.json"
         take_guards_off
-        for name in claude codex gemini cursor copilot opencode; do
+        for name in $(agent_names); do
             (cd / && "$program" agents uninstall "$name" --user) >/dev/null 2>&1 </dev/null || true
         done
         remove_service

@@ -57,6 +57,17 @@ def program_of(session: str) -> AgentProgram | None:
     return PROGRAMS.get(session.partition("-")[0])
 
 
+def project_paths() -> list[str]:
+    """The files and directories below a project's root in which coding agents keep their settings."""
+    paths = set()
+    for program in PROGRAMS.values():
+        for file in filter(None, (program.project, program.untracked, *program.project_settings)):
+            top = file.partition("/")[0]
+            # A directory such as .github holds the files of other tools too.
+            paths.add(top if program.name in top else os.path.dirname(file))
+    return sorted(paths)
+
+
 def shell_variables() -> list[str]:
     """All variables that show that a coding agent runs a command, in the order in which installed hooks list them."""
     markers: list[str] = []

@@ -12,6 +12,7 @@ PROGRAM = AgentProgram(
     project=".opencode/plugins/synapse-git.js",
     home_variables={"OPENCODE_CONFIG_DIR": "", "XDG_CONFIG_HOME": "/opencode"},
     script="opencode_plugin.js",
+    project_settings=("opencode.json", "opencode.jsonc"),
     off_variables=("OPENCODE_PURE",),
     session_variables=("OPENCODE_SESSION_ID",),
     marker_variables=("OPENCODE",),

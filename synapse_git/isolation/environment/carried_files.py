@@ -7,6 +7,7 @@ import re
 import stat
 from collections.abc import Iterable, Iterator
 
+from synapse_git.agents import programs
 from synapse_git.base import repo_paths, sqlite_files, texts
 from synapse_git.history.storage import selection
 from synapse_git.isolation.files import databases, mirror
@@ -15,8 +16,6 @@ from synapse_git.isolation.files.relocation import Relocation
 # A carried file may be build output after all. At this age, a build tool makes it again. ZIP files allow no older one.
 _LONG_AGO_S = 400_000_000
 _MAX_SEARCHED_BYTES = 1 << 20
-# A coding agent's rules name the original on purpose, for example to keep the agent out of it.
-_OF_AGENTS = (".claude/", ".codex/", ".cursor/", ".gemini/")
 _NEEDS_QUOTES = re.compile(r"""[\s'"$#\\&;()]""")
 
 
@@ -31,6 +30,7 @@ class FileCarrier:
         self._original = original
         self._root = root
         self._relocation = relocation
+        self._agent_settings = programs.project_paths()
         self._unreadable: list[str] = []
         self._leading_back: list[str] = []
         self._redirected: list[str] = []
@@ -58,7 +58,7 @@ class FileCarrier:
                 content = _content_if_small(f"{self._root}/{path}")
             except OSError:
                 continue
-            if not path.startswith(_OF_AGENTS) and self._names_original(content):
+            if not self._is_agent_setting(path) and self._names_original(content):
                 self._leading_back.append(path)
 
     def warnings(self) -> Iterator[str]:
@@ -80,7 +80,7 @@ class FileCarrier:
         if keeps_time and not selection.is_settings(path) and mirror.is_copy(source, target):
             return
         content = relocated = _content_if_small(source)
-        if not path.startswith(_OF_AGENTS):
+        if not self._is_agent_setting(path):
             relocated = self._relocation.content(content)
             if relocated != content:
                 self.rewritten.append(path)
@@ -91,6 +91,10 @@ class FileCarrier:
             mirror.copy_file(source, target)
         elif mirror.put_file(target, relocated, stat.S_IMODE(os.stat(source).st_mode)):
             os.utime(target, (_LONG_AGO_S, _LONG_AGO_S))
+
+    def _is_agent_setting(self, path: str) -> bool:
+        """A coding agent's rules name the original on purpose, for example to keep the agent out of it."""
+        return any(repo_paths.covers(settings, path) for settings in self._agent_settings)
 
     def _names_original(self, content: bytes) -> bool:
         """Also in a binary file, and in UTF-16."""

@@ -8,6 +8,7 @@ from collections.abc import Collection, Container, Iterable, Iterator, Mapping, 
 from contextlib import suppress
 from typing import NamedTuple
 
+from synapse_git.agents import programs
 from synapse_git.base import files, layout, repo_paths, texts
 from synapse_git.history.storage import selection
 from synapse_git.history.storage.selection import Patterns, Selection
@@ -24,7 +25,7 @@ _DEPENDENCIES = (
 # Nobody misses these in a copy.
 _UNIMPORTANT = (
     "__pycache__ .*cache *.cache .turbo .nx .tox .nox .hypothesis coverage htmlcov .nyc_output log logs *.log *.log.* "
-    "*-wal *-shm *-journal .idea .vscode .claude .codex .cursor .gemini .jj"
+    "*-wal *-shm *-journal .idea .vscode .jj"
 )
 _MOST_NAMED = 8
 _SAMPLED_ENTRIES = 20
@@ -85,7 +86,7 @@ def left_out(original: str, root: str, environment: Environment) -> list[str]:
     """The ignored directories and large files of ``original`` that ``root`` lacks, without caches and logs."""
     carried = {*environment.carried}
     partly_carried = {above for path in carried for above in repo_paths.upwards(os.path.dirname(path))}
-    is_unimportant = Patterns.of(_UNIMPORTANT.split()).cover
+    is_unimportant = Patterns.of([*_UNIMPORTANT.split(), *programs.project_paths()]).cover
     missing, waiting = [], [*environment.ignored]
     while waiting:
         path = waiting.pop()

@@ -179,3 +179,13 @@ def test_yarn_finds_its_cache_from_the_copy(location, moved):
     line = '    "packageLocation": "{}",\\\n'
     relocated = yarn.relocated_map(line.format(location).encode(), ".pnp.cjs", "/home/me/shop", "/var/tmp/x/shop")
     assert relocated.decode() == line.format(moved)
+
+
+def test_the_settings_of_coding_agents_keep_naming_the_original(project, box):
+    settings = [".opencode/opencode.json", "opencode.json", ".claude/settings.local.json", ".github/hooks/own.json"]
+    box.write(".worktreeinclude", "\n".join(settings))
+    project.run("you", "cat .worktreeinclude >>.gitignore; git add .; git commit -qm include")
+    for path in settings:
+        box.write(path, f"deny {project.root}\n")
+    answer = project.alone(f"cat {' '.join(settings)}", "--clean")
+    assert (answer["out"], answer["notes"]) == (f"deny {project.root}\n" * len(settings), [])
