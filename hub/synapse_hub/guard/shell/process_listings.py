@@ -6,7 +6,7 @@ The programs are not run. In a table, only the columns by which people pick a pr
 from __future__ import annotations
 
 import os
-import re
+import sys
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 
@@ -14,7 +14,7 @@ import psutil
 
 from synapse_git.base import files, process_table
 from synapse_git.base.process_table import Entry
-from synapse_hub.guard.shell import process_search, programs
+from synapse_hub.guard.shell import lsof_listing, process_search, programs
 from synapse_hub.guard.shell.command import Command, Word, joined
 from synapse_hub.guard.shell.process_search import known_arguments
 from synapse_hub.guard.shell.regex import Unsupported
@@ -29,7 +29,6 @@ _PS_COLUMNS = {
     "e": "pid,-,-,comm",
     "A": "pid,-,-,comm",
 }
-_LSOF_ADDRESS = re.compile(r"(?P<protocol>tcp|udp)?:(?P<ports>\d{1,5}(,\d{1,5})*)")
 
 
 def output_of(command: Command, earlier: Sequence[Command]) -> Word:
@@ -47,7 +46,7 @@ def output_of(command: Command, earlier: Sequence[Command]) -> Word:
 def _rows(command: Command, earlier: Sequence[Command]) -> list[str]:
     match command.program, command.words[1:]:
         case "pgrep", words:
-            return _table(process_search.by_pattern(process_search.pgrep_arguments(words, "")), "pid")
+            return _pgrep(words)
         case "pidof", words:
             newest_first = reversed(process_search.by_name(known_arguments(words, "x")))
             pids = _table(newest_first, "pid")
@@ -55,7 +54,7 @@ def _rows(command: Command, earlier: Sequence[Command]) -> list[str]:
         case "fuser", words:
             return _table(process_search.by_use(known_arguments(words, "", "n"), command.directory), "pid")
         case "lsof", words:
-            return _lsof(words)
+            return lsof_listing.rows(words, command.directory)
         case "ps", [str(form)] if columns := _PS_COLUMNS.get(form.lstrip("-").rstrip("w")):
             return ["HEADER", *_table(process_table.entries(), columns)]
         case "ps", ["-eo" | "-Ao" | "axo" | "-axo", str(columns)]:
@@ -92,23 +91,19 @@ def _cell(process: Entry, column: str) -> str:
     raise Unsupported
 
 
-def _lsof(words: Sequence[Word]) -> list[str]:
-    """List the processes at either end of a connection on the ports of ``-i``."""
-    given = known_arguments(words, "t n P w", "i s")
-    address = _LSOF_ADDRESS.fullmatch((given.value("i") or "").lower())
-    if not address or given.operands:
-        raise Unsupported
-    ports = set(map(int, address["ports"].split(",")))
-    wanted_state = str(given.value("s")).upper().removeprefix("TCP:")
-    rows = []
-    for process in process_table.entries():
-        with suppress(psutil.Error, OSError):
-            for state in process_search.socket_states(process, address["protocol"] or "inet", ports, remote=True):
-                if wanted_state in ("", state):
-                    rows.append(str(process.pid) if given.has("t") else f"{process.name()} {process.pid} ({state})")
-    if rows and not given.has("t"):
-        rows.insert(0, "COMMAND PID NAME")
-    return list(dict.fromkeys(rows))
+def _pgrep(words: Sequence[Word]) -> list[str]:
+    given = process_search.pgrep_arguments(words, "a list-full l list-name")
+    if sys.platform == "darwin":  # there -a only includes the caller's ancestors
+        lists_arguments = given.has("l") and given.has("f")
+    else:
+        lists_arguments = given.has("a", "list-full")
+    if lists_arguments:
+        columns = "pid,args"
+    elif given.has("l", "list-name"):
+        columns = "pid,comm"
+    else:
+        columns = "pid"
+    return _table(process_search.by_pattern(given), columns)
 
 
 def _pid_file(path: str) -> list[str]:

@@ -6,7 +6,7 @@ import os
 import re
 import signal
 import time
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 
 import psutil
@@ -155,23 +155,20 @@ def by_use(given: Arguments, directory: str) -> list[Entry]:
             paths.add(os.path.realpath(path))
 
     def is_wanted(process: Entry) -> bool:
-        if any(socket_states(process, protocol, [number]) for number, protocol in ports):
+        if any(_has_port(process, protocol, number) for number, protocol in ports):
             return True
-        if not paths:
-            return False
-        return not paths.isdisjoint([process.cwd(), process.exe(), *(file.path for file in process.open_files())])
+        return bool(paths) and not paths.isdisjoint(used_files(process))
 
     return select(is_wanted)
 
 
-def socket_states(process: Entry, protocol: str, ports: Collection[int], *, remote: bool = False) -> list[str]:
-    """The states, such as ``LISTEN``, of the process's sockets on these local ports, or ``remote`` ones too."""
-    states: list[str] = []
-    for connection in process.net_connections(protocol):
-        addresses = (connection.laddr, connection.raddr) if remote else (connection.laddr,)
-        if any(address and address.port in ports for address in addresses):
-            states.append(connection.status)
-    return states
+def used_files(process: Entry) -> list[str]:
+    """Its directory, its program, and the files that it has open."""
+    return [process.cwd(), process.exe(), *(file.path for file in process.open_files())]
+
+
+def _has_port(process: Entry, protocol: str, port: int) -> bool:
+    return any(one.laddr and one.laddr.port == port for one in process.net_connections(protocol))
 
 
 def _belongs_to(process: Entry, users: Word) -> bool:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Sequence
+from itertools import groupby
+from operator import eq, ge, gt, le, lt, ne
 
 from synapse_hub.guard.shell import regex
 from synapse_hub.guard.shell.command import Word, program_of
@@ -14,7 +16,11 @@ from synapse_hub.guard.shell.regex import Regex, Unsupported
 _MAX_LINES = 2000
 _MAX_LINE_CHARACTERS = 1000
 _SED = re.compile(r"s/(?P<old>[^/]+)/(?P<new>[^/&\\]{0,100})/(?P<all>g?)|/(?P<pattern>[^/]+)/(?P<keeps>!?)d")
-_AWK = re.compile(r"((?P<negated>!?)/(?P<pattern>[^/]+)/ *)?\{ *print \$(?P<field>[1-9]|NF);? *\}")
+_AWK = re.compile(r" *(?P<conditions>[^{]*?) *\{ *print \$(?P<field>[1-9]|NF);? *\} *")
+_AWK_ROW_NUMBER = re.compile(r"NR *(?P<operator>[<>]=?|[=!]=) *(?P<number>\d{1,8})")
+_AWK_MATCH = re.compile(r"(\$(?P<field>[1-9]|NF) *(?=!?~))?(?P<negated>!?)(?(field)~ *)/(?P<pattern>[^/]+)/")
+_AWK_EQUALITY = re.compile(r'\$(?P<field>[1-9]|NF) *(?P<operator>[=!]=) *"(?P<text>[^"\\]*)"')
+_COMPARISONS = {"<": lt, "<=": le, ">": gt, ">=": ge, "==": eq, "!=": ne}
 _RANGE = re.compile(r"(?P<first>[1-9]\d{0,3})(?P<dash>-(?P<last>\d{1,4})?)?")
 
 # Raises: Unsupported, OutOfTime.
@@ -99,10 +105,30 @@ def _substituted(line: str, wanted: Regex, new: str, *, everywhere: bool) -> str
 
 def _awk(given: Arguments, lines: list[str], disk: Disk) -> list[str]:
     script = _parsed(_AWK, _operand(given))
-    wanted = Regex(script["pattern"] or "", disk.check_time, extended=True)
-    rows = (re.findall(r"[^ \t]+", line) for line in lines if wanted.occurs_in(line) != bool(script["negated"]))
-    column = slice(-1, None) if script["field"] == "NF" else slice(int(script["field"]) - 1, int(script["field"]))
-    return ["".join(row[column]) for row in rows]
+    rows = list(enumerate(lines, 1))
+    for condition in script["conditions"].split("&&") if script["conditions"] else ():
+        holds = _awk_condition(condition.strip(), disk)
+        rows = [(number, line) for number, line in rows if holds(number, line)]
+    return [_awk_field(line, script["field"]) for _, line in rows]
+
+
+def _awk_condition(text: str, disk: Disk) -> Callable[[int, str], bool]:
+    """A test of a line's number and text."""
+    if by_number := _AWK_ROW_NUMBER.fullmatch(text):
+        return lambda number, _: _COMPARISONS[by_number["operator"]](number, int(by_number["number"]))
+    if by_text := _AWK_EQUALITY.fullmatch(text):
+        return lambda _, line: _COMPARISONS[by_text["operator"]](_awk_field(line, by_text["field"]), by_text["text"])
+    search = _parsed(_AWK_MATCH, text)
+    wanted = Regex(search["pattern"], disk.check_time, extended=True)
+    return lambda _, line: wanted.occurs_in(_awk_field(line, search["field"])) != bool(search["negated"])
+
+
+def _awk_field(line: str, field: str | None) -> str:
+    """``field``: a number or ``NF``; None for the whole line."""
+    if field is None:
+        return line
+    fields = re.findall(r"[^ \t]+", line)
+    return "".join(fields[-1:] if field == "NF" else fields[int(field) - 1 : int(field)])
 
 
 def _cut(given: Arguments, lines: list[str], _: Disk) -> list[str]:
@@ -136,14 +162,28 @@ def _tail(given: Arguments, lines: list[str], _: Disk) -> list[str]:
 def _sort(given: Arguments, lines: list[str], _: Disk) -> list[str]:
     if given.operands:
         raise Unsupported
-    return sorted({*lines} if given.has("u") else lines, reverse=given.has("r"))
+    kept = {*lines} if given.has("u") else lines
+    if not given.has("n"):
+        return sorted(kept, reverse=given.has("r"))
+    if not all(line.isascii() and line.isdecimal() for line in lines):
+        raise Unsupported
+    return sorted(kept, key=int, reverse=given.has("r"))
+
+
+def _uniq(given: Arguments, lines: list[str], _: Disk) -> list[str]:
+    if given.operands:
+        raise Unsupported
+    return [line for line, _repeats in groupby(lines)]
 
 
 def _tr(given: Arguments, lines: list[str], _: Disk) -> list[str]:
-    deleted = _operand(given)
-    if not given.has("d") or not {*deleted}.isdisjoint("\\-[\n"):
+    characters = _operand(given)
+    if len(given.options) != 1 or not characters or not {*characters}.isdisjoint("\\-[\n"):
         raise Unsupported
-    table = dict.fromkeys(map(ord, deleted))
+    if given.has("s"):
+        repeated = re.compile(rf"([{re.escape(characters)}])\1+")
+        return [repeated.sub(r"\1", line) for line in lines]
+    table = dict.fromkeys(map(ord, characters))
     return [line.translate(table) for line in lines]
 
 
@@ -154,7 +194,8 @@ _FILTERS: dict[str, tuple[_Filter, str, str]] = {
     "cut": (_cut, "", "c d f"),
     "head": (_head, "", "n"),
     "sed": (_sed, "E r", ""),
-    "sort": (_sort, "r u", ""),
+    "sort": (_sort, "r u n", ""),
     "tail": (_tail, "", "n"),
-    "tr": (_tr, "d", ""),
+    "tr": (_tr, "d s", ""),
+    "uniq": (_uniq, "", ""),
 }

@@ -64,6 +64,9 @@ def test_a_search_that_matches_both_is_denied_with_the_callers_own_pid(two):
         f"kill $(ps -ef | grep '[s]{name[1:]}' | awk '{{print $2}}')",
         f"ps -eo pid,args | awk '/{name}/ {{print $1}}' | xargs kill",
         f"lsof -ti:{mine.port},{theirs.port} | xargs kill",
+        f"lsof -t -i:{theirs.port} -i :{mine.port} | xargs kill",
+        f"pgrep -af {name} | awk '{{print $1}}' | xargs kill",
+        f"pgrep -lf {name} | cut -d' ' -f1 | xargs kill",
         f"killall -q {mine.process.name()}",
         f"kill $(pidof {mine.process.name()})",
         "kill -9 -1",
@@ -85,6 +88,10 @@ def test_a_single_process_is_only_its_own_agents_to_stop(two):
         f"fuser -k {theirs.files}.log",
         f"PID=$(lsof -t -i tcp:{theirs.port} -sTCP:LISTEN); kill $PID",
         f"lsof -i :{theirs.port} | grep LISTEN | awk '{{print $2}}' | xargs kill",
+        f"lsof -i :{theirs.port} | awk 'NR>1 {{print $2}}' | uniq | xargs kill",
+        f"lsof -ti4TCP@localhost:{int(theirs.port) - 1}-{theirs.port} | xargs kill",
+        f"lsof -i -nP | grep ':{theirs.port} ' | tr -s ' ' | cut -d' ' -f2 | xargs kill",
+        f"kill $(lsof -t {theirs.files}.log)",
         f"pkill -nf {theirs.script}",
     ):
         assert f"(PID {theirs.pid}) of {theirs.agent.name}" in mine.agent.dry_run(line).refusal, line
@@ -100,6 +107,7 @@ def test_what_is_harmless_or_in_doubt_is_allowed(two):
         f"pkill -P $$ -f {theirs.script}; pkill -t pts/99 -f {theirs.script}; pkill -u nobody -f {theirs.script}",
         f"pgrep -f {theirs.script} | grep -vx {theirs.pid} | xargs kill",
         f"echo $$ >{theirs.files}.pid; kill $(cat {theirs.files}.pid)",
+        f"kill $(lsof -ti udp:{theirs.port}) $(lsof -ti6:{theirs.port}) $(lsof -ti:{theirs.port} -a -c none)",
         f"docker exec web pkill -f {theirs.script}",
         'kill $! %1 0 999999999; pkill "$name"; pkill "("; pkill; killall; kill -s; kill -1; fuser -k',
     ):
