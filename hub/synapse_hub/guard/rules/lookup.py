@@ -43,6 +43,7 @@ from synapse_hub.guard.shell.effects import (
     Removes,
     Requires,
     Rewinds,
+    Rewrites,
     Signals,
     Stages,
     Step,
@@ -117,6 +118,8 @@ def _in_checkout(  # noqa: C901 - one case for each effect
             yield from ref_lookups.merged(scene, here, effect)
         case Rewinds():
             yield from ref_lookups.rewound(scene, here, effect)
+        case Rewrites():
+            yield from ref_lookups.rewritten(scene, here, effect)
         case MovesBranch():
             yield from ref_lookups.branch_moved(scene, here, effect)
         case ForcePushes():

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import NamedTuple
 
 from synapse_git.agents import agent_names
@@ -39,6 +40,7 @@ from synapse_hub.guard.shell.effects import (
     MovesBranch,
     MovesHead,
     Rewinds,
+    Rewrites,
     Stages,
 )
 from synapse_hub.guard.work import branch_logs
@@ -120,6 +122,56 @@ def rewound(scene: Scene, here: Checkout, effect: Rewinds) -> Iterator[Fact]:
         )
     makers = {commit: scene.maker(here, "commit", commit) for commit in dropped}
     yield Rewind(authors, at_work, certain, named_commits.of_others(here, makers))
+
+
+def rewritten(scene: Scene, here: Checkout, effect: Rewrites) -> Iterator[Fact]:
+    """Each branch that moves is judged like an amend, and a commit that is dropped like a hard reset over it."""
+    if effect.commit == UNKNOWN_REVISION:
+        yield from rewound(scene, here, Rewinds(UNKNOWN_REVISION))
+        return
+    head = _foreseen_head(scene, here)
+    if head and (steps := _steps_from_head(effect.commit)) is not None:
+        if steps < head.made:
+            return  # the command line makes that commit itself
+        commit = f"{head.revision}~{steps - head.made}"
+        effect = replace(effect, commit=commit, kept=f"{commit}^@")
+    elsewhere = {refs.branch(there.git_dir): there for there in scene.checkouts.worktrees(here) if there != here}
+    for branch, tip in _rewritten_tips(here, effect).items():
+        if branch and (there := elsewhere.get(branch)) and there.root != there.git_dir:
+            yield CheckedOutBranch(branch, "", there.root)
+        changed = _commits(here, "--ignore-missing", tip, "--not", effect.kept)
+        makers = {commit: scene.maker(here, "commit", commit) for commit in changed}
+        if not set(makers.values()) <= {OWN}:
+            yield Rewind(frozenset(makers.values()), scene.at_work(here), commits=named_commits.of_others(here, makers))
+        if effect.drops:
+            unpushed = dropped_commits.listed(here.root, effect.commit, "--not", effect.kept, "--remotes", "--tags")
+            reflog = branch_logs.reflog(here.root, branch) if branch and unpushed else []
+            yield _dropped(here, branch, {one.id: _owners_of(scene, here, reflog, one) - {OWN} for one in unpushed})
+
+
+def _rewritten_tips(here: Checkout, effect: Rewrites) -> dict[str, str]:
+    """The tips that move, by branch; '' stands for a detached HEAD."""
+    current = refs.branch(here.git_dir)
+    if effect.branch:
+        branch = current if effect.branch == "HEAD" else effect.branch
+        tip = git.commit_id(here.root, f"refs/heads/{branch}" if branch else "HEAD")
+        return {branch: tip} if tip else {}
+    commit = git.commit_id(here.root, effect.commit)
+    if not commit:
+        return {}
+    listing = ("for-each-ref", f"--contains={commit}", "--format=%(refname:lstrip=2) %(objectname)", "refs/heads")
+    tips = dict(row.split() for row in git.output(here.root, *listing).splitlines())
+    if not current and not _commits(here, commit, "--not", "HEAD"):
+        tips[""] = refs.head(here.git_dir)
+    return tips
+
+
+def _steps_from_head(revision: str) -> int | None:
+    """How many first parents ``revision`` lies behind HEAD; None if it is not spelled that way."""
+    if revision in ("HEAD", "@"):
+        return 0
+    relative = _FROM_HEAD.fullmatch(revision)
+    return int(relative["count"] or len(relative["steps"])) if relative else None
 
 
 def _unpushed_work(scene: Scene, here: Checkout, head: _Head, target: str) -> Iterator[Fact]:

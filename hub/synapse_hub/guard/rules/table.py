@@ -33,6 +33,7 @@ from synapse_hub.guard.shell.effects import (
     RemovesWorktree,
     Requires,
     Rewinds,
+    Rewrites,
     RunsAlias,
     Signals,
     Stages,
@@ -84,6 +85,8 @@ def _endangered(effect: Effect, directory: str) -> list[str]:
             return [place for one in (*then, *otherwise) for place in _endangered(one, directory)]
         case Discards() | Cleans() | GivesUp() | TakesStash() | MovesBranch() | ForcePushes() | RemovesWorktree():
             return [directory]
+        case Rewrites(drops=drops):
+            return [directory] if drops else []
         case Unknown(may_discard=True):
             return [""]
         case Writes() | Unknown() | Stages() | Unstages() | Commits() | Requires() | Keeps() | Configures():

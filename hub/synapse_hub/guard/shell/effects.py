@@ -127,6 +127,20 @@ class Rewinds:
 
 
 @dataclass(frozen=True)
+class Rewrites:
+    """Branches get new commits in the place of those that ``kept`` lacks. Git runs no hook and checks no worktree.
+
+    ``branch``: the only one that moves, which may be ``HEAD``; '' for each that has ``commit``.
+    ``drops``: ``commit`` goes, and its changes with it.
+    """
+
+    branch: str
+    kept: str
+    commit: str = ""
+    drops: bool = False
+
+
+@dataclass(frozen=True)
 class Merges:
     """It may stop at a conflict. ``mainline``: the parent against which a merge commit is picked."""
 
@@ -320,6 +334,7 @@ InCheckout: TypeAlias = (
     | TakesStash
     | MovesHead
     | Rewinds
+    | Rewrites
     | Merges
     | GivesUp
     | MovesBranch

@@ -30,6 +30,7 @@ from synapse_hub.guard.shell.effects import (
     RemovesWorktree,
     Requires,
     Rewinds,
+    Rewrites,
     RunsAlias,
     Stages,
     Step,
@@ -227,7 +228,8 @@ def _stash(words: GitWords) -> Effects:
 def _reflog(words: GitWords) -> Effects:
     """The stash is a reflog."""
     of_stash = any(word and word.removeprefix("refs/").startswith("stash") for word in words.operands)
-    if words.revision(0) in ("expire", "delete", "drop") and (of_stash or (words.has("all") and words.has("expire"))):
+    of_all = words.has("all") and (words.has("expire") or words.revision(0) == "drop")
+    if words.revision(0) in ("expire", "delete", "drop") and (of_stash or of_all):
         yield TakesStash("stash@{0}", "clear")
 
 
@@ -385,8 +387,62 @@ def _tag(words: GitWords) -> Effects:
 
 
 def _update_ref(words: GitWords) -> Effects:
-    ref = words.revision(0)
-    to = "" if words.has("d") else words.revision(1)
+    yield from _set_ref(words.revision(0), "" if words.has("d") else words.revision(1))
+
+
+def _refs(words: GitWords) -> Effects:
+    ref = words.revision(1)
+    match words.subcommand:
+        case "delete":
+            yield from _set_ref(ref, "")
+        case "update":
+            yield from _set_ref(ref, words.revision(2))
+        case "create":
+            yield Keeps(words.revision(2), ref)
+        case "rename" if ref.startswith("refs/heads/"):
+            # Unlike `git branch -m`, it leaves each worktree on the old name.
+            yield Rewrites(ref.removeprefix("refs/heads/"), kept=ref)
+            yield MovesHead("rename", ref.removeprefix("refs/heads/"))
+        case "rename":
+            yield from _set_ref(ref, "")
+        case "migrate" if words.has("no-reflog") and not words.has("dry-run"):
+            yield TakesStash("stash@{0}", "clear")
+        case "migrate" | "verify" | "list" | "exists" | "optimize":
+            pass
+        case _:
+            yield _alias_in_older_git(words)
+
+
+def _history(words: GitWords) -> Effects:
+    if words.subcommand not in ("drop", "fixup", "reword", "split"):
+        yield _alias_in_older_git(words)
+    elif (commit := words.revision(1)) and not words.has("n", "dry-run"):
+        branch = "HEAD" if words.value("update-refs") == "head" else ""
+        yield Rewrites(branch, f"{commit}^@", commit, drops=words.subcommand == "drop")
+        if words.subcommand == "fixup":
+            yield Commits()
+
+
+def _replay(words: GitWords) -> Effects:
+    if words.value("ref-action") == "print":
+        return
+    if extended := words.value("ref", "advance", "revert"):
+        yield Rewrites(extended.removeprefix("refs/heads/"), kept=words.value("onto") or extended)
+    elif words.has("onto"):
+        for word in filter(None, words.operands):
+            base, dots, branch = word.partition("..")
+            if dots:
+                yield Rewrites(branch.removeprefix("refs/heads/") or "HEAD", kept=base or "HEAD")
+    yield Unknown()
+
+
+def _alias_in_older_git(words: GitWords) -> RunsAlias:
+    """Before Git had this command, its name was free for an alias."""
+    return RunsAlias(words.verb, tuple(words.arguments))
+
+
+def _set_ref(ref: str, to: str) -> Effects:
+    """An empty ``to`` deletes it."""
     if ref == "refs/stash":
         yield TakesStash("stash@{0}", "clear")
     elif ref in _HERE:
@@ -473,6 +529,7 @@ _VERBS: dict[str, Callable[[GitWords], Effects]] = {
     "commit": _commit,
     "config": _config,
     "fetch": _fetch,
+    "history": _history,
     "merge": _merge,
     "mv": _move,
     "pull": _pull,
@@ -480,6 +537,8 @@ _VERBS: dict[str, Callable[[GitWords], Effects]] = {
     "read-tree": _read_tree,
     "rebase": _rebase,
     "reflog": _reflog,
+    "refs": _refs,
+    "replay": _replay,
     "reset": _reset,
     "restore": _restore,
     "revert": _merge,

@@ -34,12 +34,15 @@ _OPTIONS = {
     "diff": "diff-filter=",
     "fetch": "j= o= depth= force update-head-ok",
     "for-each-ref": f"format= sort= count= {_BY_HISTORY}",
+    "history": "dry-run update-refs= empty= reedit-message",
     "merge": f"m= F= s= S? message= file= into-name= autostash no-autostash ff ff-only {_STRATEGY} {_PROGRESS}",
     "mv": "force dry-run",
     "pull": f"s= j= depth= rebase no-rebase autostash no-autostash dry-run ff ff-only {_STRATEGY}",
     "push": "o= push-option= repo= force force-with-lease delete mirror dry-run all branches tags prune",
     "read-tree": "reset prefix= index-output= dry-run recurse-submodules",
     "rebase": f"s= x= C= onto= exec= autostash no-autostash edit-todo show-current-patch {_STRATEGY} {_PROGRESS}",
+    "refs": "message= ref-format= no-reflog dry-run",
+    "replay": "onto= advance= revert= ref= ref-action= contained",
     "reset": "hard soft mixed merge keep recurse-submodules pathspec-from-file=",
     "restore": "s= source= staged worktree ours theirs merge recurse-submodules conflict= pathspec-from-file=",
     "revert": _PICK,
@@ -54,7 +57,7 @@ _OPTIONS = {
     "update-ref": "m=",
     "worktree": "b= B= reason= force dry-run expire=",
 }
-_WITH_SUBCOMMANDS = ("stash", "submodule", "worktree", "bisect", "config")
+_WITH_SUBCOMMANDS = ("stash", "submodule", "worktree", "bisect", "config", "history", "refs")
 
 
 class Invocation(NamedTuple):

@@ -90,3 +90,45 @@ def test_an_earlier_sessions_commit_may_be_amended_and_pushed_but_not_dropped(bo
     sh(box, repo, "echo mine >>docs/guide.md")
     assert agent.run("echo y >>src/a.py; git commit -q --amend -m better src/a.py && git push -qf").ok
     assert sh(box, repo, "git log -1 --format=%s origin/fix") == "better\n"
+
+
+def test_the_commands_of_newer_git_are_judged_like_their_older_twins(box, repo):
+    one, two = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
+    assert one.run(ON_TASK).ok
+    harmful = [
+        "git refs delete refs/heads/fix/task",
+        "git refs update --message back refs/heads/fix/task main",
+        "git history drop fix/task",
+        "git history reword main",
+        "git replay --onto side main..fix/task",
+    ]
+    assert verdicts(two, *harmful) == ["deny"] * len(harmful)
+    harmless = [
+        "git refs list",
+        "git refs delete refs/heads/side",
+        "git refs rename refs/heads/fix/task refs/heads/task",
+        "git history drop --dry-run fix/task",
+        "git history reword --update-refs=head main",
+        "git commit --allow-empty -m own && git history drop HEAD",
+        "git replay --ref-action=print --onto side main..fix/task",
+    ]
+    assert verdicts(two, *harmless) == ["allow"] * len(harmless)
+    assert verdicts(one, "git history drop fix/task") == ["allow"]
+
+
+def test_history_is_not_rewritten_under_another_worktree_or_without_the_users_commit(box, repo):
+    agent = SimulatedAgent(box, repo)
+    assert verdicts(agent, "git history drop HEAD", "git history reword HEAD") == ["ask", "allow"]
+    sh(box, repo, f"git worktree add -q {repo}-w side")
+    moving = [
+        "git history reword HEAD",
+        "git refs rename refs/heads/side refs/heads/x",
+        "git replay --advance side @^!",
+    ]
+    assert verdicts(agent, *moving) == ["deny"] * len(moving)
+
+
+def test_an_alias_named_like_a_command_of_newer_git_is_followed(box, repo):
+    one, two = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
+    assert one.run(f"{ON_TASK}; git config alias.history 'branch -D'").ok
+    assert verdicts(two, "git history fix/task") == ["deny"]

@@ -21,6 +21,7 @@ from synapse_hub.guard.shell.effects import (
     IfPath,
     MovesBranch,
     Rewinds,
+    Rewrites,
     RunsAlias,
     Step,
     Unknown,
@@ -121,6 +122,8 @@ def _moved_branches(command: Command, step: Step, *, discards: bool) -> list[str
             if isinstance(effect, MovesBranch):
                 branches.append("" if effect.branch == UNKNOWN_REVISION else effect.branch)
             elif isinstance(effect, Rewinds) and (effect.with_content or discards):
+                branches.append("")
+            elif isinstance(effect, Rewrites):
                 branches.append("")
     return branches
 
