@@ -64,6 +64,8 @@ def _session_of(env: Mapping[str, str], pid: int) -> str:
                 said[program.name] = session
     if said and (nearest in said or not started_by):
         harness = nearest if started_by else next(iter(said))
+        if started_by and PROGRAMS[harness].subagents_have_session_ids:
+            return _named(harness, said[harness], sessions(env)) or started_by
         return of_agent(harness, said[harness], env)
     return started_by
 

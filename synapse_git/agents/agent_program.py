@@ -75,8 +75,9 @@ class AgentProgram(NamedTuple):
     script: str = ""
     # Can it load the hooks from the plugin that `agents plugin-path` makes?
     takes_plugin: bool = False
-    # What the user is told after an installation.
+    # What the user is told after any installation, and after one in a project.
     note: str = ""
+    project_note: str = ""
 
     # ---- what keeps installed hooks from running ----
 
@@ -104,6 +105,8 @@ class AgentProgram(NamedTuple):
     # Each begins with `name` in upper case, by which a command knows which programs to import.
     session_variables: tuple[str, ...] = ()
     marker_variables: tuple[str, ...] = ()
+    # Does a subagent's shell have the subagent's own id in `session_variables`?
+    subagents_have_session_ids: bool = False
     # If the person can type commands into it: recognises the command line of the shell that runs them.
     is_shared_shell: Callable[[Sequence[str]], bool] | None = None
     # Does it keep Git from running hook files?

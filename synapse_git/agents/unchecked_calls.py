@@ -13,6 +13,8 @@ from synapse_git.base.versioned_files import Format, NewerFormat
 
 FORMAT = Format(version=1, max_bytes=1 << 20)
 SHOWN_SECONDS = 86_400.0
+UNREADABLE = "what the agent sent cannot be read"
+"""How the reason begins if the sender is unknown or has changed. Its next calls will not be checked either."""
 _MAX_CHECKOUTS = 100
 _MAX_REASON_CHARACTERS = 500
 

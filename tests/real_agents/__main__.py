@@ -26,17 +26,24 @@ from tests.real_agents.programs import PROGRAMS, Program
 _LONGEST_S = 240.0
 _TIMED_EDITS = 16  # after some thirty turns Gemini CLI hangs with our model
 _HOLDER = "src/b.py is held by ana"
+_UNPACK = """
+const [, from, to] = process.argv
+fs.writeFileSync(to, zlib.brotliDecompressSync(fs.readFileSync(from)), {mode: 0o755})
+"""
 
 
 def install(folder: Path, program: Program) -> Path:
     """The agent's program, fetched once. No script of any package is run."""
     place = folder / program.package.replace("/", "+")
+    executable = place / "node_modules" / program.path
     if not (place / "done").exists():
         place.mkdir(parents=True, exist_ok=True)
         npm = ["npm", "install", "--prefix", str(place), "--ignore-scripts", "--no-audit", "--no-fund", program.package]
         subprocess.run(npm, check=True, stdout=sys.stderr)
+        if Path(f"{executable}.br").exists():  # Grok Build's own script would unpack it
+            subprocess.run(["node", "-e", _UNPACK, f"{executable}.br", executable], check=True)
         (place / "done").touch()
-    return place / "node_modules" / program.path
+    return executable
 
 
 def look(program: Program, executable: Path, box: Box, colleague: Box) -> dict[str, bool | float]:

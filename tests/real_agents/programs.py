@@ -144,6 +144,18 @@ _COPILOT = Program(
     },
 )
 
+_GROK = """\
+cli.auto_update = false
+features = { telemetry = false, remote_fetch = false }
+models.default = "local"
+[model.local]
+model = "local"
+base_url = "@URL@/v1"
+env_key = "KEY"
+context_window = 200000
+"""
+_PI_PROVIDER = {"api": "openai-completions", "baseUrl": "@URL@/v1", "apiKey": "none", "models": [{"id": "local"}]}
+
 # A model's name decides which tools an agent gives it.
 PROGRAMS: dict[str, Program] = {
     "claude": Program(
@@ -206,5 +218,40 @@ PROGRAMS: dict[str, Program] = {
         shell=lambda command: Call("shell", {"command": command}),
         helper=lambda prompt: [Call("subagent", {"description": "help", "prompt": prompt, "agent": "general"})],
         arguments=["run", "--standalone", "--auto"],
+    ),
+    "grok": Program(
+        hooks="grok",
+        package="@xai-official/grok-linux-x64@1.0.41",
+        path="@xai-official/grok-linux-x64/bin/grok",
+        edit=lambda path, old, new: [
+            Call("read_file", {"target_file": path}),
+            Call("search_replace", {"file_path": path, "old_string": old, "new_string": new}),
+        ],
+        shell=lambda command: Call("run_terminal_command", {"command": command, "description": "run it"}),
+        helper=lambda prompt: [Call("spawn_subagent", {"description": "help", "prompt": prompt, "background": False})],
+        arguments=["--trust", "--always-approve", "--disable-web-search", "-p"],
+        env={"KEY": "none", "GROK_TELEMETRY_ENABLED": "0"},
+        files={".grok/config.toml": _GROK},
+    ),
+    "pi": Program(
+        hooks="pi",
+        package="@earendil-works/pi-coding-agent@1.11.0",
+        path=".bin/pi",
+        edit=lambda path, old, new: [Call("edit", {"path": path, "edits": [{"oldText": old, "newText": new}]})],
+        shell=lambda command: Call("bash", {"command": command}),
+        arguments=["--approve", "--provider", "local", "--model", "local", "-p"],
+        env={"PI_OFFLINE": "1", "PI_TELEMETRY": "0"},
+        files={".pi/agent/models.json": json.dumps({"providers": {"local": _PI_PROVIDER}})},
+    ),
+    "qwen": Program(
+        hooks="qwen",
+        package="@qwen-code/qwen-code@0.24.4",
+        path=".bin/qwen",
+        edit=_reading("read_file", "edit", "file_path old_string new_string"),
+        shell=lambda command: Call("run_shell_command", {"command": command}),
+        helper=lambda prompt: [Call("agent", {"description": "help", "prompt": prompt, "run_in_background": False})],
+        arguments=["--yolo", "-p"],
+        env={"OPENAI_API_KEY": "none", "OPENAI_BASE_URL": "@URL@/v1", "OPENAI_MODEL": "local"},
+        files={".qwen/settings.json": json.dumps({**_GEMINI, "security": {"auth": {"selectedType": "openai"}}})},
     ),
 }

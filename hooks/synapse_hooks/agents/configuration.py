@@ -5,6 +5,7 @@ from __future__ import annotations
 import glob
 import hashlib
 import os
+import re
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import Any
@@ -25,8 +26,7 @@ _MODE = 0o644
 
 def content(harness: str) -> JsonHooks | Script:
     """What is ours in the configuration of ``harness``."""
-    script = PROGRAMS[harness].script
-    return Script(script) if script else JsonHooks(harness)
+    return Script(harness) if PROGRAMS[harness].script else JsonHooks(harness)
 
 
 def launcher(env: Mapping[str, str]) -> str:
@@ -191,10 +191,11 @@ class Configuration:
 
 
 class Script:
-    """The plugin ``name`` beside this module, which is a file of its own. Same methods as `JsonHooks`."""
+    """The plugin for ``harness``, which is a file of its own. Same methods as `JsonHooks`."""
 
-    def __init__(self, name: str) -> None:
-        with open(f"{os.path.dirname(os.path.abspath(__file__))}/{name}", encoding="utf-8") as file:
+    def __init__(self, harness: str) -> None:
+        self._harness = harness
+        with open(f"{os.path.dirname(os.path.abspath(__file__))}/{PROGRAMS[harness].script}", encoding="utf-8") as file:
             self._wanted = file.read()
 
     def text(self) -> str:
@@ -204,6 +205,9 @@ class Script:
         text = text.removeprefix("\ufeff").replace("\r\n", "\n")  # as an editor or Git's autocrlf may leave it
         if text.strip() and not text.startswith("// Hook of synapse-git, version "):
             raise CheckoutError("it is not ours")
+        # An upgrade tries each agent on each recorded file, and must not replace one agent's plugin with another's.
+        if text.strip() and not re.search(rf"\b{self._harness}\b", text):
+            raise CheckoutError("it is our plugin for another coding agent")
         return "installed" if text == self._wanted else "outdated" if text.strip() else "missing"
 
     def put(self, _text: str) -> str:

@@ -173,11 +173,10 @@ def _one(verb: str, name: str, scope: str, here: Directories | None, env: Mappin
         return about | {"state": state, "detail": detail, "found": is_on_path(name, env), "plugin": bool(enabling)}
     if here and scope != USER and changed:
         _exclude(here, path, excluded=scope == CHECKOUT)
-    return about | {
-        "changed": changed,
-        "copy": configuration.copy,
-        "note": "\n  ".join(filter(None, [detail, PROGRAMS[name].note])),
-    }
+    notes = [detail, PROGRAMS[name].note]
+    if scope != USER:
+        notes.append(PROGRAMS[name].project_note)
+    return about | {"changed": changed, "copy": configuration.copy, "note": "\n  ".join(filter(None, notes))}
 
 
 def _enabling_plugin(program: AgentProgram, scope: str, root: str, env: Mapping[str, str]) -> str:

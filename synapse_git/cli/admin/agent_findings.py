@@ -7,7 +7,9 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Any
 
+from synapse_git.agents import unchecked_calls
 from synapse_git.agents.programs import PROGRAMS
+from synapse_git.base import repo_paths, texts
 from synapse_git.cli.admin.finding import Finding
 from synapse_git.cli.common.agent_setup import title
 from synapse_git.repo import setup_scope
@@ -31,6 +33,19 @@ def find(root: str, env: Mapping[str, str]) -> Iterator[Finding]:
             yield from _of_hooks(status, directory, env)
         if not existing and (finding := _without_hooks(name, own, directory, env)):
             yield finding
+    yield from _unreadable_senders(env)
+
+
+def _unreadable_senders(env: Mapping[str, str]) -> Iterator[Finding]:
+    for one in unchecked_calls.recent(env):
+        if one.why.startswith(unchecked_calls.UNREADABLE):
+            why = texts.said(one.why, most=None)
+            yield Finding(
+                None,
+                f"the calls of an agent in {repo_paths.show(one.root)} are not checked: {why}",
+                "upgrade synapse-git. Until it can read that agent, give the agent a worktree of its own",
+                gap="the calls of an agent are not checked",
+            )
 
 
 def _of_hooks(status: Status, directory: str, env: Mapping[str, str]) -> Iterator[Finding]:

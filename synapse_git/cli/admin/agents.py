@@ -65,7 +65,7 @@ def uninstall(context: Context, which: tuple[str, ...], place: str | None) -> No
     _change(context, "uninstall", which, place, "hooks removed")
     if place == "user":
         setup_scope.leave_out_agents(context.env, which)
-    if not which or "claude" in which:  # only its hooks wait
+    if any(PROGRAMS[name].waits_after for name in which):
         here = context.checkout_if_any if place != "user" else None
         waiting_hooks.dismiss(context.hub, [here.root] if here else None)
 

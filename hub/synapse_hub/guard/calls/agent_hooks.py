@@ -6,8 +6,9 @@ A call that cannot be checked, for whatever reason, is answered by `unchecked`.
 from __future__ import annotations
 
 import logging
-from typing import Any
+from typing import Any, NamedTuple
 
+from synapse_git.agents import unchecked_calls
 from synapse_git.base.constants import AGENT_CHECK_DEADLINE_SECONDS
 from synapse_git.base.errors import AnotherHub, SynapseError
 from synapse_git.client.hook_protocol import ATTENDED, WAIT
@@ -18,6 +19,7 @@ from synapse_hub.guard.calls.first_visits import FirstVisits
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.notices.news import News
 from synapse_hub.guard.calls.open_calls import OpenCalls
+from synapse_hub.guard.calls.repeated_hooks import RepeatedHooks
 from synapse_hub.guard.calls.session_events import SessionEvents
 from synapse_hub.guard.claims.after_commit import AfterCommit
 from synapse_hub.guard.claims.checks import Action
@@ -33,6 +35,13 @@ from synapse_hub.guard.work import git_settings, real_directories
 from synapse_hub.guard.work.checkouts import CheckoutLookup
 
 log = logging.getLogger("synapse_hub")
+
+
+class _Answer(NamedTuple):
+    """``members``: of the JSON object; ``refusal``: the reason in it, if it denies a call."""
+
+    members: dict[str, Any]
+    refusal: str = ""
 
 
 class AgentHooks:
@@ -53,6 +62,7 @@ class AgentHooks:
         self._log = guard_log
         self._displaced = DisplacedHooks(guard.sessions.env)
         self._first_visits = FirstVisits(guard.sessions)
+        self._repeated = RepeatedHooks()
         self._notices = guard.sessions.notices
         self._comments = guard.sessions.comments
         self._is_live = guard.sessions.is_live
@@ -72,7 +82,7 @@ class AgentHooks:
         except TimeoutError:
             why = unchecked.TOO_SLOW
         except Malformed as error:
-            why = f"what the agent sent cannot be read: {error}"
+            why = f"{unchecked_calls.UNREADABLE}: {error}"
         except (SynapseError, TooComplex, OSError) as error:
             why = str(error)
         except Exception as error:
@@ -88,18 +98,36 @@ class AgentHooks:
         harness, event_name, *_ = (*hook.arguments, "", "")
         payload = decode(hook.given)
         dialect = dialect_of(harness, payload)
+        if event_name != WAIT:
+            event_name = dialect.own_event(payload, event_name)
         event = dialect.read(payload, event_name)
+        if event.unreadable:
+            raise Malformed(event.unreadable)
         event = event._replace(
             directory=real_directories.of(event.directory or hook.directory),
             arguments=payload.get("toolArgs") or payload.get("tool_input"),
         )
         if event_name == WAIT:
             return self._begin_wait(event, hook, dialect) or encode({})
+        if event.moment is Moment.REDUNDANT:
+            return encode({})
+        hearing, is_first = self._repeated.hear(harness, event)
+        if not is_first and (refusal := hearing.refusal.result(AGENT_CHECK_DEADLINE_SECONDS)) is not None:
+            return encode(_repeated_answer(dialect, event.moment, refusal))
+        refusal = None
+        try:
+            answer, refusal = self._follow(self._sessions.with_parent(event, hook), hook, dialect, event_name)
+        finally:
+            if is_first:
+                hearing.refusal.set_result(refusal)
+        return encode(answer)
+
+    def _follow(self, event: AgentEvent, hook: HookCall, dialect: Dialect, event_name: str) -> _Answer:
         if event.moment is Moment.BATCH_END:  # it follows every tool, those that only read too, so it must be cheap
             if agent := self._sessions.known_agent(event, hook):
                 self._calls.end_batch(agent)
             if not event.failed:
-                return encode(dialect.proceed(event.moment))
+                return _Answer(dialect.proceed(event.moment))
         git_settings.follow_agent(hook, event.directory)
         for_person = "\n".join(self._first_visits.protect(event, hook))
         run = self._follow_comments(self._look_up(event, hook, dialect))
@@ -109,8 +137,13 @@ class AgentHooks:
             self._sessions.follow(run)
         if for_person and not dialect.shown:
             self._notices.add(run.agent, f"{for_person}\nTell the user this.")
-        shown = {dialect.shown: for_person} if for_person and dialect.shown else {}
-        return encode(self._answer(run, dialect, event_name) | shown)
+        if event.moment is Moment.BEFORE:
+            answer = self._before_tool(run, dialect)
+        else:
+            answer = _Answer(self._tell_news(run, dialect, event_name))
+        if for_person and dialect.shown:
+            answer.members[dialect.shown] = for_person
+        return answer
 
     def _begin_wait(self, event: AgentEvent, hook: HookCall, dialect: Dialect) -> str:
         """Only an interactive Claude Code runs this hook in the background. Any other program would wait for it."""
@@ -130,17 +163,15 @@ class AgentHooks:
             self._comments.drop_those_in(run.agent, event.prompt)
         return run._replace(event=event._replace(prompt=event.prompt or woken_by))
 
-    def _answer(self, run: HookRun, dialect: Dialect, event_name: str) -> dict[str, Any]:
+    def _tell_news(self, run: HookRun, dialect: Dialect, event_name: str) -> dict[str, Any]:
         event = run.event
-        if event.moment is Moment.BEFORE:
-            return self._before_tool(run, dialect)
         if event.interrupted or event.may_drop_answer:
             receipts.current().cancel()
         if event.moment is Moment.AFTER:
             self._notices.await_previous_answer(run.agent)
             self._calls.end(run)
             self._sessions.after_tool(run)
-        news = self._news.collect(run, reads_at_prompt=dialect.reads_at_prompt)
+        news = self._news.collect(run, dialect)
         return dialect.tell("\n".join(news), event_name) if news else dialect.proceed(event.moment)
 
     def _look_up(self, event: AgentEvent, hook: HookCall, dialect: Dialect) -> HookRun:
@@ -153,11 +184,19 @@ class AgentHooks:
         attended, unattended = (hook.env.get(ATTENDED) == value for value in "10")
         return HookRun(author, event, home, checkouts, attended, dialect.hookless, dialect.leaves_commands, unattended)
 
-    def _before_tool(self, run: HookRun, dialect: Dialect) -> dict[str, Any]:
+    def _before_tool(self, run: HookRun, dialect: Dialect) -> _Answer:
         try:
             question = self._calls.begin(run)
         except Objection as objection:
             if not objection.is_logged:
                 self._log.refusal(run.agent, run.home, Action.EDIT, str(objection))
-            return dialect.deny(f"synapse-git: {objection}\nNone of this call ran.")
-        return dialect.ask(f"synapse-git: {question}") if question else dialect.allow()
+            refusal = f"synapse-git: {objection}\nNone of this call ran."
+            return _Answer(dialect.deny(refusal), refusal)
+        return _Answer(dialect.ask(f"synapse-git: {question}") if question else dialect.allow())
+
+
+def _repeated_answer(dialect: Dialect, moment: Moment, refusal: str) -> dict[str, Any]:
+    """For a second hook about the same event. The first one's answer has had the news, or the question."""
+    if refusal:
+        return dialect.deny(refusal)
+    return dialect.allow() if moment is Moment.BEFORE else dialect.proceed(moment)

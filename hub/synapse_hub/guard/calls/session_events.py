@@ -7,6 +7,8 @@ from contextlib import suppress
 
 from synapse_git.agents import agent_names, pending_calls
 from synapse_git.agents.agent_names import OVER, AgentSession
+from synapse_git.agents.programs import PROGRAMS
+from synapse_git.base.bounded import trim
 from synapse_git.base.errors import CheckoutError
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.checks.edit_claims import UNIDENTIFIED
@@ -29,6 +31,7 @@ from synapse_hub.watch.histories import Histories
 
 _EXIT_WAIT_S = 3.0
 _EXIT_POLL_S = 0.05
+_MAX_SUBAGENTS = 1000
 
 
 class SessionEvents:
@@ -45,6 +48,20 @@ class SessionEvents:
         self._turns = AgentTurns(sessions.env, histories)
         self._questions = Questions(sessions, calls)
         self._turn_ends = TurnEnds(sessions, calls, self._turns, self._succession, claim_ends)
+        # By the id of a subagent that names no session: the id of its session, '' if there is none.
+        self._parents: dict[str, str] = {}
+
+    def with_parent(self, event: AgentEvent, hook: HookCall) -> AgentEvent:
+        """Give a subagent that names no session the one that had acted last in its process when it began."""
+        if event.session or not event.subagent or not PROGRAMS[event.harness].subagents_have_session_ids:
+            return event
+        if event.subagent not in self._parents:
+            latest = self._sessions.latest_in(agent_names.process_of(hook.pid)[0])
+            self._parents[event.subagent] = latest.id if latest else ""
+            trim(self._parents, _MAX_SUBAGENTS)
+        if parent := self._parents.get(event.subagent):
+            return event._replace(session=parent)
+        return event._replace(session=event.subagent, subagent="")
 
     def identify(self, event: AgentEvent, hook: HookCall, home: Checkout | None) -> Author:
         """Name the agent and note where it is."""

@@ -36,7 +36,9 @@ def answer(arguments: Sequence[str], payload: bytes, directory: str, why: str, *
     """
     is_busy = is_busy or (why == TOO_SLOW and cpu_time.is_overloaded())
     harness, event, *_ = (*arguments, "", "")
-    if harness not in DIALECTS:
+    if harness not in DIALECTS:  # a project's settings may come from a newer release
+        if root := guarded_root(directory):
+            unchecked_calls.record(os.environ, root, why)
         return "{}"
     dialect = DIALECTS[harness]
     if len(payload) > MAX_HOOK_PAYLOAD_BYTES:
@@ -44,6 +46,7 @@ def answer(arguments: Sequence[str], payload: bytes, directory: str, why: str, *
     try:
         document = decode(payload)
         dialect = dialect_of(harness, document)
+        event = dialect.own_event(document, event)
         found = dialect.read(document, event)
         found = found._replace(directory=os.path.realpath(found.directory or directory))
         discards = found.moment is Moment.BEFORE and _may_discard(found)

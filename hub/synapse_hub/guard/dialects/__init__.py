@@ -16,10 +16,16 @@ DIALECTS: Mapping[str, Dialect] = {name: import_module(f"{__name__}.{name}").DIA
 
 
 def dialect_of(harness: str, payload: Mapping[str, Any]) -> Dialect:
-    """That of the agent which sent ``payload``: some run the hooks of others as well. Raises: Malformed."""
+    """That of the agent which sent ``payload``: some run or import the hooks of others. Raises: Malformed.
+
+    ``harness``, for which the hook was installed, decides only if the payload has the marks of no agent.
+    """
     if harness not in DIALECTS:
-        raise Malformed("no such agent is known")
+        raise Malformed(f"this release knows no agent called {harness!r}")
     installed_for = DIALECTS[harness]
+    for dialect in DIALECTS.values():
+        if dialect.has_sent(payload):
+            return dialect
     for dialect in DIALECTS.values():
         if variant := dialect.variant_for(installed_for, payload):
             return variant

@@ -13,6 +13,7 @@ from typing import Any, ClassVar, NamedTuple
 import msgspec
 
 from synapse_git.agents.agent_program import AgentProgram
+from synapse_git.base import texts
 
 _PATCHED = ("*** Add File: ", "*** Update File: ", "*** Delete File: ", "*** Move to: ")
 PATCH = "*** Begin Patch"
@@ -22,10 +23,18 @@ _IN_BACKGROUND = ("run_in_background", "is_background", "background", "detach")
 _PATH_ARGUMENTS = ("path", "file_path", "filePath", "file", "destination")
 _WRITING = frozenset({"write", "edit", "create", "replace", "insert", "delete", "move", "rename", "update", "apply"})
 _READING = frozenset({"get", "list", "read", "search", "find", "query", "fetch", "view", "describe", "resolve"})
+_RUNNING = frozenset({"bash", "shell", "exec", "execute", "patch"})
+# Tools with these words handle the agent's own notes, or a command that runs already.
+_OWN_NOTES = frozenset({"todo", "todos", "memory", "plan", "output", "kill", "stop", "await"})
+_CHANGING_ARGUMENTS = (*_QUOTING, "command", "cmd", "commands", "file_text", "patch", "diff")
+_WORKTREE_ARGUMENTS = ("directory", "worktree_path", "worktreePath", "worktree", "path", "name")
 
 
 class Moment(StrEnum):
-    """When a hook runs: before or after a tool, after a batch of tools, or at a point of the session."""
+    """When a hook runs: before or after a tool, after a batch of tools, or at a point of the session.
+
+    A ``REDUNDANT`` hook says nothing that another one has not said.
+    """
 
     BEFORE = "before"
     AFTER = "after"
@@ -37,6 +46,7 @@ class Moment(StrEnum):
     INTERRUPT = "interrupt"
     SUBAGENT_END = "subagent end"
     END = "end"
+    REDUNDANT = "redundant"
     OTHER = "other"
 
 
@@ -78,6 +88,7 @@ class AgentEvent(NamedTuple):
     does not say. ``is_teammate``: the subagent whose turn ends stays, and waits for messages.
     At the end of a turn, ``answer`` is the agent's last message, and ``error`` what has cut the turn short.
     ``may_drop_answer``: the agent program may not pass this hook's answer on to the model.
+    ``unreadable``: why we cannot tell what the tool changes; '' if we can, or it seems to change nothing.
     """
 
     harness: str
@@ -107,6 +118,7 @@ class AgentEvent(NamedTuple):
     answer: str = ""
     error: str = ""
     may_drop_answer: bool = False
+    unreadable: str = ""
 
     @property
     def edited_paths(self) -> list[str]:
@@ -129,7 +141,8 @@ class Dialect:
     told: ClassVar[str] = ""
     # Does the agent read a note in the answer before a tool? All of them do after it.
     tells_before: ClassVar[bool] = False
-    # Does it read a note in the answer to its prompt hook?
+    # Does it read a note in the answer at its session's start, and in that to its prompt hook?
+    reads_at_start: ClassVar[bool] = True
     reads_at_prompt: ClassVar[bool] = False
     # Does it read a note after a tool that has failed?
     reads_after_failure: ClassVar[bool] = True
@@ -159,6 +172,15 @@ class Dialect:
     def hookless(self) -> bool:
         """Does Git run no hooks in the agent's shell?"""
         return self.program.disables_git_hooks
+
+    def has_sent(self, _payload: Mapping[str, Any]) -> bool:
+        """Does the payload have marks that only this agent makes, in whichever agent's hook?"""
+        return False
+
+    def own_event(self, payload: Mapping[str, Any], event: str) -> str:
+        """What this agent calls ``event``. The hook of another agent is started with that one's name for it."""
+        named = payload.get("hook_event_name") or payload.get("hookEventName")
+        return named if event not in self.moments and isinstance(named, str) else event
 
     def variant_for(self, _installed_for: Dialect, _payload: Mapping[str, Any]) -> Dialect | None:
         """The dialect for a payload that this agent has sent in another agent's form; None for any other payload."""
@@ -195,13 +217,17 @@ class Dialect:
         """``found`` with what the tool does. Raises: Malformed."""
         if tool in self.edits:
             edits = tuple(filter(None, [text(given, *self.edits[tool].split())]))
+            if not edits:
+                return with_unknown_tool(found, tool, given)
             return found._replace(edits=edits, exact=not given.keys().isdisjoint(_QUOTING))
         if tool in self.shells:
             where = text(given, "workdir", "working_directory", "dir_path", "directory", "cwd")
             directory = os.path.normpath(os.path.join(found.directory, where)) if where else found.directory
-            background = tool == "Monitor" or any(given.get(name) is True for name in _IN_BACKGROUND)
+            background = tool.lower() == "monitor" or any(given.get(name) is True for name in _IN_BACKGROUND)
             return found._replace(directory=directory, command=text(given, "command"), background=background)
-        return _with_other_tool(found, tool, given)
+        if tool == "PowerShell" or tool.lower().startswith("mcp"):
+            return _with_mcp_tool(found, tool, given)
+        return with_unknown_tool(found, tool, given)
 
     def transcript_of(self, event: AgentEvent) -> str:
         """The path of the transcript of the session or subagent that has sent ``event``."""
@@ -247,16 +273,55 @@ def _with_turn_end(found: AgentEvent, payload: Mapping[str, Any], event: str) ->
     return found._replace(answer=answer) if isinstance(answer, str) else found
 
 
-def _with_other_tool(found: AgentEvent, tool: str, given: Mapping[str, Any]) -> AgentEvent:
+def _with_mcp_tool(found: AgentEvent, tool: str, given: Mapping[str, Any]) -> AgentEvent:
     """Only its name tells what an MCP tool does. An absolute path in one that writes counts as an edit."""
     server, _, action = tool.rpartition("__")
-    words = set(re.split(r"[\W_]+", re.sub(r"(?<=[a-z])(?=[A-Z])", "_", action).lower()))
-    reads = words.isdisjoint(_WRITING) and not words.isdisjoint(_READING)
-    if not (tool == "PowerShell" or tool.lower().startswith("mcp")) or reads or "synapse" in server:
+    words = _words_of(action)
+    if _only_reads(words) or "synapse" in server:
         return found
+    if "worktree" in words and not words.isdisjoint(("remove", "delete")):
+        names = (given.get(name) for name in _WORKTREE_ARGUMENTS)
+        if worktree := next((name for name in names if isinstance(name, str) and name and "\0" not in name), ""):
+            return found._replace(command=worktree_removal(worktree, forced=given.get("force") is True))
     paths = [value for name, value in given.items() if name in _PATH_ARGUMENTS and isinstance(value, str)]
     edits = [path for path in paths if path.startswith("/") and "\0" not in path and not os.path.isdir(path)]
     return found._replace(tool=tool, edits=() if words.isdisjoint(_WRITING) else tuple(edits))
+
+
+def with_unknown_tool(found: AgentEvent, tool: str, given: Mapping[str, Any]) -> AgentEvent:
+    """Mark ``found`` as unreadable if the tool seems to write or to run a command.
+
+    Its sender is probably an agent that we do not know, and that runs another one's hooks.
+    """
+    if found.moment not in (Moment.BEFORE, Moment.AFTER) or found.edits:
+        return found
+    if not tool:
+        return found._replace(unreadable="it names no tool")
+    words = _words_of(tool)
+    if _only_reads(words) or not words.isdisjoint(_OWN_NOTES) or words == {"create", "directory"}:
+        return found
+    if words.isdisjoint(_WRITING | _RUNNING) and given.keys().isdisjoint(_CHANGING_ARGUMENTS):
+        return found
+    # With its command, a call that may discard work is denied although it cannot be checked.
+    command = given.get("command") or given.get("cmd")
+    return found._replace(
+        unreadable=f"the tool {texts.said(tool, most=60)} is unknown, or has other arguments than expected",
+        command=command if isinstance(command, str) else "",
+    )
+
+
+def _words_of(tool: str) -> set[str]:
+    return set(re.split(r"[\W_]+", re.sub(r"(?<=[a-z])(?=[A-Z])", "_", tool).lower()))
+
+
+def _only_reads(words: set[str]) -> bool:
+    return words.isdisjoint(_WRITING) and not words.isdisjoint(_READING)
+
+
+def worktree_removal(worktree: str, *, forced: bool) -> str:
+    """The command line that does what an agent's own tool does, so that the same rules judge both."""
+    option = "--force " if forced else ""
+    return f"git worktree remove {option}{texts.shell(worktree)}"
 
 
 def encode(answer: Mapping[str, Any]) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Mapping
 from typing import Any, ClassVar
 
@@ -11,6 +12,8 @@ from synapse_hub.guard.dialects.claude import ClaudeShaped
 
 # Its name for the approval policy "never". A payload without a mode counts as that too.
 _NEVER_ASKS = "bypassPermissions"
+# Members of other agents' payloads.
+_NEVER_SENT = ("timestamp", "prompt_id", "cursor_version", "conversation_id")
 
 
 class Codex(ClaudeShaped):
@@ -34,6 +37,13 @@ class Codex(ClaudeShaped):
     silent_at_new_chat = True
     may_skip_prompt_hook = True  # until its user has trusted that hook
     interrupt_marks = ("turn_aborted", "task_complete")
+
+    def has_sent(self, payload: Mapping[str, Any]) -> bool:
+        """It can import Claude Code's hooks. The events of a turn have its id; the transcript may be turned off."""
+        if not payload.keys().isdisjoint(_NEVER_SENT):
+            return False
+        transcript = payload.get("transcript_path", "")
+        return "turn_id" in payload or transcript is None or os.path.basename(str(transcript)).startswith("rollout-")
 
     def read(self, payload: Mapping[str, Any], event: str) -> AgentEvent:
         hook_event = super().read(payload, event)

@@ -9,7 +9,16 @@ from collections.abc import Mapping
 from typing import Any, ClassVar
 
 from synapse_git.agents.programs.copilot import PROGRAM
-from synapse_hub.guard.dialects.agent_event import PATCH, AgentEvent, Dialect, Moment, patched, table, text
+from synapse_hub.guard.dialects.agent_event import (
+    PATCH,
+    AgentEvent,
+    Dialect,
+    Moment,
+    patched,
+    table,
+    text,
+    with_unknown_tool,
+)
 from synapse_hub.guard.dialects.claude import Claude
 
 # Tools that edit several files, and the argument that lists them.
@@ -44,7 +53,7 @@ class Copilot(Dialect):
     def variant_for(self, installed_for: Dialect, payload: Mapping[str, Any]) -> Dialect | None:
         if not isinstance(installed_for, Claude | Copilot) or "cursor_version" in payload:
             return None
-        # Claude Code itself sends no timestamp.
+        # Claude Code itself sends no timestamp. Others that do are known by their own marks, or by unknown tools.
         if "timestamp" in payload and ("hook_event_name" in payload or "hookEventName" in payload):
             return CopilotLikeClaude()
         return None
@@ -62,7 +71,13 @@ class Copilot(Dialect):
         if isinstance(given, str) and PATCH in given:
             return found._replace(edits=patched(given), exact=True)
         known = tool in ("apply_patch", *_SEVERAL, *self.edits, *self.shells)
-        return self.with_tool(found, tool, table(payload, "toolArgs", "tool_input")) if known else found
+        if known:
+            return self.with_tool(found, tool, table(payload, "toolArgs", "tool_input"))
+        if tool.startswith("mcp"):
+            return found
+        return with_unknown_tool(
+            found, text(payload, "toolName", "tool_name"), given if isinstance(given, dict) else {}
+        )
 
     def with_tool(self, found: AgentEvent, tool: str, given: Mapping[str, Any]) -> AgentEvent:
         if tool == "apply_patch":

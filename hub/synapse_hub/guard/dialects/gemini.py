@@ -11,6 +11,7 @@ from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect, Moment
 
 # What hooks have answered at the session's start, ours included, stands before the first prompt.
 _HOOK_CONTEXT = re.compile(r"\A\s*<hook_context>.*?</hook_context>\s*", re.DOTALL)
+_TRANSCRIPT = re.compile(r"/\.gemini/tmp/[^/]+/chats/")
 _INTERRUPTED = "Request cancelled."
 _CANCELLED = "Command cancelled by user."
 
@@ -30,6 +31,10 @@ class Gemini(Dialect):
     edits: ClassVar[Mapping[str, str]] = {"write_file": "file_path", "replace": "file_path"}
     shells = ("run_shell_command",)
     interrupt_marks = (_INTERRUPTED,)
+
+    def has_sent(self, payload: Mapping[str, Any]) -> bool:
+        """It can import Claude Code's hooks, and then runs their commands at its own events."""
+        return "timestamp" in payload and bool(_TRANSCRIPT.search(str(payload.get("transcript_path"))))
 
     def read(self, payload: Mapping[str, Any], event: str) -> AgentEvent:
         found = super().read(payload, event)

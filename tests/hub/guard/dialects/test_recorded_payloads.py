@@ -31,13 +31,23 @@ def test_what_a_real_agent_sent_is_understood(file: Path) -> None:
     expected = "subagent end" if event == "session.idle" and is_subagent else MOMENTS[event]
     assert found.moment == expected
     assert found.session
+    assert not found.unreadable
     assert bool(found.subagent) == is_subagent
     assert found.directory == "/home/dev/project/repo"
-    if tool.lower() in ("bash", "shell", "run_shell_command"):
+    if tool.lower() in ("bash", "shell", "run_shell_command", "run_terminal_command"):
         assert found.command.endswith(("src/b.py", "src/c.py -t shell"))
     elif tool and tool != "task":
         (path,) = found.edits
         assert path.startswith("/home/dev/project/repo/")
+
+
+@pytest.mark.parametrize("file", PAYLOADS, ids=lambda file: file.stem)
+def test_the_sender_is_known_in_its_own_hook_and_in_claude_codes(file: Path) -> None:
+    sender = file.stem.partition("-")[0].removesuffix("2")
+    payload = json.loads(file.read_text())
+    assert dialect_of(sender, payload).name == sender
+    if sender not in ("copilot", "opencode"):  # these payloads are only sent to their own hooks
+        assert dialect_of("claude", payload).name == sender
 
 
 def test_subagents_belong_to_the_session_that_started_them() -> None:

@@ -121,9 +121,7 @@ def _moved_branches(command: Command, step: Step, *, discards: bool) -> list[str
         for effect in outer.otherwise if isinstance(outer, IfPath) else (outer,):
             if isinstance(effect, MovesBranch):
                 branches.append("" if effect.branch == UNKNOWN_REVISION else effect.branch)
-            elif isinstance(effect, Rewinds) and (effect.with_content or discards):
-                branches.append("")
-            elif isinstance(effect, Rewrites):
+            elif isinstance(effect, Rewrites) or (isinstance(effect, Rewinds) and (effect.with_content or discards)):
                 branches.append("")
     return branches
 

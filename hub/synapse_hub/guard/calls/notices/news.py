@@ -6,6 +6,7 @@ from contextlib import suppress
 from functools import partial
 
 from synapse_git.agents import agent_names
+from synapse_git.base.bounded import trim
 from synapse_git.base.errors import CheckoutError
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.notices import failed_edits, wording
@@ -17,13 +18,14 @@ from synapse_hub.guard.calls.notices.neighbours import Neighbours
 from synapse_hub.guard.claims import after_undo
 from synapse_hub.guard.claims.loss_reports import LossReports
 from synapse_hub.guard.claims.publishing import Publisher
-from synapse_hub.guard.dialects.agent_event import Moment
+from synapse_hub.guard.dialects.agent_event import Dialect, Moment
 from synapse_hub.guard.rules.scene import Guard
 from synapse_hub.guard.sessions import mail_delivery, tokens
 from synapse_hub.guard.transport import receipts
 from synapse_hub.guard.work import sync_points
 
 _EDIT_WAS_MADE = "Your edit was made."
+_MAX_SESSIONS = 1000
 
 
 class News:
@@ -37,6 +39,8 @@ class News:
         self._switches = MissedSwitches(guard.sessions.notices)
         self._reports = reports
         self._publisher = publisher
+        # Sessions that have started. Some programs pass nothing on to the model before its first tool.
+        self._not_greeted: dict[str, None] = {}
 
     def before_turn(self, run: HookRun) -> None:
         """Record and judge what has happened while the agent was idle, before its prompt makes it a working one."""
@@ -46,12 +50,16 @@ class News:
                 sync_points.sync_repositories(histories, [run.home])
                 self._reports.report(histories.of(run.home), at_once=True)
 
-    def collect(self, run: HookRun, *, reads_at_prompt: bool) -> list[str]:
-        """The lines for the agent, each only once. What does not fit waits for the next hook. Raises: SynapseError.
-
-        ``reads_at_prompt``: the agent program passes the answer to its prompt hook on to the model.
-        """
-        if run.event.moment is Moment.PROMPT and reads_at_prompt and run.home:
+    def collect(self, run: HookRun, dialect: Dialect) -> list[str]:
+        """The lines for the agent, each only once. What does not fit waits for the next hook. Raises: SynapseError."""
+        if run.event.moment is Moment.START:
+            if run.home:
+                self._guard.presence.enter(run.agent, run.home)
+            self._not_greeted[run.agent] = None
+            trim(self._not_greeted, _MAX_SESSIONS)
+            if not dialect.reads_at_start:
+                return []
+        if run.event.moment is Moment.PROMPT and dialect.reads_at_prompt and run.home:
             try:
                 return self._collect(run)
             except CheckoutError:  # the next call reports a broken history
@@ -61,7 +69,7 @@ class News:
     def _collect(self, run: HookRun) -> list[str]:
         event, notices = run.event, self._guard.sessions.notices
         notices.begin_answer(run.agent)
-        lines = self._at_start(run) if event.moment is Moment.START else []
+        lines = self._greeting(run) if run.agent in self._not_greeted else []
         self._look_around(run)
         if event.failed and event.edits:
             lines += failed_edits.explanations(self._guard, run)
@@ -77,12 +85,12 @@ class News:
         was_edit = event.edits and not (event.command or event.failed)
         return [_EDIT_WAS_MADE, *lines] if lines and was_edit else lines
 
-    def _at_start(self, run: HookRun) -> list[str]:
-        """Also after the context was cleared or compacted."""
+    def _greeting(self, run: HookRun) -> list[str]:
+        """What a session hears first, also after its context was cleared or compacted."""
+        self._not_greeted.pop(run.agent, None)
         self._guard.sessions.notices.forget_bookmarks(run.agent)
         if not run.home:
             return []
-        self._guard.presence.enter(run.agent, run.home)
         introduction, introduced = self._neighbours.news(run.agent, run.home)
         return [*self._briefing.others_at_work(run.agent, run.home, introduced), *introduction]
 

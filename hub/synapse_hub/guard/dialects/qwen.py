@@ -1,0 +1,49 @@
+"""Qwen Code: the events and answers of Claude Code, with tools of its own."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from typing import Any, ClassVar
+
+from synapse_git.agents.programs.qwen import PROGRAM
+from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment, text, worktree_removal
+from synapse_hub.guard.dialects.claude import ClaudeShaped
+
+_TRANSCRIPT = re.compile(r"/projects/[^/]+/chats/[^/]+\.jsonl$")
+
+
+class Qwen(ClaudeShaped):
+    program = PROGRAM
+    edits: ClassVar[Mapping[str, str]] = {
+        "edit": "file_path",
+        "write_file": "file_path",
+        "notebook_edit": "notebook_path",
+    }
+    shells = ("run_shell_command", "monitor")
+    silent_at_interrupt = True
+    silent_at_exit = True  # under `qwen -p`
+
+    def has_sent(self, payload: Mapping[str, Any]) -> bool:
+        return "timestamp" in payload and bool(_TRANSCRIPT.search(str(payload.get("transcript_path"))))
+
+    def read(self, payload: Mapping[str, Any], event: str) -> AgentEvent:
+        # Its list of background tasks does not say of which kind they are.
+        found = super().read(payload, event)._replace(left_running=None)
+        if found.moment is not Moment.PROMPT:
+            return found
+        if not found.prompt:  # it runs this hook again whenever it sends the results of tools
+            return found._replace(moment=Moment.REDUNDANT)
+        return found._replace(prompt=text(payload, "submitted_prompt") or found.prompt)
+
+    def with_tool(self, found: AgentEvent, tool: str, given: Mapping[str, Any]) -> AgentEvent:
+        if tool == "enter_worktree":  # as a tool that may write anything, it is credited with the worktree
+            return found._replace(tool=tool)
+        if tool == "exit_worktree" and given.get("action") == "remove":
+            # It deletes the branch only if another one has the commits.
+            worktree = f".qwen/worktrees/{text(given, 'name')}"
+            return found._replace(command=worktree_removal(worktree, forced=given.get("discard_changes") is True))
+        return super().with_tool(found, tool, given)
+
+
+DIALECT = Qwen()

@@ -1,0 +1,49 @@
+"""Qwen Code."""
+
+from __future__ import annotations
+
+import sys
+
+from synapse_git.agents.agent_program import COMMENTS, TIMEOUT_S, AgentProgram, Entry, command_group
+
+_TOOLS = "^(edit|write_file|notebook_edit|run_shell_command|monitor|enter_worktree|exit_worktree|mcp__.*)$"
+_MANAGED = "/Library/Application Support/QwenCode" if sys.platform == "darwin" else "/etc/qwen-code"
+
+
+def _entry(event: str, command: str, tools: str) -> Entry:
+    entry = command_group(event, command, tools)
+    # Older versions read milliseconds. Newer ones read seconds, unless the number is 1000 or more.
+    entry["hooks"][0]["timeout"] = TIMEOUT_S * 1000
+    return entry
+
+
+PROGRAM = AgentProgram(
+    name="qwen",
+    title="Qwen Code",
+    home=".qwen",
+    file="settings.json",
+    project=".qwen/settings.json",
+    home_variables={"QWEN_HOME": ""},
+    events={
+        "PreToolUse": _TOOLS,
+        "PostToolUse": _TOOLS,
+        "PostToolUseFailure": _TOOLS,
+        "SessionStart": "",
+        "UserPromptSubmit": "",
+        "Stop": "",
+        "StopFailure": "",
+        "SubagentStop": "",
+        "SessionEnd": "",
+    },
+    entry=_entry,
+    tolerates=(COMMENTS,),
+    settings=("settings.json",),
+    project_settings=(".qwen/settings.json",),
+    managed_settings=(f"{_MANAGED}/settings.json",),
+    switches={"disableAllHooks": True},
+    off_variables=("QWEN_CODE_SIMPLE", "QWEN_CODE_SAFE_MODE"),
+    session_variables=("QWEN_CODE_SESSION_ID",),
+    marker_variables=("QWEN_CODE",),
+    resume="qwen --resume {session} --prompt-interactive {prompt}",
+    rank=9,
+)

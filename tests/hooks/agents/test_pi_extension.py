@@ -1,0 +1,64 @@
+"""The extension for Pi, run in Node.js with the events that Pi gives it."""
+
+import json
+import shutil
+from pathlib import Path
+
+import pytest
+
+from synapse_hooks.agents.configuration import Configuration
+from tests.simulated_agent.programs import NODE
+
+needs_node = pytest.mark.skipif(not NODE, reason="needs Node.js")
+
+
+@pytest.fixture
+def extension(box):
+    box.cwd = box.init()
+    box.done("synapse-git", "install")
+    box.done("synapse-git", "agents", "install", "pi", "--user")
+    return box.home / ".pi/agent/extensions/synapse-git.js"
+
+
+def results(box, extension, *events):
+    module = shutil.copy(extension, box.home / "extension.mjs")
+    return json.loads(box.done(NODE, Path(__file__).with_name("pi.mjs"), module, stdin=json.dumps(events).encode()))
+
+
+def call(tool, **given):
+    return {"type": "tool_call", "toolName": tool, "toolCallId": "call-1", "input": given}
+
+
+@needs_node
+def test_pi_is_greeted_and_kept_from_a_claimed_file(box, extension):
+    box.done("synapse-git", "claim", "src/b.py", agent="ana")
+    answer = {"role": "assistant", "content": [{"type": "text", "text": "Done."}], "stopReason": "stop"}
+    _, _, greeting, *refused, free, _, _ = results(
+        box,
+        extension,
+        {"type": "session_start", "reason": "startup"},
+        {"type": "input", "text": "Add a cart", "source": "interactive"},
+        {"type": "before_agent_start"},
+        call("edit", path="src/b.py", edits=[{"oldText": "b", "newText": "c"}]),
+        call("write", path=(box.cwd / "src/b.py").as_uri(), content=""),
+        call("bash", command="echo x >>src/b.py"),
+        call("write", path="src/new.py", content=""),
+        {"type": "agent_end", "messages": [answer]},
+        {"type": "agent_settled", "aborted": False},
+    )
+    assert "Others work in this checkout" in greeting["message"]["content"]
+    assert all(result["block"] and "held by ana" in result["reason"] for result in refused)
+    assert free is None
+    assert 'pi-1 began turn 1: "Add a cart"' in box.done("synapse-git", "log")
+
+
+@needs_node
+def test_without_the_program_no_tool_is_blocked(box, extension):
+    (box.home / ".local/share/synapse-git/agent-hook").unlink()
+    assert results(box, extension, call("bash", command="git reset --hard")) == [None]
+
+
+def test_it_is_not_taken_for_an_outdated_plugin_of_opencode(box, extension):
+    assert Configuration("opencode", str(extension), box.env).state()[0] == "broken"
+    removed = box.synapse("uninstall", "--all", "--json").json()["agents"]
+    assert [one["name"] for one in removed] == ["pi"] and not extension.exists()
