@@ -29,13 +29,41 @@ fail() {
 
 # Runs a command whose output matters only when it fails.
 quietly() {
-    "$@" >"$log" 2>&1 </dev/null || {
-        status=$?
-        printf '\ninstall.sh: this failed with status %s: %s\n' "$status" "$*" >&2
-        tail -n 20 "$log" | sed 's/^/    /' >&2
-        advise >&2
-        exit 1
-    }
+    "$@" >"$log" 2>&1 </dev/null || give_up $? "$@"
+}
+
+# The same for pip and pipx, which take a while. A pipeline loses their exit status, so descriptor 4 carries it.
+with_progress() {
+    { status=$({ { "$@" </dev/null 2>&1 3>&- 4>&- || echo $? >&4; } | tee "$log" | show_progress >&3; } 4>&1); } 3>&1
+    [ -z "$status" ] || give_up "$status" "$@"
+}
+
+# Prints a short line for each step that is read. On a terminal each one replaces the one before.
+show_progress() {
+    while IFS= read -r line; do
+        case $line in
+        Collecting\ *)
+            line=${line#Collecting }
+            line="fetching ${line%%[!A-Za-z0-9._-]*}"
+            ;;
+        Processing\ *.whl*) continue ;; # from pip's cache
+        Processing\ * | Obtaining\ *) line="building synapse-git" ;;
+        Installing\ collected* | installing\ *) line="installing the packages" ;;
+        *) continue ;;
+        esac
+        if [ -t 1 ]; then printf '\r\033[K  %s' "$line"; else say "  $line"; fi
+    done
+    if [ -t 1 ]; then printf '\r\033[K'; fi
+}
+
+# give_up STATUS COMMAND…
+give_up() {
+    status=$1
+    shift
+    printf '\ninstall.sh: this failed with status %s: %s\n' "$status" "$*" >&2
+    tail -n 20 "$log" | sed 's/^/    /' >&2
+    advise >&2
+    exit 1
 }
 
 advise() {
@@ -135,11 +163,11 @@ install_into() {
     if has uv; then
         quietly uv pip install --quiet --python "$into/bin/python" "$@"
     else
-        set -- install --quiet --no-compile --upgrade --prefer-binary --disable-pip-version-check "$@"
+        set -- install --no-compile --upgrade --prefer-binary --disable-pip-version-check "$@"
         if has_pip; then
-            quietly "$python" -I -m pip --python "$into/bin/python" "$@"
+            with_progress "$python" -I -m pip --python "$into/bin/python" "$@"
         else
-            quietly "$into/bin/python" -I -m pip "$@"
+            with_progress "$into/bin/python" -I -m pip "$@"
         fi
     fi
     mark "$into" "$fingerprint"
@@ -207,7 +235,7 @@ install_program() {
     mkdir -p "$bin"
     rm -f "$home.uninstalled" "$environment.uninstalled"
     if [ "$by" = pipx ]; then
-        PIPX_BIN_DIR=$bin quietly pipx install --force --python "$python" "$checkout$extra"
+        PIPX_BIN_DIR=$bin with_progress pipx install --force --python "$python" "$checkout$extra"
     else
         mkdir -p "$home"
         make_environment "$environment"

@@ -140,6 +140,29 @@ def test_a_program_of_that_name_is_left_alone(newcomer: Box) -> None:
     assert program.read_text() == "mine\n"
 
 
+# Stands in for a Python whose pip goes on only once its first step has been shown, and then fails.
+_SLOW_PIP = """
+case "$*" in
+*_base_executable*) echo "$0" ;;
+*"-m venv"*) mkdir -p "$5/bin"; ln -s "$0" "$5/bin/python" ;;
+*"-m pip"*) echo 'Collecting click>=8'; read -r _ <"$HOME/shown"; echo 'No space left on device'; exit 7 ;;
+esac
+"""
+
+
+def test_pips_progress_is_shown_while_it_runs_and_its_failure_explained(newcomer: Box) -> None:
+    _stub(newcomer, "python3", _SLOW_PIP)
+    newcomer.env |= {"PYTHON": "python3", "PATH": f"{newcomer.home}/stubs:/usr/bin:/bin"}
+    os.mkfifo(newcomer.home / "shown")
+    pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
+    with subprocess.Popen(["./install.sh", "--dev"], cwd=newcomer.cwd, env=newcomer.env, text=True, **pipes) as running:
+        assert "  fetching click\n" in running.stdout
+        (newcomer.home / "shown").write_text("\n")
+        _, error = running.communicate(timeout=30)
+    assert running.returncode == 1
+    assert "failed with status 7" in error and "Make room" in error
+
+
 @long_only
 def test_an_index_out_of_reach_is_explained(newcomer: Box) -> None:
     """A failing download ends in pip's own words, what to do, and no half environment."""
