@@ -1,8 +1,9 @@
 """``python -I -m synapse_hooks.refresh [DIRECTORY…]``: bring what an earlier release installed up to date.
 
 The hub runs this once after an upgrade, and when an old hook asks it. It covers the agents' hook and settings, the
-user's shared Git hooks, and the repositories around the directories. It installs nothing new, and leaves alone files
-that Git tracks and files of a newer release. Each change or failure is one line of output, for the hub's log.
+manual page, the user's shared Git hooks, and the repositories around the directories. It installs nothing new, and
+leaves alone files that Git tracks and files of a newer release. Its output, for the hub's log, has a line for each
+changed hook and each failure.
 """
 
 from __future__ import annotations
@@ -16,6 +17,8 @@ from typing import Any
 from synapse_git.agents.programs import PROGRAMS
 from synapse_git.base import hub_process
 from synapse_git.base.errors import SynapseError
+from synapse_git.cli import app
+from synapse_git.cli.admin import help_files
 from synapse_git.cli.admin.install import way_to_keep
 from synapse_git.cli.common import worktree_setup
 from synapse_git.repo import checkout, git
@@ -30,6 +33,9 @@ def refresh(directories: Sequence[str], env: Mapping[str, str]) -> None:
         return  # hooks must not point into a cache
     with _reported("the agents' hooks"):
         _refresh_agents(env)
+    with _reported("the manual page and completion"):
+        if help_files.existing(env):
+            help_files.install(app.program, env)
     with _reported("the shared Git hooks"):
         _refresh_shared_hooks(env)
     roots = [root for root in map(checkout.root_around, directories) if root]

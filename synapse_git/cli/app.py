@@ -81,6 +81,18 @@ class Program(click.Group):
     def list_commands(self, ctx: click.Context) -> list[str]:  # noqa: ARG002 - click's
         return [name for names in SECTIONS.values() for name in names]
 
+    def manual(self) -> str:
+        """The page for `man`."""
+        return _manual(click.Context(self, info_name="synapse-git", **self.context_settings))
+
+    def completion_script(self, shell: str) -> str:
+        from click.shell_completion import BashComplete, FishComplete, ZshComplete
+
+        from synapse_git.cli.common.legacy import COMPLETE_OTHER_NAMES
+
+        found = {"bash": BashComplete, "zsh": ZshComplete, "fish": FishComplete}[shell]
+        return found(self, {}, "synapse-git", COMPLETE).source().strip() + "\n" + COMPLETE_OTHER_NAMES[shell]
+
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         known = (*self.list_commands(ctx), *HIDDEN)
         if cmd_name in known:
@@ -144,7 +156,7 @@ def help_(_: Context, words: tuple[str, ...], everything: bool, man: bool) -> No
     """
     at = click.get_current_context().find_root()
     if man:
-        output.result(_manual(at))
+        output.result(program.manual())
         return
     if everything:
         formatter = at.make_formatter()
@@ -196,19 +208,14 @@ def _as_it_is(ctx: click.Context) -> list[str]:
 @command()
 @click.argument("shell", metavar="SHELL", type=click.Choice(["bash", "zsh", "fish"]))
 def completion(context: Context, shell: str) -> None:
-    """Print a shell completion script. `install.sh` installs it for you.
+    """Print a shell completion script. `setup` installs it for you.
 
     \b
       synapse-git completion bash  # in ~/.bashrc: eval "$(synapse-git completion bash)"
       synapse-git completion zsh   # in ~/.zshrc: eval "$(synapse-git completion zsh)"
       synapse-git completion fish > ~/.config/fish/completions/synapse-git.fish  # once
     """
-    from click.shell_completion import BashComplete, FishComplete, ZshComplete
-
-    from synapse_git.cli.common.legacy import COMPLETE_OTHER_NAMES
-
-    found = {"bash": BashComplete, "zsh": ZshComplete, "fish": FishComplete}[shell]
-    text = found(program, {}, "synapse-git", COMPLETE).source().strip() + "\n" + COMPLETE_OTHER_NAMES[shell]
+    text = program.completion_script(shell)
     context.answer({"shell": shell, "script": text}, text)
 
 

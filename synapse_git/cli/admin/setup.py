@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from typing import cast
+
 import click
 
 from synapse_git.agents.programs import PROGRAMS
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, UsageError
+from synapse_git.cli.admin import help_files
 from synapse_git.cli.admin.install import check_it_stays
 from synapse_git.cli.common import confirmation, output
 from synapse_git.cli.common.command import command
@@ -23,7 +27,7 @@ def setup(context: Context, yes: bool) -> int:
 
     It adds hooks to the settings of each coding agent that you have. From then on the guard is installed in a
     repository when an agent first works there. No tracked file is changed. Run it again after you install another
-    agent.
+    agent. It also installs the manual page, and completion for bash, zsh and fish.
 
     \b
       synapse-git setup            # once for your user
@@ -40,6 +44,7 @@ def setup(context: Context, yes: bool) -> int:
         )
     plan = [f"  add hooks for {name} to {repo_paths.show(PROGRAMS[name].users(env))}" for name in names]
     plan.append("  install Git hooks in each repository when an agent first works there. No tracked file changes")
+    plan.append("  add the manual page, and completion for bash, zsh and fish")
     if not context.json:
         output.result("\n".join(["This will:", *plan]))
     if not yes and not _agrees():
@@ -56,12 +61,25 @@ def setup(context: Context, yes: bool) -> int:
         installed.append(report)
         lines.append(f"{name}: hooks {'installed' if report['changed'] else 'already installed'}")
         lines += [f"  {report['note']}"] if report["note"] else []
+    help_paths, told = _add_help(env)
+    lines += told
     if installed:
         setup_scope.switch(env, on=True)
         lines.append("Start your agents as usual, and restart those that are running.")
         lines.append(f"To exclude a directory: git config --global --add {SETUP_EXCLUDE.key} DIRECTORY")
-    context.answer({"agents": installed, "failed": failed}, "\n".join(lines))
+    context.answer({"agents": installed, "failed": failed, "help_files": help_paths}, "\n".join(lines))
     return EXIT_REFUSED if failed else 0
+
+
+def _add_help(env: Mapping[str, str]) -> tuple[list[str], list[str]]:
+    """The files that were written, and the lines for the user. The guard works without them, so this never fails."""
+    program = cast("help_files.Documented", click.get_current_context().find_root().command)
+    try:
+        written = help_files.install(program, env)
+    except OSError as error:
+        why = f"cannot write {error.filename}: {error.strerror}"
+        return [], [f"no manual page or completion: {why}. Fix that, and run this again"]
+    return written, ["manual page and completion installed", *(f"  {hint}" for hint in help_files.hints(env))]
 
 
 def _agrees() -> bool:

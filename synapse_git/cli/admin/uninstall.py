@@ -13,6 +13,7 @@ import click
 from synapse_git.agents import agent_names, waiting_hooks
 from synapse_git.base import files, repo_paths, texts
 from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, HubUnreachable, Refused, SynapseError
+from synapse_git.cli.admin import help_files
 from synapse_git.cli.admin.install import in_submodules_too, other_sides, places, stranded_hooks
 from synapse_git.cli.common import output, worktree_setup
 from synapse_git.cli.common.command import command, run_program
@@ -68,6 +69,11 @@ def _uninstall_everywhere(context: Context) -> int:
         if report["changed"]:  # worktrees share their hooks
             repositories.append(report)
             lines.append(told)
+    try:
+        if help_files.uninstall(context.env):
+            lines.append("removed the manual page and completion")
+    except OSError as error:
+        failed.append(f"{error.filename}: {error.strerror}")
     lines += [f"NOT removed: {failure}" for failure in failed]
     plugin = PLUGIN if agent_hooks.leaves_plugin(context.env) else ""
     if plugin:

@@ -2,6 +2,7 @@
 
 import json
 import os
+import sys
 import time
 
 import pytest
@@ -38,6 +39,32 @@ def test_setup_asks_first_and_needs_an_agent(box):
     unasked = box.synapse("setup", cwd=box.home)
     assert unasked.code == 2 and "--yes" in unasked.err and ".gemini/settings.json" in unasked.out
     assert not setup_scope.is_set_up(box.env) and not os.listdir(box.home / ".gemini")
+
+
+def test_setup_adds_the_manual_and_completion_and_uninstall_all_removes_them(box):
+    share = box.home / ".local/share"
+    (box.home / ".claude").mkdir()
+    own = box.write("fish/vendor_completions.d/synapse-git.fish", "# mine\n", cwd=share)
+    told = box.done("synapse-git", "setup", "--yes", cwd=box.home, env={"SHELL": "/bin/zsh"})
+    assert f"fpath+=({share}/zsh/site-functions)" in told
+    assert (share / "man/man1/git-synapse.1").read_text() == box.done("synapse-git", "help", "--man")
+    script = share / "bash-completion/completions/synapse-git"
+    assert script.read_text() == box.done("synapse-git", "completion", "bash")
+
+    script.write_text("_SYNAPSE_GIT_COMPLETE of an earlier release\n")
+    box.done(sys.executable, "-m", "synapse_hooks.refresh")
+    assert script.read_text() == box.done("synapse-git", "completion", "bash")
+
+    box.done("synapse-git", "uninstall", "--all", cwd=box.home)
+    assert not any((share / name).exists() for name in ("man", "bash-completion", "zsh"))
+    assert own.read_text() == "# mine\n"
+
+
+def test_setup_protects_also_where_the_manual_cannot_be_written(box):
+    (box.home / ".claude").mkdir()
+    box.write(".local/share/man", "a file\n", cwd=box.home)
+    assert "no manual page or completion" in box.done("synapse-git", "setup", "--yes", cwd=box.home)
+    assert setup_scope.is_set_up(box.env)
 
 
 def test_the_guard_comes_with_the_first_agent_and_goes_with_uninstall_all(box, set_up):
