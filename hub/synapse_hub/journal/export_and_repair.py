@@ -1,4 +1,4 @@
-"""Look at a journal, carry it elsewhere, and go on from what can still be read of one that is damaged or gone."""
+"""Verify, export and import a journal. An import also repairs a damaged one, from the part that is intact."""
 
 from __future__ import annotations
 
@@ -37,19 +37,19 @@ from synapse_hub.journal.sqlite_store import (
 
 KEPT = "kept"
 _FILES = ("", "-wal", "-shm")
-# So many events and epochs an import leaves out.
+# An import skips this many event numbers and epochs, since lost events may have used some.
 _PASSED_OVER = 1_000_000
 
 
 class ArchiveError(Exception):
-    """What was asked for cannot be done; the text says why."""
+    """An export or import has failed. The message says why."""
 
 
-# ---- what holds together ----
+# ---- the intact part of a journal ----
 
 
 class Intact(msgspec.Struct, frozen=True):
-    """What holds together of a journal: a base, the rows after it, and where they lead."""
+    """The intact part of a journal: a snapshot, the rows after it, and the resulting state and hash."""
 
     base: Snapshot | None
     rows: list[Record]
@@ -59,7 +59,7 @@ class Intact(msgspec.Struct, frozen=True):
 
 
 def salvage(connection: sqlite3.Connection) -> Intact:
-    """What reaches furthest: from the oldest base on, or, where that is damaged, from a snapshot behind the damage.
+    """Replay as much as possible. It starts at the oldest row, or at a snapshot after the damage if that gets further.
 
     Raises: NewerFormat.
     """
@@ -79,7 +79,7 @@ def salvage(connection: sqlite3.Connection) -> Intact:
 
 
 def follow(base: Snapshot | None, records: Iterator[Record]) -> Intact:
-    """Replay ``records`` on ``base`` as far as they hold together. Raises: NewerFormat."""
+    """Replay ``records`` on ``base`` up to the first damaged one. Raises: NewerFormat."""
     try:
         state, head = (restore(base), base.head) if base else (State(), GENESIS)
     except msgspec.MsgspecError as error:
@@ -107,7 +107,7 @@ def mark_of(directory: str) -> Mark | None:
 
 
 def verify(directory: str) -> dict[str, Any]:
-    """Check every row, both snapshots and the mark. Never raises for damage: it is the answer."""
+    """Check every row, both snapshots and the mark. Damage is reported in the result, and never raised."""
     path = os.path.join(directory, "journal.db")
     mark = None
     try:
@@ -132,7 +132,7 @@ def verify(directory: str) -> dict[str, Any]:
 
 
 def _against(found: Intact, mark: Mark | None) -> str:
-    """What the mark says against a journal: for whoever has to tell others what is lost. '' if nothing is."""
+    """Say which acknowledged events ``found`` lacks; '' if it has them all."""
     seq = found.state.seq
     if mark is None:
         return "journal.mark is gone, so nobody knows whether events are missing at the end"
@@ -179,22 +179,22 @@ def export(directory: str, target: str) -> dict[str, Any]:
 
 
 def _remove(path: str) -> None:
-    """Take a file of SQLite's away, with those beside it."""
+    """Delete an SQLite file with its ``-wal`` and ``-shm``."""
     for suffix in _FILES:
         files.remove(path + suffix)
 
 
-# ---- import: begin anew from what there is ----
+# ---- import ----
 
 
 def restart(directory: str, source: str) -> dict[str, Any]:
-    """Start a new incarnation from ``source``: an export, a journal file, or '' for what is intact of our own.
+    """Start a new incarnation from ``source``: an export, a journal file, or '' for the intact part of ours.
 
-    Call it with the hub's lock held. What was there is kept and named in the answer. The id of the hub stays where it
-    can be told.
+    The caller holds the hub's lock. The old journal is backed up, and the result names the backup. The hub keeps its id
+    if that can still be read.
 
     Raises:
-        ArchiveError: ``source`` cannot be read, there is nothing to go on from, or either is of a newer format.
+        ArchiveError: ``source`` cannot be read, there is no journal, or either has a newer format.
     """
     path = os.path.join(directory, "journal.db")
     try:
@@ -206,13 +206,13 @@ def restart(directory: str, source: str) -> dict[str, Any]:
     mark = mark_of(directory)
     if not source and not mark and not os.path.lexists(path):
         raise ArchiveError(f"there is no journal in {directory}. A hub that starts begins one")
-    # A hub that has granted nothing yet stands back for the one that is imported.
+    # A hub that has granted nothing yet takes the id of the imported one.
     same = mark if mark and (mark.epoch or not theirs) else theirs
     known_id = same.hub_id if same else _kept_id(directory)
     row = _first_row(found, [one for one in (mark, theirs) if one], os.path.basename(source))
     _build(path + ".fresh", found, row)
     kept = _keep(directory)
-    # The mark first: should this be cut short now, the old journal is below it and nothing is granted from it.
+    # Write the mark first. After a crash here the old journal is behind its mark, so the hub refuses it.
     file = MarkFile(os.path.join(directory, "journal.mark"))
     turn, epoch = mark.turn + 1 if mark else 0, apply(found.state, row.event()).epoch
     file.write(Mark(known_id or uuid.uuid4().hex, row.incarnation, row.seq, epoch, row.hash.hex(), turn))
@@ -232,7 +232,7 @@ def restart(directory: str, source: str) -> dict[str, Any]:
 
 
 def _readable(path: str) -> Intact:
-    """What is intact of the journal there. Raises: NewerFormat."""
+    """The intact part of the journal at ``path``. Raises: NewerFormat."""
     try:
         with closing(open_reader(path)) as connection:
             return salvage(connection)
@@ -241,7 +241,7 @@ def _readable(path: str) -> Intact:
 
 
 def _first_row(found: Intact, known: Sequence[Mark], source: str) -> Record:
-    """Of the new incarnation, far above everything that was issued: not all of it may be known here. Spec: INV-EF-1"""
+    """The new incarnation's first row. Its numbers jump far ahead, past any in lost events. Spec: INV-EF-1."""
     incarnation = max([1, *(one.incarnation for one in known), *(row.incarnation for row in found.rows[-1:])]) + 1
     started = IncarnationStarted(
         at=max(time.time(), found.state.last_at),
@@ -254,7 +254,7 @@ def _first_row(found: Intact, known: Sequence[Mark], source: str) -> Record:
 
 
 def _read_source(source: str) -> tuple[Intact, Mark | None]:
-    """What the file ``source`` holds; of an export also how far it is to reach. Raises: ArchiveError, NewerFormat."""
+    """Read the journal in ``source``, and its mark if it is an export. Raises: ArchiveError, NewerFormat."""
     mark: Mark | None
     try:
         if json_lines_export.is_one(source):
@@ -277,14 +277,14 @@ def _read_source(source: str) -> tuple[Intact, Mark | None]:
 
 
 def _exported(connection: sqlite3.Connection) -> Mark | None:
-    """How far an export is to reach; None for any other journal."""
+    """The mark that is stored in an export; None for any other journal."""
     if not connection.execute("SELECT 1 FROM sqlite_master WHERE name = 'exported'").fetchone():
         return None
     return msgspec.json.decode(connection.execute("SELECT mark FROM exported").fetchone()[0], type=Mark)
 
 
 def _kept_id(directory: str) -> str:
-    """The hub's id by the copy beside the mark, '' if there is none."""
+    """Read the hub's id from its separate file; '' if there is none."""
     try:
         found = files.read(os.path.join(directory, ID_FILE), 64).decode("ascii", "replace").strip()
     except OSError:
@@ -303,7 +303,7 @@ def _build(path: str, found: Intact, last: Record) -> None:
 
 
 def _keep(directory: str) -> str:
-    """Copy everything that is there into a directory of its own; its name."""
+    """Back up the journal and its mark into a new directory, and return that."""
     parent = os.path.join(directory, KEPT)
     os.makedirs(parent, mode=0o700, exist_ok=True)
     kept = tempfile.mkdtemp(prefix=time.strftime("%Y%m%dT%H%M%S-"), dir=parent)
@@ -316,7 +316,7 @@ def _keep(directory: str) -> str:
 
 
 def put_aside(directory: str) -> str:
-    """Take the journal out of ``directory``; where it is kept. Raises: NewerFormat."""
+    """Back up the journal in ``directory`` and delete it. Returns the backup's path. Raises: NewerFormat."""
     check_format(os.path.join(directory, "journal.db"))
     kept = _keep(directory)
     _remove(os.path.join(directory, "journal.db"))

@@ -1,4 +1,7 @@
-"""The write-ahead log of the hub: append, replay, and the judgement whether what is there may be granted from."""
+"""The hub's write-ahead log. Events are appended before they are acknowledged, and replayed at the next start.
+
+A journal that is damaged, or has lost acknowledged events, is refused: the hub could grant a claim twice from it.
+"""
 
 from __future__ import annotations
 
@@ -22,28 +25,29 @@ REPAIR = (
     "Put the newest copy back (journal.db with its journal.db-wal), or start again from what is intact: "
     "synapse-git hub import"
 )
-# A snapshot is taken after so many events; so many of the newest rows are kept in any case.
+# The number of events between two snapshots.
 SNAPSHOT_EVERY = 10_000
+# Compaction always keeps this many of the newest rows.
 KEPT_EVENTS = 100_000
 _FORGET_CHUNK = 1000
-# More events than one `append` has.
+# An upper bound for the number of events in one `append`.
 _LARGEST_BATCH = 10_000
 
 
 class JournalBroken(Exception):
-    """What is on the disk must not be granted from. The text says what is wrong and how to go on."""
+    """The journal cannot be trusted, so the hub must grant nothing. The message says why, and how to repair it."""
 
 
 class Journal:
-    """One directory's journal. All methods belong to the writer's thread, but for `sync_mark`."""
+    """The journal in one directory. Only the writer's thread may call its methods, except for `sync_mark`."""
 
     def __init__(
         self, directory: str, open_store: Callable[[str], SqliteStore] = SqliteStore, *, shared: bool = False
     ) -> None:
-        """Open what is in ``directory``, or start it. Call `replay` before `append`, and of a ``shared`` one `recover`.
+        """Open or create the journal in ``directory``. Before `append`, call `replay`, or `recover` if ``shared``.
 
         Raises:
-            JournalBroken: it is older or other than the mark beside it says, or of a newer format.
+            JournalBroken: it is damaged, it or its mark is missing, or it has a newer format.
             StoreError: the file cannot be opened.
         """
         self.path = os.path.join(directory, "journal.db")
@@ -57,7 +61,7 @@ class Journal:
         self._head = GENESIS
         self._seq = 0
         self._snapshot_seq = 0
-        # Rows up to here are told by two snapshots.
+        # Both snapshots cover the rows up to this one, so they may be deleted.
         self._forgettable = 0
 
     def _open(
@@ -85,7 +89,7 @@ class Journal:
             self._mark_file.write(self._mark)
             self._mark_file.sync()
             sync_file(directory)
-        # Repositories are bound to it, so it outlives the mark.
+        # Repositories are bound to the hub's id. This copy keeps it if the mark is lost.
         files.write(os.path.join(directory, ID_FILE), self._mark.hub_id.encode(), 0o600)
 
     @property
@@ -98,24 +102,24 @@ class Journal:
 
     @property
     def mark(self) -> Mark:
-        """How far it is covered by a full sync."""
+        """The high-water mark: the last event that was committed and synced."""
         return self._mark
 
     @property
     def leads(self) -> bool:
-        """Does nobody else append to it? Nobody ever does, unless it is shared."""
+        """Is this hub the only writer? Always true for a journal that is not shared."""
         return self._store.leads
 
     @property
     def term(self) -> int:
-        """Another number each time that this hub has begun to lead."""
+        """A number that changes each time this hub becomes the leader."""
         return self._store.term
 
     def replay(self) -> State:
-        """The state that the journal tells, every row checked; nothing where others may add to it. Spec: INV-RR-1.
+        """Rebuild the state, and check each row. A hub that is not the leader gets an empty state. Spec: INV-RR-1.
 
         Raises:
-            JournalBroken: a gap, a broken chain, a newer format, or rows missing that were acknowledged.
+            JournalBroken: a gap, a broken chain, a newer format, or acknowledged rows are missing.
         """
         if not self.leads:
             return State()
@@ -129,10 +133,10 @@ class Journal:
         return state
 
     def append(self, events: Sequence[Event], batch: str, epoch: int) -> None:
-        """Commit ``events`` as one transaction; ``epoch``: the highest issued with them.
+        """Commit ``events`` as one transaction. ``epoch``: the highest one issued so far.
 
         Raises:
-            StoreError: whether they are there is unknown until `recover`.
+            StoreError: they may or may not have been committed. `recover` finds out.
         """
         records: list[Record] = []
         head = self._head
@@ -152,19 +156,19 @@ class Journal:
         self._mark = mark
 
     def sync_mark(self) -> None:
-        """Bring the mark to the disk. Raises: OSError."""
+        """Flush the mark to disk. Raises: OSError."""
         self._mark_file.sync()
 
     def probe(self) -> None:
-        """Exercise the write path. Raises: StoreError."""
+        """Check that the store can be written. Raises: StoreError."""
         self._store.probe()
 
     def recover(self, batch: str) -> tuple[State, bool]:
-        """After a failed `append`: the state that is durable, and whether ``batch`` is in it.
+        """Reload the journal after a failed `append`. Returns the durable state, and whether ``batch`` is in it.
 
         Raises:
-            StoreError, OSError: not possible now; try again.
-            JournalBroken: the rows do not hold together.
+            StoreError, OSError: the store is not available. Retry later.
+            JournalBroken: the rows fail their checks.
         """
         identity, state, head, committed = self._store.renew(partial(self._examined, batch))
         self._go_on(state, head)
@@ -173,9 +177,9 @@ class Journal:
         return state, committed
 
     def _examined(self, batch: str, store: SqliteStore) -> tuple[tuple[str, int], State, bytes, bool]:
-        """Whose rows they are, where they lead, and whether ``batch`` is among the last."""
+        """Replay ``store``. Returns its identity, its state, its last hash, and whether it has ``batch``."""
         identity = store.identity(self.hub_id, self.incarnation)
-        # What was acknowledged of another journal says nothing of this one.
+        # The mark applies only to the journal that it was written for.
         known = identity == (self.hub_id, self.incarnation)
         mark = self._mark if known else Mark(*identity, 0, 0, GENESIS.hex())
         state, head = _replayed(store, mark)
@@ -183,7 +187,7 @@ class Journal:
         return identity, state, head, any(record.batch == batch for record in last)
 
     def snapshot_due(self) -> bool:
-        """Have enough events come since the last one?"""
+        """Have enough events been appended since the last snapshot?"""
         return self._seq - self._snapshot_seq >= SNAPSHOT_EVERY
 
     @property
@@ -192,12 +196,12 @@ class Journal:
         return self._head
 
     def keep(self, snapshot: Snapshot) -> None:
-        """Store ``snapshot``; from then on what is old enough may be forgotten. Raises: StoreError."""
+        """Store ``snapshot``. The rows before the previous one may then be deleted. Raises: StoreError."""
         self._store.save_snapshot(snapshot)
         self._forgettable, self._snapshot_seq = self._snapshot_seq, snapshot.seq
 
     def tidy(self) -> bool:
-        """Forget some of the oldest rows, if there is cause; whether there is more to do. Raises: StoreError."""
+        """Delete one batch of old rows that the snapshots cover. True if there may be more. Raises: StoreError."""
         upto = min(self._forgettable, self._seq - KEPT_EVENTS)
         return upto > 0 and self._store.forget(upto, _FORGET_CHUNK) == _FORGET_CHUNK
 
@@ -207,7 +211,7 @@ class Journal:
 
 
 def _replayed(store: SqliteStore, mark: Mark) -> tuple[State, bytes]:
-    """The state, and the hash of the last row. Raises: JournalBroken."""
+    """Replay ``store`` and compare it with ``mark``. Returns the state and the last hash. Raises: JournalBroken."""
     try:
         state, head = _start(store.snapshots(), mark)
         for record in checked(store.replay(state.seq), state.seq, head, mark):
@@ -225,7 +229,7 @@ def _replayed(store: SqliteStore, mark: Mark) -> tuple[State, bytes]:
 
 
 def _start(snapshots: Sequence[Snapshot], mark: Mark) -> tuple[State, bytes]:
-    """The newest snapshot that is whole, and its hash; else the beginning."""
+    """The state and hash to replay from: those of the newest intact snapshot, or of an empty journal."""
     for snapshot in snapshots:
         if not snapshot.whole() or (snapshot.seq == mark.seq and snapshot.head.hex() != mark.head):
             continue
@@ -237,7 +241,7 @@ def _start(snapshots: Sequence[Snapshot], mark: Mark) -> tuple[State, bytes]:
 
 
 def checked(records: Iterator[Record], seq: int, head: bytes, mark: Mark | None = None) -> Iterator[Record]:
-    """The records after ``seq``, whose hash is ``head``, found in unbroken order and chain. Raises: JournalBroken."""
+    """Yield ``records``, and check that they continue the row ``seq`` with the hash ``head``. Raises: JournalBroken."""
     for record in records:
         if record.seq != seq + 1 and record.kind != "incarnation_started":
             raise JournalBroken(f"the journal has a gap: event {seq + 1} is missing. {REPAIR}")
@@ -259,7 +263,7 @@ ID_FILE = "hub.id"
 
 
 class Mark(msgspec.Struct, frozen=True):
-    """``seq``, ``epoch``: the highest acknowledged; ``head``: hash of that row, hex; ``turn`` orders the slots."""
+    """``seq``, ``epoch``: the highest acknowledged; ``head``: that row's hash, in hex; ``turn``: counts the writes."""
 
     hub_id: str
     incarnation: int
@@ -270,35 +274,34 @@ class Mark(msgspec.Struct, frozen=True):
 
 
 class MarkFile:
-    """How far the journal must reach. One that ends earlier lost rows that were acknowledged; SQLite does not notice.
+    """Records the last acknowledged event, so that a truncated or older journal is noticed. SQLite would accept one.
 
-    Two slots are written in turn, so that a torn write leaves the other. Each is written right after the commit that it
-    speaks of, never before: a mark ahead of its journal would refuse a healthy one. One thread writes; `sync` may come
-    from another.
+    Writes alternate between two slots, so a torn write leaves the other intact. A mark is written only after its
+    commit: a mark that is ahead would make a healthy journal look truncated. One thread writes, and another may `sync`.
     """
 
     def __init__(self, path: str) -> None:
-        """Open or make it, 0600. Raises: OSError."""
+        """Open the file, or create it with mode 0600. Raises: OSError."""
         self._descriptor = os.open(path, os.O_RDWR | os.O_CREAT, 0o600)
         if os.fstat(self._descriptor).st_size < 2 * _SLOT_BYTES:
-            os.pwrite(self._descriptor, b"\n" * 2 * _SLOT_BYTES, 0)  # later writes need no space on the disk
+            os.pwrite(self._descriptor, b"\n" * 2 * _SLOT_BYTES, 0)  # preallocated, in case the disk fills up
         self._dirty = False
 
     def read(self) -> Mark | None:
-        """The newer of the slots that are whole; None where none is."""
+        """The mark in the newer intact slot; None if neither is intact."""
         raw = os.pread(self._descriptor, 2 * _SLOT_BYTES, 0)
         marks = [mark for at in (0, _SLOT_BYTES) if (mark := _parse(raw[at : at + _SLOT_BYTES]))]
         return max(marks, key=lambda mark: mark.turn, default=None)
 
     def write(self, mark: Mark) -> None:
-        """Put ``mark`` into the slot of its turn. Survives the process at once, the machine after `sync`."""
+        """Write ``mark`` to its slot. It survives a crash of the process at once, and a power loss after `sync`."""
         body = msgspec.json.encode(mark)
         slot = b"%08x " % zlib.crc32(body) + body + b"\n"
         os.pwrite(self._descriptor, slot.ljust(_SLOT_BYTES), (mark.turn % 2) * _SLOT_BYTES)
         self._dirty = True
 
     def sync(self) -> None:
-        """To the disk, if anything changed since."""
+        """Flush to disk, if there was a write since the last flush."""
         if self._dirty:
             self._dirty = False
             os.fsync(self._descriptor)

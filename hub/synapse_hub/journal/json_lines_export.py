@@ -19,7 +19,7 @@ from synapse_hub.journal.rows_and_snapshots import Record, Snapshot
 
 
 class Export(NamedTuple):
-    """``mark``: whose journal it is, and where ``rows`` must lead."""
+    """``mark``: the hub's id, and the event at which ``rows`` must end."""
 
     mark: Mark
     base: Snapshot | None
@@ -56,10 +56,10 @@ def is_one(path: str) -> bool:
 
 
 def read(path: str) -> Export:
-    """Checks the checksum, but not the rows' hash chain. Line endings and a byte order mark make no difference.
+    """Parse an export and verify its checksum, but not the hash chain. CRLF and a byte order mark are accepted.
 
     Raises:
-        NewerFormat: the header says so.
+        NewerFormat: its header names a newer format.
         ValueError: it is no export, or it was altered or cut short.
         OSError: it cannot be read.
     """

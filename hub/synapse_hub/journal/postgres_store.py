@@ -1,6 +1,6 @@
-"""The journal of hubs that share a PostgreSQL database: one of them leads and appends, the others stand by.
+"""Share a journal between hubs through PostgreSQL. The leader appends, and the standbys copy and wait to take over.
 
-Each has a copy in its own file, from which it starts, and which it goes on with when the database is given up.
+Each hub also keeps a copy in its SQLite file. It starts from that copy, and keeps it when it leaves the database.
 """
 
 from __future__ import annotations
@@ -36,18 +36,18 @@ from synapse_hub.journal.sqlite_store import (
     hash_of,
 )
 
-# A leader that has not shown itself for so long is replaced; by then it has stopped to answer.
+# A leader without a heartbeat for this long is replaced. By then it has stopped answering requests.
 LEASE_S = 3.0
 _BEAT_S = 0.5
 _SNAPSHOTS_AFTER = 5_000
-# A leader that writes for so long lets another one lead.
+# A leader whose append takes this long stops its heartbeats, so that a standby takes over.
 _HANGING_S = 10.0
 _PAGE_ROWS = 2000
 # A snapshot of 100,000 claims has 28 MB.
 _UPLOAD_S = 60.0
 _SETTINGS: dict[str, Any] = {
     "application_name": "synapse-git",
-    "client_encoding": "utf8",  # also to a database that has none
+    "client_encoding": "utf8",  # also for a database without an encoding
     "connect_timeout": 2,
     "keepalives_idle": 1,
     "keepalives_interval": 1,
@@ -74,7 +74,7 @@ INSERT INTO synapse_files VALUES ('format', '{FORMAT}') ON CONFLICT DO NOTHING;
 # Keepalives cover a machine that vanishes halfway through sending a statement, which does not count as idle.
 _TRANSACTION_LIMITS = f"""SET LOCAL idle_in_transaction_session_timeout = '{LEASE_S:g}s';
 SET LOCAL tcp_keepalives_idle = 1; SET LOCAL tcp_keepalives_interval = 1; SET LOCAL tcp_keepalives_count = 3"""
-# A new term changes the key of the leader's row, and so waits for appends that hold it; a beat does not.
+# A new term changes the key of the leader's row, so it waits for appends that lock the row. A heartbeat does not.
 _APPEND = """WITH leader AS (SELECT FROM synapse_leader WHERE term = %s FOR KEY SHARE)
 INSERT INTO synapse_events SELECT events.* FROM leader,
     unnest(%s::bigint[], %s::bigint[], %s::text[], %s::text[], %s::bytea[], %s::bytea[]) AS events"""
@@ -88,7 +88,7 @@ log = logging.getLogger("synapse_hub")
 
 
 class _Connection(psycopg.Connection[TupleRow]):
-    """Gives up on a database that does not answer, though its machine may do so for it."""
+    """A connection with a timeout. TCP keepalives miss a hung database, since its kernel still answers them."""
 
     patience_s = LEASE_S
 
@@ -97,7 +97,7 @@ class _Connection(psycopg.Connection[TupleRow]):
 
 
 def _within(asking: Generator[Any, Any, Any], deadline: float) -> Generator[Any, Any, Any]:
-    """What ``asking`` does, as long as it takes no longer than until ``deadline``."""
+    """Run psycopg's generator ``asking``, and fail once the monotonic ``deadline`` has passed."""
     ready = None
     while True:
         try:
@@ -110,8 +110,9 @@ def _within(asking: Generator[Any, Any, Any], deadline: float) -> Generator[Any,
 
 
 class Database:
-    """A connection to the database at ``url``, which may also name several hosts: made when it is needed, and anew
-    after an error. For one thread at a time.
+    """A connection to ``url``, which may name several hosts.
+
+    It connects on first use, and again after an error. It is not thread-safe.
     """
 
     def __init__(self, url: str, patience_s: float = LEASE_S) -> None:
@@ -120,7 +121,7 @@ class Database:
         self._connection: _Connection | None = None
 
     def run(self, statement: str, *values: Any) -> psycopg.Cursor[TupleRow]:
-        """Raises: StoreError: whether it was done is unknown."""
+        """Execute ``statement``. Raises: StoreError, after which it may or may not have taken effect."""
         with self._errors():
             return self._connected().execute(statement.encode(), values or None)
 
@@ -173,7 +174,10 @@ def create_tables(database: Database) -> None:
 
 @cache  # a Mac's host name changes with the network
 def holder(directory: str) -> str:
-    """By which the database knows the hub of ``directory``. An older process of it is over: it had the same lock."""
+    """The id of the hub of ``directory`` in the leader's row.
+
+    A restarted hub has the same id, and may take over at once: it holds the directory's lock, so the old one is gone.
+    """
     place = f"{boot_id()} {socket.gethostname()} {os.path.realpath(directory)}"
     return hashlib.sha256(place.encode()).hexdigest()[:16]
 
@@ -185,8 +189,9 @@ class _Last(NamedTuple):
 
 
 class PostgresStore(SqliteStore):
-    """``url``: of the database; ``name``: what this hub is called for people; ``clock``: what leases run by here, and
-    after a leader was replaced, by that one's clock.
+    """A store that writes to the database at ``url`` first, and then to its local copy.
+
+    ``name``: this hub's display name. ``clock``: the lease clock, which a takeover sets to that of the old leader.
     """
 
     def __init__(self, path: str, url: str, name: str, clock: LeaseClock) -> None:
@@ -199,20 +204,20 @@ class PostgresStore(SqliteStore):
         self._run = self._database.run
         self._prepared = False
         self._term = -1
-        # Until when this hub leads, in seconds since boot.
+        # When this hub's lease as the leader expires, in seconds since boot.
         self._until = 0.0
-        # When the append began that is under way. One that does not end is a disk that hangs.
+        # When the running append began, to notice a hung disk.
         self._writing_since = float("inf")
-        # At which event snapshots were last copied, from which a hub that takes over goes on.
+        # The event at which snapshots were last copied. A recent snapshot makes a takeover faster.
         self._snapshots_looked_for = 0
-        # The leader's term and beat, and when they were new.
+        # The leader's term and heartbeat count, and when this hub first saw them.
         self._seen = (-1, -1, 0.0)
-        # What the leader's clock shows when the machine has just booted.
+        # The offset of the leader's lease clock from this machine's seconds since boot.
         self._clock_there: float | None = None
 
     def _connect(self) -> None:
         super()._connect()
-        # What this file loses with its machine is copied again.
+        # No full sync is needed: rows lost in a power failure are copied from the database again.
         self._connection.execute("PRAGMA synchronous=NORMAL")
 
     @property
@@ -241,7 +246,7 @@ class PostgresStore(SqliteStore):
             self._writing_since = float("inf")
 
     def _insert(self, records: Sequence[Record]) -> bool:
-        """Is this hub the leader still, and are they there?"""
+        """Insert ``records`` into the database. False if this hub is no longer the leader."""
         columns = map(list, zip(*map(msgspec.structs.astuple, records), strict=True))
         return self._run(_APPEND, self._term, *columns).rowcount == len(records)
 
@@ -255,7 +260,7 @@ class PostgresStore(SqliteStore):
         threading.Thread(target=self._upload, args=(snapshot, self._term), name="upload", daemon=True).start()
 
     def _upload(self, snapshot: Snapshot, term: int) -> None:
-        """Without it, a new hub copies more rows; the next one makes good for it."""
+        """Upload ``snapshot``. A failure is only logged: new standbys copy more rows until an upload succeeds."""
         database = Database(self._url, _UPLOAD_S)
         try:
             with database.transaction():
@@ -271,7 +276,7 @@ class PostgresStore(SqliteStore):
     def forget(self, upto: int, most: int) -> int:
         gone = super().forget(upto, most)
         if gone and (first := first_seq(self._connection)):
-            # A new hub begins with a snapshot, so nothing goes before one is there.
+            # A new standby starts from an uploaded snapshot, so delete only the rows that those cover.
             told = "(SELECT coalesce(min(seq), 0) FROM synapse_snapshots)"
             self._run(f"DELETE FROM synapse_events WHERE seq < least(%s, {told})", first)  # noqa: S608 - no input in it
         return gone
@@ -282,7 +287,7 @@ class PostgresStore(SqliteStore):
         super().close()
 
     def _leave(self) -> None:
-        """Let another hub lead at once."""
+        """Resign, so that a standby can take over without waiting for the lease."""
         if self.leads:
             with suppress(StoreError):
                 self._run(_LEAVE, self._term)
@@ -291,7 +296,7 @@ class PostgresStore(SqliteStore):
     # ---- how a hub becomes the leader ----
 
     def renew(self, look: Callable[[Self], Found]) -> Found:
-        """Copy what others have written, and lead if nobody does. Raises: LedByAnother."""
+        """Update the local copy, become the leader if there is none, and call ``look``. Raises: LedByAnother."""
         if self._prepared:
             check_format(self._database)  # the leader may have been upgraded meanwhile
         else:
@@ -300,10 +305,10 @@ class PostgresStore(SqliteStore):
         self._copy()
         self._take_the_lead()
         try:
-            # Nobody but this hub can write any more.
+            # Only this hub can write now, so this second copy is complete.
             if (reaches := self._copy()) is not None:
                 self._give_back(reaches)
-            gc.disable()  # it would look at a million small objects again and again
+            gc.disable()  # it would scan the replay's million small objects repeatedly
             return look(self)
         except BaseException:
             self._leave()
@@ -317,7 +322,7 @@ class PostgresStore(SqliteStore):
         term, beat, holder, name, clock = row or (0, 0, "", "", 0.0)
         now = boot_seconds()
         if term == self._term:
-            self.probe()  # after which all that can be read is durable
+            self.probe()  # after this commit, every visible row is durable
             self._until = now + LEASE_S
             return
         if (term, beat) != self._seen[:2]:
@@ -335,7 +340,7 @@ class PostgresStore(SqliteStore):
         log.info("this hub leads from now on (term %d)", self._term)
 
     def _show(self, term: int) -> None:
-        """Tell the others that this hub leads, for as long as it does."""
+        """Send heartbeats until ``term`` ends or an append hangs."""
         database = Database(self._url)
         while term == self._term and boot_seconds() < self._writing_since + _HANGING_S:
             asked = boot_seconds()
@@ -348,13 +353,13 @@ class PostgresStore(SqliteStore):
                 log.warning("nobody hears that this hub leads: %s", error)
             time.sleep(_BEAT_S)
         if term == self._term:
-            self._term = -1  # to lead again it begins a new term
+            self._term = -1  # to lead again, this hub must begin a new term
         database.close()
 
     # ---- the copy in the file ----
 
     def _copy(self) -> int | None:
-        """Bring the file up to date. Where it has more than the database, up to which event that reaches."""
+        """Copy new rows into the file. If it has rows that the database lacks, return the last event both have."""
         while True:
             last = self._last()
             seq = last.seq
@@ -385,9 +390,9 @@ class PostgresStore(SqliteStore):
         return _Last(*found) if found else _Last(0, 0, b"")
 
     def _reaches(self, ours: _Last) -> int | None:
-        """The last event that the database shares with this file, if it is an older state of it; else None.
+        """If the database is behind the file, return the last event that both have. Otherwise return None.
 
-        A file that was imported since has another history, and is to replace what is there.
+        After an import the file has a later incarnation and replaces the database's rows, so the result is 0.
         """
         row = self._run("SELECT seq, incarnation, hash FROM synapse_events ORDER BY seq DESC LIMIT 1").fetchone()
         theirs = _Last(*row) if row else _Last(0, 0, b"")
@@ -406,7 +411,7 @@ class PostgresStore(SqliteStore):
             super().save_snapshot(Snapshot(*row))
 
     def _give_back(self, reaches: int) -> None:
-        """Put into the database what it lacks: all of a journal that moves in, or what it lost with its machine."""
+        """Upload the rows after ``reaches``: a whole journal on first use, or the rows that a failover has lost."""
         log.warning("bringing what the database lacks of the journal there, from event %d on", reaches + 1)
         with self._database.transaction():
             if not reaches:

@@ -1,4 +1,4 @@
-"""A row of the journal, and the hash that chains it to the one before."""
+"""The journal's two kinds of record: hash-chained rows of events, and snapshots of the state."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ GENESIS = bytes(32)
 
 
 class Record(msgspec.Struct, frozen=True, gc=False):
-    """``seq`` rises over incarnations, ``batch`` names the commit it came in, ``body`` is the event as plain JSON."""
+    """One row. ``seq`` keeps rising across incarnations; ``batch``: its transaction; ``body``: the event as JSON."""
 
     seq: int
     incarnation: int
@@ -57,14 +57,14 @@ class UnknownEvent(Exception):
 
 
 def seal(event: Event, seq: int, incarnation: int, batch: str, previous: bytes) -> Record:
-    """``event`` as the next row after the one whose hash is ``previous``."""
+    """Encode ``event`` as the row that follows the one with the hash ``previous``."""
     kind = kind_of(event)
     body = msgspec.json.encode(event)
     return Record(seq, incarnation, batch, kind, body, chain(previous, seq, incarnation, batch, kind, body))
 
 
 def chain(previous: bytes, seq: int, incarnation: int, batch: str, kind: str, body: bytes) -> bytes:
-    """SHA-256 over everything that a row says and the hash before it."""
+    """The SHA-256 of a row's fields and the previous row's hash."""
     head = f"{seq} {incarnation} {batch} {kind} ".encode()
     return hashlib.sha256(previous + head + body).digest()
 
@@ -73,7 +73,7 @@ def chain(previous: bytes, seq: int, incarnation: int, batch: str, kind: str, bo
 
 
 class Snapshot(msgspec.Struct, frozen=True):
-    """``body`` tells the state after event ``seq``, whose hash is ``head``; ``digest`` is the body's SHA-256."""
+    """``body`` encodes the state after event ``seq``, whose hash is ``head``; ``digest`` is the body's SHA-256."""
 
     seq: int
     head: bytes
@@ -81,7 +81,7 @@ class Snapshot(msgspec.Struct, frozen=True):
     body: bytes
 
     def whole(self) -> bool:
-        """Is the body what was written?"""
+        """Does the body match its digest?"""
         return hashlib.sha256(self.body).digest() == self.digest
 
     def check_format(self) -> None:
@@ -92,13 +92,13 @@ class Snapshot(msgspec.Struct, frozen=True):
 
 
 class _Marker(msgspec.Struct, frozen=True):
-    """What the body holds in every format."""
+    """The one field that a snapshot's body has in every format."""
 
     format: int = 1
 
 
 class _Image(msgspec.Struct, frozen=True):
-    """What the body holds. Entries of bounded tables are in order of arrival."""
+    """The body of a snapshot. The entries of bounded tables are in insertion order."""
 
     seq: int
     last_at: float
@@ -112,7 +112,7 @@ class _Image(msgspec.Struct, frozen=True):
     mail: messages.MailImage = messages.MailImage()
     notes: list[messages.Note] = []
     offers: list[ResourceOffered] = []
-    # Not in the snapshots of the first versions.
+    # Older snapshots lack these.
     foreign_edits: list[tuple[str, float, ForeignEditSeen]] = []
     governed: dict[str, Governed] = {}
     live_names: list[NameBound] = []
@@ -123,7 +123,7 @@ class _Image(msgspec.Struct, frozen=True):
 
 
 def capture(state: State, head: bytes) -> Snapshot:
-    """``state`` as a snapshot. It is immutable, so this may run beside the writer."""
+    """Encode ``state`` as a snapshot. The state is immutable, so this may run in parallel with the writer."""
     image = _Image(
         state.seq,
         state.last_at,
@@ -149,7 +149,7 @@ def capture(state: State, head: bytes) -> Snapshot:
 
 
 def restore(snapshot: Snapshot) -> State:
-    """The state that was captured. Raises: NewerFormat; msgspec.MsgspecError, where the body is not one."""
+    """Decode the state in ``snapshot``. Raises: NewerFormat; msgspec.MsgspecError, if the body is invalid."""
     snapshot.check_format()
     image = msgspec.json.decode(snapshot.body, type=_Image)
     state = State(

@@ -1,4 +1,4 @@
-"""The rows of the journal in an SQLite file."""
+"""Store the journal's rows and snapshots in an SQLite file."""
 
 from __future__ import annotations
 
@@ -17,24 +17,24 @@ from synapse_hub.journal.rows_and_snapshots import Record, Snapshot
 
 
 class StoreError(Exception):
-    """Rows could not be written or read. After a failed `Store.append` it is unknown whether they are there."""
+    """Rows could not be written or read. A failed `SqliteStore.append` may still have committed."""
 
 
 class LedByAnother(StoreError):
-    """Nothing is wrong: another hub appends to a shared journal. The text says which."""
+    """Another hub is the leader of a shared journal. That is normal for a standby."""
 
 
 class Damaged(StoreError):
-    """What is there is not what was written: no retry helps."""
+    """The stored data is corrupt, so a retry does not help."""
 
 
 Found = TypeVar("Found")
 
 # The message of an error may quote a damaged name, which Python then cannot decode.
 SQLITE_ERRORS = (sqlite3.Error, UnicodeDecodeError)
-# How many snapshots stand at a time: the newest, and one to fall back on.
+# The newest snapshot is kept, and one more in case that is damaged.
 KEPT_SNAPSHOTS = 2
-# How much evidence outlives the rows it stood among.
+# Compaction moves audit events to the table `history`, which keeps this many.
 MAX_HISTORY_ROWS = 200_000
 _PAGE_ROWS = 2000
 _INSERTED_ROWS = 32
@@ -59,10 +59,10 @@ _PAGE_WITH_HISTORY = f"""SELECT {_COLUMNS} FROM (
 
 
 class SqliteStore:
-    """An append-only table of rows in order of ``seq``. For one thread at a time. Each method may raise StoreError."""
+    """An append-only table of rows in order of ``seq``. Not thread-safe. Each method may raise StoreError."""
 
     def __init__(self, path: str) -> None:
-        """Open or make the file, 0600. Call `check_format` first on one that exists. Raises: StoreError."""
+        """Open the file, or create it with mode 0600. Call `check_format` first. Raises: StoreError."""
         self.path = path
         self._connect()
 
@@ -86,7 +86,7 @@ class SqliteStore:
         mode = run("PRAGMA journal_mode=WAL").fetchone()[0]
         if mode != "wal":
             raise StoreError(f"{self.path}: this file system does not allow WAL mode (got {mode})")
-        # On macOS fsync does not reach the platter; SQLite then uses F_FULLFSYNC.
+        # On macOS, fsync leaves data in the drive's cache. These make SQLite use F_FULLFSYNC.
         run("PRAGMA fullfsync=ON")
         run("PRAGMA checkpoint_fullfsync=ON")
         run("PRAGMA synchronous=FULL")
@@ -94,20 +94,20 @@ class SqliteStore:
             self._connection.executescript(f"BEGIN; {_SCHEMA} PRAGMA user_version={formats.JOURNAL}; COMMIT")
 
     def append(self, records: Sequence[Record]) -> None:
-        """All of them or none, in one transaction that is synced before this returns. Spec: INV-JA-4.
+        """Insert ``records`` in one transaction, which is synced before this returns. Spec: INV-JA-4.
 
         After an error the outcome is unknown.
         """
         rows = [(r.seq, r.incarnation, r.batch, r.kind, r.body.decode(), r.hash) for r in records]
         with self._writing() as run:
-            # `executemany` would hand the interpreter's lock to the event loop, and wait for it, after every row.
+            # `executemany` would release the GIL after every row, and then wait for the event loop to give it back.
             for start in range(0, len(rows), _INSERTED_ROWS):
                 some = rows[start : start + _INSERTED_ROWS]
                 run(_INSERT + ", ".join(["(?, ?, ?, ?, ?, ?)"] * len(some)), [value for row in some for value in row])
 
     @contextmanager
     def _writing(self) -> Iterator[Callable[..., sqlite3.Cursor]]:
-        """One transaction, in which what it gives executes statements. Raises: StoreError."""
+        """Run a write transaction. Yields the function that executes statements. Raises: StoreError."""
         run = self._connection.execute
         try:
             run("BEGIN IMMEDIATE")
@@ -119,11 +119,11 @@ class SqliteStore:
             raise StoreError(f"writing {self.path}: {error}") from error
 
     def replay(self, after: int) -> Iterator[Record]:
-        """The rows beyond ``after``, in order."""
+        """Yield the rows after the event ``after``, in order."""
         yield from read(self._connection, after)
 
     def save_snapshot(self, snapshot: Snapshot) -> None:
-        """Keep it beside the one before."""
+        """Store ``snapshot``, and delete all but the newest `KEPT_SNAPSHOTS`."""
         row = (snapshot.seq, snapshot.head, snapshot.digest, snapshot.body.decode())
         newest = "SELECT seq FROM snapshots ORDER BY seq DESC LIMIT ?"
         with self._writing() as run:
@@ -131,11 +131,11 @@ class SqliteStore:
             run(f"DELETE FROM snapshots WHERE seq NOT IN ({newest})", (KEPT_SNAPSHOTS,))  # noqa: S608 - as above
 
     def snapshots(self) -> list[Snapshot]:
-        """Those kept, the newest first."""
+        """The stored snapshots, newest first."""
         return read_snapshots(self._connection)
 
     def forget(self, upto: int, most: int) -> int:
-        """Drop up to ``most`` of the oldest rows, none beyond ``upto``, evidence aside; how many went."""
+        """Delete up to ``most`` rows, none after ``upto``, and return how many. Audit events move to ``history``."""
         kinds = ", ".join("?" * len(AUDIT_KINDS))
         first = first_seq(self._connection)
         if first is None or first > upto:
@@ -150,12 +150,12 @@ class SqliteStore:
         return gone
 
     def probe(self) -> None:
-        """Take the write path to the disk and back without a row."""
+        """Check that the disk can be written, without adding an event."""
         with self._writing() as run:
             run("INSERT INTO probe (id, count) VALUES (1, 1) ON CONFLICT (id) DO UPDATE SET count = count + 1")
 
     def close(self) -> None:
-        """Fold everything into one file and let go of it."""
+        """Checkpoint the WAL, and close the connection."""
         try:
             self._connection.execute("PRAGMA wal_checkpoint(TRUNCATE)")
         except SQLITE_ERRORS:
@@ -165,23 +165,23 @@ class SqliteStore:
 
     @property
     def leads(self) -> bool:
-        """Does nobody else append to these rows?"""
+        """Is this hub the only writer?"""
         return True
 
     @property
     def term(self) -> int:
-        """Another number each time that this hub has begun to lead."""
+        """A number that changes each time this hub becomes the leader."""
         return 0
 
     def identity(self, hub_id: str, incarnation: int) -> tuple[str, int]:
-        """Whose rows these are, and of which incarnation: those given, unless others have written here."""
+        """The hub id and incarnation of the stored rows. Only a shared store may differ from those given."""
         return hub_id, incarnation
 
     def renew(self, look: Callable[[Self], Found]) -> Found:
-        """Go on after an error from what is durable, if ``look``, which may raise, finds it whole; what that returns.
+        """Recover from a write error: copy the rows to a new, synced file, and switch to it.
 
-        The rows are copied into a fresh file which is synced and put in the place of the old one. That stays beside it
-        as ``journal.db.suspect``.
+        ``look`` checks the copy first, and raises if it is bad. Its result is returned. The old file is kept as
+        ``journal.db.suspect``.
         """
         self._connection.close()
         fresh = self.path + ".fresh"
@@ -194,7 +194,7 @@ class SqliteStore:
 
 
 def _swap(fresh: str, path: str) -> None:
-    """Put ``fresh`` in the place of ``path``, whose files stay as ``….suspect``."""
+    """Replace ``path`` with ``fresh``, and keep the old files as ``….suspect``."""
     for suffix in ("-wal", "-shm"):
         if os.path.exists(path + suffix):
             os.replace(path + suffix, f"{path}.suspect{suffix}")
@@ -209,11 +209,11 @@ def _swap(fresh: str, path: str) -> None:
 def read(
     connection: sqlite3.Connection, after: int, upto: int | None = None, *, history: bool = False
 ) -> Iterator[Record]:
-    """Rows beyond ``after``, a page at a time, so that no long read keeps the WAL from being folded in.
+    """Yield the rows after the event ``after``. They are read in pages, since a long read would block WAL checkpoints.
 
-    What stands before a damage comes before the error.
+    The rows before a damaged one are yielded before the error is raised.
 
-    ``history``: with the evidence that outlived compaction.
+    ``history``: include the audit events that compaction has kept.
 
     Raises:
         StoreError: the file is damaged.
@@ -236,7 +236,7 @@ def read(
 
 
 def _fetched(connection: sqlite3.Connection, query: str, after: int) -> tuple[list[tuple[Any, ...]], Exception | None]:
-    """The rows of one page, and what went wrong behind them."""
+    """Fetch one page. Returns the rows that could be read, and the error that stopped it, if any."""
     rows: list[tuple[Any, ...]] = []
     try:
         rows.extend(connection.execute(query, (after, _PAGE_ROWS)))
@@ -246,7 +246,7 @@ def _fetched(connection: sqlite3.Connection, query: str, after: int) -> tuple[li
 
 
 def first_seq(connection: sqlite3.Connection) -> int | None:
-    """Of the oldest row that was not compacted, None where there is none. Raises: StoreError."""
+    """The number of the oldest row that compaction has left; None if there is none. Raises: StoreError."""
     try:
         found: int | None = connection.execute("SELECT min(seq) FROM events").fetchone()[0]
     except SQLITE_ERRORS as error:
@@ -255,7 +255,7 @@ def first_seq(connection: sqlite3.Connection) -> int | None:
 
 
 def read_snapshots(connection: sqlite3.Connection) -> list[Snapshot]:
-    """Those that can be read, the newest first. Raises: StoreError, where not even their numbers can."""
+    """The readable snapshots, newest first. Raises: StoreError, if they cannot even be listed."""
     try:
         seqs = [row[0] for row in connection.execute("SELECT seq FROM snapshots ORDER BY seq DESC")]
     except SQLITE_ERRORS as error:
@@ -271,18 +271,18 @@ def read_snapshots(connection: sqlite3.Connection) -> list[Snapshot]:
 
 
 def _typed(row: tuple[Any, ...], types: tuple[type, ...]) -> bool:
-    """SQLite keeps a type beside each value, and a flipped bit may change it."""
+    """Do the values have the expected types? SQLite stores a type with each value, and a flipped bit may change it."""
     return tuple(map(type, row)) == types
 
 
 def _failure(what: str, error: Exception) -> StoreError:
-    """What is locked, full or out of reach may come back; what SQLite does not take for its own will not."""
+    """Classify ``error``. A lock, a full disk or an I/O error may pass. Any other error means corruption."""
     passing = isinstance(error, OSError | sqlite3.OperationalError)
     return (StoreError if passing else Damaged)(f"{what}: {error}")
 
 
 def open_reader(path: str) -> sqlite3.Connection:
-    """A read-only connection of one's own. Raises: StoreError."""
+    """Open a separate, read-only connection. Raises: StoreError."""
     try:
         return sqlite3.connect(f"file:{quote(path)}?mode=ro", uri=True, isolation_level=None, check_same_thread=False)
     except SQLITE_ERRORS as error:
@@ -305,16 +305,16 @@ def check_format(path: str) -> None:
 
 
 def hash_of(connection: sqlite3.Connection, seq: int) -> bytes:
-    """Of the row ``seq``; empty where it is not there any more. Raises: sqlite3.Error."""
+    """The hash of the row ``seq``; empty if there is no such row. Raises: sqlite3.Error."""
     found = connection.execute("SELECT hash FROM events WHERE seq = ?", (seq,)).fetchone()
     return bytes(found[0]) if found else b""
 
 
 def copy_synced(source: str, target: str) -> None:
-    """All committed rows of ``source`` in a fresh file that is on the disk when this returns.
+    """Copy the committed rows of ``source`` to the new file ``target``, and sync it.
 
-    After a failed sync the page cache may hold what the disk does not, and a second sync reports success: only
-    writing everything anew makes sure. Raises: StoreError, OSError.
+    After a failed fsync the page cache may hold data that the disk lacks, and a second fsync still reports success. So
+    only a new copy is known to be durable. Raises: StoreError, OSError.
     """
     for leftover in (target, target + "-wal", target + "-shm"):
         if os.path.lexists(leftover):
@@ -343,7 +343,7 @@ _NETWORK = ("nfs", "nfs4", "cifs", "smb3", "smbfs", "9p", "ceph", "glusterfs", "
 
 
 def refuse_network_disk(directory: str) -> None:
-    """Raises: OSError, where Linux has ``directory`` on one: locks do not hold there, so neither would claims."""
+    """Raise OSError if ``directory`` is on a network file system, where locks are unreliable. Linux only."""
     if not (findmnt := trusted_programs.find("findmnt", os.environ)):
         return
     asked = [findmnt, "-nvo", "FSTYPE", "-T", directory]
