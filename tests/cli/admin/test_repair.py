@@ -47,9 +47,13 @@ def test_a_guard_that_was_lost_is_put_back(repo: Path, box: Box, by: str) -> Non
     assert ended.code == 0, ended.text
     assert "fixed: " in ended.out
     assert ended.out.endswith("all is well\n")
-    if by in ("path", "file"):
-        box.write("docs/guide.md")
-        assert "theirs" in box.git("commit", "-qam", "change").text
+    box.done("synapse-git", "claim", "docs/guide.md", agent="ana")
+    box.write("docs/guide.md")
+    refused = box.git("commit", "-qam", "change")
+    assert refused.code and "SCOPE_CONFLICT" in refused.text
+    committed = box.git("commit", "-qam", "change", agent="ana")
+    assert committed.code == 0, committed.text
+    assert ("theirs" in committed.text) == (by in ("path", "file"))
 
 
 def test_without_fix_it_is_only_said(repo: Path, box: Box) -> None:

@@ -59,7 +59,10 @@ def test_a_typed_reset_over_unpushed_commits_asks(agent):
 
 
 def test_after_a_yes_the_loss_is_only_logged(box, repo, agent):
-    assert "dropped" not in agent.run(RESET, yes=True).told
+    reset = agent.run(RESET, yes=True)
+    assert reset.question and "dropped" not in reset.told
+    status = box.synapse("status", "--json", cwd=repo).json()
+    assert status["warnings"] == [] and "loss" not in [item["kind"] for item in status["needs_you"]]
     sh(box, box.home, way_back(box.synapse("log", cwd=repo).out.rpartition("took away")[2]) + " -X theirs")
     assert (repo / "src/a.py").read_text() == "mine\n"
 
@@ -211,4 +214,6 @@ def test_a_commit_after_a_reset_and_an_edit_asks_only_for_uncommitted_work(box, 
         sh(box, repo, "echo note >>src/a.py")
     for line in f"git reset -q HEAD~1{separator}echo more >>src/a.py".splitlines():
         agent.run(line, yes=True)
-    assert agent.run("git commit -qam again", check=False).ok != has_note
+    committed = agent.run("git commit -qam again", check=False)
+    assert committed.ok != has_note
+    assert ("src/a.py" in committed.question) == has_note
