@@ -26,7 +26,7 @@ _READING = frozenset({"get", "list", "read", "search", "find", "query", "fetch",
 _RUNNING = frozenset({"bash", "shell", "exec", "execute", "patch"})
 # Tools with these words handle the agent's own notes, or a command that runs already.
 _OWN_NOTES = frozenset({"todo", "todos", "memory", "plan", "output", "kill", "stop", "await"})
-_CHANGING_ARGUMENTS = (*_QUOTING, "command", "cmd", "commands", "file_text", "patch", "diff")
+_CHANGING_ARGUMENTS = (*_QUOTING, "command", "cmd", "commands", "script", "file_text", "patch", "diff")
 _WORKTREE_ARGUMENTS = ("directory", "worktree_path", "worktreePath", "worktree", "path", "name")
 
 
@@ -197,7 +197,10 @@ class Dialect:
             call=text(payload, "tool_use_id").encode("utf-8", "replace").decode(),
         )
         found = self.with_session(found, payload, event)
-        return self.with_tool(found, text(payload, "tool_name"), table(payload, "tool_input"))
+        tool = text(payload, "tool_name")
+        if found.moment is Moment.BEFORE and "tool_input" not in payload and tool in (*self.edits, *self.shells):
+            return found._replace(unreadable=f"it has no input for the tool {tool}")
+        return self.with_tool(found, tool, table(payload, "tool_input"))
 
     def with_session(self, found: AgentEvent, payload: Mapping[str, Any], event: str) -> AgentEvent:
         """``found`` with what the payload says of the session and its turn."""
@@ -217,10 +220,13 @@ class Dialect:
         """``found`` with what the tool does. Raises: Malformed."""
         if tool in self.edits:
             edits = tuple(filter(None, [text(given, *self.edits[tool].split())]))
-            if not edits:
+            # A model may forget the path. A path under another name means another sender.
+            if not edits and any("path" in name.lower() or "file" in name.lower() for name in given if given[name]):
                 return with_unknown_tool(found, tool, given)
             return found._replace(edits=edits, exact=not given.keys().isdisjoint(_QUOTING))
         if tool in self.shells:
+            if not given.get("command") and _has_changing_argument(given):
+                return with_unknown_tool(found, tool, given)
             where = text(given, "workdir", "working_directory", "dir_path", "directory", "cwd")
             directory = os.path.normpath(os.path.join(found.directory, where)) if where else found.directory
             background = tool.lower() == "monitor" or any(given.get(name) is True for name in _IN_BACKGROUND)
@@ -296,11 +302,11 @@ def with_unknown_tool(found: AgentEvent, tool: str, given: Mapping[str, Any]) ->
     if found.moment not in (Moment.BEFORE, Moment.AFTER) or found.edits:
         return found
     if not tool:
-        return found._replace(unreadable="it names no tool")
+        return found._replace(unreadable="it names no tool") if found.moment is Moment.BEFORE else found
     words = _words_of(tool)
     if _only_reads(words) or not words.isdisjoint(_OWN_NOTES) or words == {"create", "directory"}:
         return found
-    if words.isdisjoint(_WRITING | _RUNNING) and given.keys().isdisjoint(_CHANGING_ARGUMENTS):
+    if words.isdisjoint(_WRITING | _RUNNING) and not _has_changing_argument(given):
         return found
     # With its command, a call that may discard work is denied although it cannot be checked.
     command = given.get("command") or given.get("cmd")
@@ -308,6 +314,10 @@ def with_unknown_tool(found: AgentEvent, tool: str, given: Mapping[str, Any]) ->
         unreadable=f"the tool {texts.said(tool, most=60)} is unknown, or has other arguments than expected",
         command=command if isinstance(command, str) else "",
     )
+
+
+def _has_changing_argument(given: Mapping[str, Any]) -> bool:
+    return any(map(given.get, _CHANGING_ARGUMENTS))
 
 
 def _words_of(tool: str) -> set[str]:

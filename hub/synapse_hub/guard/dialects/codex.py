@@ -56,6 +56,8 @@ class Codex(ClaudeShaped):
             command = command[-1] if command else ""  # the words of a command: a shell's script is the last of them
         if isinstance(command, str) and PATCH in command and tool in ("apply_patch", *self.shells):
             found = found._replace(edits=patched(command), exact=True)  # a command line may do more than patch
+        if tool == "apply_patch":
+            return found
         return super().with_tool(found, tool, {**given, "command": command})
 
     def logged_interrupt(self, entry: Mapping[str, Any]) -> str | None:

@@ -34,3 +34,19 @@ def test_cursor_is_told_that_a_tool_may_run(harness: str, event: str, tmp_path: 
     assert (found.harness, found.session, found.command, found.directory) == ("cursor", "c1", "ls", str(tmp_path))
     answer = unchecked.answer((harness, event), json.dumps(payload).encode(), str(tmp_path), "no hub")
     assert json.loads(answer) == {"permission": "allow"}
+
+
+@pytest.mark.parametrize(
+    ("harness", "call", "is_unreadable"),
+    [
+        ("claude", {"tool_name": "Edit", "tool_input": {"target_file": "a"}}, True),
+        ("claude", {"tool_name": "Bash", "tool_input": {"cmd": "rm a"}}, True),
+        ("claude", {"tool_name": "Write", "arguments": {"file_path": "a"}}, True),
+        ("claude", {"tool_name": "Edit", "tool_input": {"old_string": "a"}}, False),
+        ("claude", {"tool_name": "ExitWorktree", "tool_input": {"action": "keep"}}, False),
+        ("codex", {"tool_name": "apply_patch", "tool_input": {"command": "no patch"}}, False),
+        ("codex", {"tool_name": "spawn_agent", "tool_input": {"message": "work"}}, False),
+    ],
+)
+def test_another_senders_arguments_are_told_from_a_models_mistake(harness, call, is_unreadable) -> None:
+    assert bool(dialect_of(harness, call).read(call, "PreToolUse").unreadable) == is_unreadable
