@@ -71,6 +71,8 @@ class AgentProgram(NamedTuple):
     entry: Callable[[str, str, str], Entry] = command_group
     # Other members that the hooks file must have.
     root: Mapping[str, Any] = {}
+    # Members that the agent adds to that file by itself. They are no reason to keep it when our hooks go.
+    stamps: tuple[str, ...] = ()
     # A script in `synapse_hooks.agents` that is installed instead of entries.
     script: str = ""
     # Can it load the hooks from the plugin that `agents plugin-path` makes?

@@ -30,6 +30,7 @@ class JsonHooks:
     def __init__(self, harness: str) -> None:
         self._harness = harness
         self._root_members = PROGRAMS[harness].root
+        self._stamps = PROGRAMS[harness].stamps
         self._wanted = hook_commands.entries(PROGRAMS[harness])
 
     def text(self) -> str:
@@ -77,7 +78,7 @@ class JsonHooks:
         """``text`` without what is ours; '' if that was all."""
         while mine := self._first(self._listed(text)):
             text = _cut(text, mine)
-        has_settings = not _is_empty(text) and read(text).keys() - self._root_members.keys()
+        has_settings = not _is_empty(text) and read(text).keys() - {*self._root_members, *self._stamps}
         return text if has_settings or _comments(text) else ""
 
     def _first(self, listed: dict[str, list[Any]]) -> list[str | int]:

@@ -36,6 +36,7 @@ PROGRAM = AgentProgram(
         "SessionEnd": "",
     },
     entry=_entry,
+    stamps=("$version",),
     tolerates=(COMMENTS,),
     settings=("settings.json",),
     project_settings=(".qwen/settings.json",),

@@ -113,3 +113,11 @@ def test_hooks_for_all_projects_are_not_missing_in_one(box: Box, repo: Path) -> 
     box.done("synapse-git", "agents", "install", "claude", "--user")
     said = box.done("synapse-git", "agents", "status", "claude").split()
     assert "installed" in said and "missing" not in said
+
+
+def test_the_version_that_qwen_code_adds_does_not_keep_our_file(box):
+    box.done("synapse-git", "agents", "install", "qwen", "--user")
+    settings = box.home / ".qwen/settings.json"
+    settings.write_text(json.dumps(json.loads(settings.read_text()) | {"$version": 4}))
+    box.done("synapse-git", "agents", "uninstall", "qwen", "--user")
+    assert not settings.exists()
