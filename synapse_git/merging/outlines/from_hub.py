@@ -10,7 +10,7 @@ from synapse_git.client import hub_client
 from synapse_git.merging.conflict import Gap, Party
 from synapse_git.merging.outlines.outline import MAX_PER_MACHINE, Machine
 
-_UNHEARD = "other machines were not compared: this machine has no contact with the team's owner. See: synapse-git team status"
+_UNHEARD = "other machines were not compared: there is no contact with the team's owner. See: synapse-git team status"
 _SILENT = "it has not reported since this hub started. It may be switched off. See: synapse-git team status"
 _FULL = f"it reports only its {MAX_PER_MACHINE} newest branches. Merged ones can go there: synapse-git tidy"
 

@@ -347,8 +347,10 @@ def _dropped_commits(command: str, dropped: DroppedCommits) -> Verdict:
         return Allow()
     named = [commit for commit in dropped.commits if commit.owner in others]
     count, listed, branch = texts.count(len(named), "commit"), stakes.commits(named), texts.said(dropped.branch)
-    if dropped.remote:
-        remote = texts.said(_CREDENTIALS.sub("", dropped.remote))
+    remote = texts.said(_CREDENTIALS.sub("", dropped.remote))
+    if dropped.remote and not named:
+        why = f"{command} would remove commits from {remote}/{branch} that were never fetched."
+    elif dropped.remote:
         why = f"{command} would remove {count} from {remote}/{branch}: {listed}"
     elif dropped.branch:
         why = f"{command} would drop {count} from {branch} that no other branch has: {listed}"

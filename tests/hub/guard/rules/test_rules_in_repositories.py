@@ -111,7 +111,7 @@ def test_a_forced_push_keeps_the_commits_of_others(box, repo):
     assert two.run("git push -qf origin HEAD:fix").ok
     sh(box, Path(f"{repo}.git"), "git update-ref refs/heads/fix $(git commit-tree -p fix -m unfetched fix^{tree})")
     refused = two.run("git push -qf origin HEAD:fix", check=False).result
-    assert refused.code and "would remove 1 commit from origin/" in refused.text and "(Tester)" in refused.text
+    assert refused.code and "would remove commits from origin/fix that were never fetched" in refused.text
     assert verdicts(two, "git push -qf origin HEAD:fix") == ["ask"]
 
 
