@@ -51,6 +51,10 @@ def family(path: str) -> str:
     return _FAMILIES.get(language(path), language(path))
 
 
+def extensions(of_family: str) -> list[str]:
+    return [extension for extension in (*_LANGUAGES, *_ASSETS) if family(f"file{extension}") == of_family]
+
+
 def module_name(path: str) -> str:
     """The last part of the name by which other files import this one."""
     directory, name = posixpath.split(path)
@@ -77,7 +81,7 @@ def source(path: str, content: bytes) -> Source:
         case _:
             from synapse_git.languages.tree_source import TreeSource
 
-            return TreeSource(name, content, module_name)
+            return TreeSource(name, family(path), content, module_name)
 
 
 class _Data(PlainText):

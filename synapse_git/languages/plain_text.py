@@ -10,6 +10,7 @@ from functools import cached_property
 from synapse_git.history.lines.line_matching import indentation
 from synapse_git.languages import file_kinds
 from synapse_git.languages.source import Anchor, Mention
+from synapse_git.languages.symbols import Declarations, Use
 
 _YAML = (".yml", ".yaml")
 _MARKED_HEADING = re.compile(rb"(#+|=+)[ \t]+\S")
@@ -42,6 +43,12 @@ class PlainText:
         return self._anchors.get(row)
 
     def mentions(self, names: Collection[str]) -> Iterable[Mention]:  # noqa: ARG002 - it has no names
+        return ()
+
+    def declarations(self) -> Declarations | None:
+        return None
+
+    def uses(self, names: Collection[str]) -> Sequence[Use]:  # noqa: ARG002 - it has no names
         return ()
 
     def code_lines(self) -> list[bytes]:

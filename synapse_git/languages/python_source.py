@@ -12,8 +12,10 @@ from collections.abc import Collection, Iterator, Sequence
 from functools import cached_property
 
 from synapse_git.history.lines.line_matching import indentation
+from synapse_git.languages import python_symbols
 from synapse_git.languages.plain_text import PlainText
 from synapse_git.languages.source import Anchor, Mention, Role
+from synapse_git.languages.symbols import Declarations, Use
 
 _FILE_NAME = "<divided>"
 _MAX_ERRORS = 20
@@ -63,6 +65,15 @@ class PythonSource(PlainText):
         if self._exact_tree is None:
             return self._mentions_by_tree_sitter(names)
         return (mention for mention in self._mentions if mention.name.partition("=")[0] in names)
+
+    def declarations(self) -> Declarations | None:
+        try:
+            return python_symbols.declarations(self._tree, self.content) if self._tree else None
+        except RecursionError:
+            return None
+
+    def uses(self, names: Collection[str]) -> Sequence[Use]:
+        return python_symbols.uses(self._tree, names) if self._tree else ()
 
     def code_lines(self) -> list[bytes]:
         return _STRING_OR_COMMENT.sub(_placeholder, self.content).split(b"\n")

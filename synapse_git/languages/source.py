@@ -1,10 +1,12 @@
-"""What `divide` needs to know of a text, in the same form for every language."""
+"""What `divide` and the search for breaks need to know of a text, in the same form for every language."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
 from enum import Enum, auto
 from typing import NamedTuple, Protocol
+
+from synapse_git.languages.symbols import Declarations, Use
 
 
 class Anchor(NamedTuple):
@@ -66,3 +68,9 @@ class Source(Protocol):
 
     def mentions(self, names: Collection[str]) -> Iterable[Mention]:
         """The places of these names. Some may be missing within `errors`."""
+
+    def declarations(self) -> Declarations | None:
+        """What it defines and imports. None if it is no code that parses."""
+
+    def uses(self, names: Collection[str]) -> Sequence[Use]:
+        """Where it needs these names from outside of the enclosing function. Builtins are left out."""

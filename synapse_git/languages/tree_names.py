@@ -46,7 +46,7 @@ def mentions_at(node: Node, module_name: Callable[[str], str]) -> Iterator[Menti
     if "string" in node.type:
         yield from _in_string(node, module_name(text.strip('"')), row)
     elif node.type.endswith(("identifier", "identifier_pattern")) and node.parent:
-        imported_from = _source_of(node)
+        imported_from = source_of(node)
         if imported_from:
             yield from _imported(node, node.parent, module_name(imported_from))
         else:
@@ -129,7 +129,7 @@ def _imported(node: Node, parent: Node, module: str) -> Iterator[Mention]:
         yield Mention(name, Role.BINDS, row)
 
 
-def _source_of(node: Node) -> str:
+def source_of(node: Node) -> str:
     """The path from which a name of JavaScript is imported, or taken out of a ``require``. '' if it is not."""
     for ancestor in ancestors(node):
         source = ancestor.child_by_field_name("source")

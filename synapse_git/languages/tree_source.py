@@ -10,8 +10,9 @@ from functools import cache, cached_property
 from tree_sitter import Language, Node, Parser
 
 from synapse_git.history.lines.line_matching import indentation
-from synapse_git.languages import tree_names
+from synapse_git.languages import tree_declarations, tree_names, tree_uses
 from synapse_git.languages.source import Anchor, Mention
+from synapse_git.languages.symbols import Declarations, Use
 
 _GRAMMARS = {
     "JavaScript": ("tree_sitter_javascript", "language"),
@@ -57,9 +58,10 @@ def rows_of(node: Node) -> range:
 
 
 class TreeSource:
-    """``module_name``: gives the name of the module at a path."""
+    """``family``: as `parsers.family` names it. ``module_name``: gives the name of the module at a path."""
 
-    def __init__(self, language: str, content: bytes, module_name: Callable[[str], str]) -> None:
+    def __init__(self, language: str, family: str, content: bytes, module_name: Callable[[str], str]) -> None:
+        self._family = family
         self._content = content
         self._module_name = module_name
         self._root = parse(language, content)
@@ -101,6 +103,25 @@ class TreeSource:
     def mentions(self, names: Collection[str]) -> Iterator[Mention]:
         for node in nodes_at(names, self._root, self._content):
             yield from tree_names.mentions_at(node, self._module_name)
+
+    def declarations(self) -> Declarations | None:
+        return self._declarations
+
+    def uses(self, names: Collection[str]) -> Sequence[Use]:
+        if self._declarations is None:
+            return ()
+        reader = tree_uses.Uses(self._family, self._declarations, self._nodes_of)
+        return [use for name in sorted(names) for use in reader.of(name)]
+
+    @cached_property
+    def _declarations(self) -> Declarations | None:
+        try:
+            return tree_declarations.read(self._root, self._family) if self.is_valid else None
+        except RecursionError:
+            return None
+
+    def _nodes_of(self, name: str) -> list[Node]:
+        return [*nodes_at([name], self._root, self._content)]
 
     @cached_property
     def _lines(self) -> list[bytes]:

@@ -1,0 +1,244 @@
+"""The definitions, imports and uses in a syntax tree of Python."""
+
+from __future__ import annotations
+
+import ast
+import builtins
+import re
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from synapse_git.languages.symbols import Call, Declarations, Definition, Form, Import, Signature, Use
+
+_Function = ast.FunctionDef | ast.AsyncFunctionDef
+_LocalScope = _Function | ast.Lambda | ast.ListComp | ast.SetComp | ast.DictComp | ast.GeneratorExp
+_Imports = ast.Import | ast.ImportFrom
+
+_BUILTINS = frozenset(dir(builtins))
+_SELF = ("self", "cls")
+# Any other decorator may change the parameters.
+_PLAIN_DECORATORS = re.compile(r"(\w+\.)?(staticmethod|classmethod|cache|lru_cache|contextmanager|abstractmethod)\b.*")
+_REPEATING_DECORATORS = re.compile(r"overload|dispatch|\.(register|setter|getter|deleter)\b")
+_CATCHES_MISSING_NAME = re.compile(r"\b(Import|ModuleNotFound|Attribute|Name)Error\b")
+_DYNAMIC_NAMES = re.compile(rb"\bglobals\(\)(\[|\.update)|\bsys\.modules\[__name__\]")
+
+_Bindings = Mapping[str, Import | None]
+
+
+def declarations(tree: ast.Module, content: bytes) -> Declarations:
+    lines = content.split(b"\n")
+    definitions = [*_definitions(tree, "", lines)]
+    imports, has_every_name = set[Import](), bool(_DYNAMIC_NAMES.search(content))
+    for node in _statements(tree):
+        if isinstance(node, _Imports):
+            imports.update(_imported(node, alias) for alias in node.names)
+            has_every_name |= node.names[0].name == "*"
+        elif isinstance(node, ast.Global):
+            definitions += [_definition(name, node, node, "", lines) for name in node.names]
+    has_every_name |= any(definition.name == "__getattr__" for definition in definitions)
+    return Declarations(tuple(definitions), frozenset(imports), has_every_name)
+
+
+def _statements(tree: ast.Module) -> Iterator[ast.AST]:
+    """At any depth. This is much faster than a walk through all expressions."""
+    waiting: list[ast.AST] = [tree]
+    while waiting:
+        node = waiting.pop()
+        yield node
+        for field in ("body", "orelse", "finalbody", "handlers", "cases"):
+            waiting += getattr(node, field, ())
+
+
+def _in_scope(scope: ast.Module | ast.ClassDef) -> Iterator[tuple[ast.AST, ast.stmt]]:
+    """The nodes of a module or class, each with its outermost statement. Inner scopes are not entered."""
+    for statement in scope.body:
+        waiting: list[ast.AST] = [statement]
+        while waiting:
+            node = waiting.pop()
+            yield node, statement
+            if not isinstance(node, _LocalScope | ast.ClassDef):
+                waiting += ast.iter_child_nodes(node)
+
+
+def _definitions(scope: ast.Module | ast.ClassDef, owner: str, lines: Sequence[bytes]) -> Iterator[Definition]:
+    for node, statement in _in_scope(scope):
+        if isinstance(node, _Imports):
+            for alias in node.names:
+                yield _definition(_imported(node, alias).alias, alias, node, owner, lines)._replace(is_import=True)
+        elif isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store):
+            is_single = not owner and isinstance(statement, ast.Assign | ast.AnnAssign)
+            found = _definition(node.id, node, statement, owner, lines)
+            yield found._replace(identity=node.id if is_single else "")
+        elif isinstance(node, _Function | ast.ClassDef):
+            may_repeat = any(_REPEATING_DECORATORS.search(ast.unparse(one)) for one in node.decorator_list)
+            is_single = not owner and node is statement and not may_repeat
+            found = _definition(node.name, node, node, owner, lines)
+            yield found._replace(identity=node.name if is_single else "", signature=_signature(node, owner))
+            if isinstance(node, ast.ClassDef):
+                yield from _definitions(node, node.name, lines)
+            elif owner:
+                yield from _attributes(node, owner, lines)
+
+
+def _attributes(method: _Function, owner: str, lines: Sequence[bytes]) -> Iterator[Definition]:
+    for statement in _statements(ast.Module(method.body, [])):
+        if not isinstance(statement, ast.Assign | ast.AnnAssign):
+            continue
+        for target in statement.targets if isinstance(statement, ast.Assign) else [statement.target]:
+            for node in ast.walk(target):
+                if isinstance(node, ast.Attribute) and isinstance(node.ctx, ast.Store) and _is_self(node.value):
+                    yield _definition(node.attr, node, statement, owner, lines)
+
+
+def _definition(
+    name: str, node: ast.stmt | ast.expr | ast.alias, statement: ast.stmt, owner: str, lines: Sequence[bytes]
+) -> Definition:
+    row = node.lineno - 1
+    line = lines[row] if row < len(lines) else b""
+    word = re.search(rb"(?<!\w)%s(?!\w)" % re.escape(name.encode()), line[node.col_offset :])
+    column = node.col_offset + (word.start() if word else 0)
+    rows = range(statement.lineno - 1, statement.end_lineno or statement.lineno)
+    return Definition(name, row, column, rows, owner, is_importable=not owner)
+
+
+def _signature(node: _Function | ast.ClassDef, owner: str) -> Signature | None:
+    decorators = [ast.unparse(decorator) for decorator in node.decorator_list]
+    if not all(map(_PLAIN_DECORATORS.fullmatch, decorators)):
+        return None
+    if isinstance(node, ast.ClassDef):
+        makers = [one for one in node.body if isinstance(one, _Function) and one.name in ("__init__", "__new__")]
+        return _signature(makers[0], node.name) if len(makers) == 1 and not node.keywords else None
+    given = node.args
+    positional = [parameter.arg for parameter in (*given.posonlyargs, *given.args)]
+    required = set(positional[: len(positional) - len(given.defaults)])
+    required |= {one.arg for one, default in zip(given.kwonlyargs, given.kw_defaults, strict=True) if default is None}
+    named = {parameter.arg for parameter in (*given.args, *given.kwonlyargs)}
+    if owner and positional and "staticmethod" not in decorators:
+        instance = positional.pop(0)
+        required.discard(instance)
+        named.discard(instance)
+    has_stars = given.vararg is not None, given.kwarg is not None
+    return Signature(tuple(positional), frozenset(named), frozenset(required), *has_stars, ast.unparse(given))
+
+
+def _imported(statement: _Imports, alias: ast.alias) -> Import:
+    if isinstance(statement, ast.ImportFrom):
+        return Import(alias.asname or alias.name, _origin(statement), alias.name)
+    if alias.asname:
+        return Import(alias.asname, alias.name)
+    package = alias.name.partition(".")[0]
+    return Import(package, package)
+
+
+def _origin(statement: ast.ImportFrom) -> str:
+    return "." * statement.level + (statement.module or "")
+
+
+def _joined(module: str, name: str) -> str:
+    return f"{module}.{name}" if name and not module.endswith(".") else module + name
+
+
+def _is_self(node: ast.AST) -> bool:
+    return isinstance(node, ast.Name) and node.id in _SELF
+
+
+# ---- uses ----
+
+
+class _Scope(NamedTuple):
+    """``inner``: the names that the enclosing function or class binds. A function has those of the nested ones too."""
+
+    outer: _Bindings
+    inner: _Bindings
+    is_function: bool = False
+
+    def import_of(self, name: str) -> Import | None:
+        return self.inner[name] if name in self.inner else self.outer.get(name)
+
+
+def uses(tree: ast.Module, names: Collection[str]) -> list[Use]:
+    """The uses of these names. Code that catches the error of a missing name has none."""
+    found: list[Use] = []
+    calls: dict[ast.AST, Call | None] = {}
+    waiting: list[tuple[ast.AST, _Scope]] = [(tree, _Scope(_bindings(node for node, _ in _in_scope(tree)), {}))]
+    while waiting:
+        node, scope = waiting.pop()
+        if isinstance(node, ast.Call):
+            calls[node.func] = _call(node)
+        found += [use._replace(call=calls.get(node)) for use in _uses_at(node, scope) if use.name in names]
+        if isinstance(node, _LocalScope) and not scope.is_function:
+            scope = _Scope(scope.outer, _local_bindings(node), is_function=True)
+        elif isinstance(node, ast.ClassDef) and not scope.is_function:
+            scope = _Scope(scope.outer, _bindings(inner for inner, _ in _in_scope(node)))
+        guarded = node.body if isinstance(node, ast.Try) and _expects_missing_name(node) else []
+        waiting += [(child, scope) for child in ast.iter_child_nodes(node) if child not in guarded]
+    return found
+
+
+def _expects_missing_name(statement: ast.Try) -> bool:
+    return any(one.type and _CATCHES_MISSING_NAME.search(ast.unparse(one.type)) for one in statement.handlers)
+
+
+def _local_bindings(function: ast.AST) -> _Bindings:
+    nodes = [*ast.walk(function)][1:]
+    shared = {name for node in nodes if isinstance(node, ast.Global) for name in node.names}
+    return {name: source for name, source in _bindings(nodes).items() if name not in shared}
+
+
+def _bindings(nodes: Iterable[ast.AST]) -> _Bindings:
+    """Each name that they bind, with its import if nothing else binds it."""
+    found: dict[str, Import | None] = {}
+    for node in nodes:
+        match node:
+            case ast.Import() | ast.ImportFrom():
+                for alias in node.names:
+                    source = _imported(node, alias)
+                    found[source.alias] = source if found.get(source.alias, source) == source else None
+            case ast.Name(id=name, ctx=ast.Store()) | ast.arg(arg=name) | ast.ClassDef(name=name):
+                found[name] = None
+            case ast.FunctionDef(name=name) | ast.AsyncFunctionDef(name=name):
+                found[name] = None
+            case ast.ExceptHandler(name=str(name)) | ast.MatchAs(name=str(name)) | ast.MatchStar(name=str(name)):
+                found[name] = None
+    return found
+
+
+def _call(node: ast.Call) -> Call | None:
+    keywords = [keyword.arg for keyword in node.keywords]
+    if None in keywords or any(isinstance(argument, ast.Starred) for argument in node.args):
+        return None
+    return Call(len(node.args), frozenset(filter(None, keywords)))
+
+
+def _uses_at(node: ast.AST, scope: _Scope) -> Iterator[Use]:
+    match node:
+        case ast.Name(id=name, ctx=ast.Load()):
+            if source := scope.import_of(name):
+                yield Use(source.name or name, node.lineno - 1, Form.PLAIN, source.module, source)
+            elif name not in scope.inner and name not in _BUILTINS:
+                yield Use(name, node.lineno - 1, Form.PLAIN)
+        case ast.Attribute(ctx=ast.Load()):
+            yield from _member_use(node, scope)
+        case ast.Import():
+            for alias in node.names:
+                yield Use(alias.name.rpartition(".")[2], alias.lineno - 1, Form.LOADED, alias.name)
+        case ast.ImportFrom():
+            module = _origin(node)
+            yield Use(module.rpartition(".")[2], node.lineno - 1, Form.LOADED, module)
+            for alias in node.names:
+                yield Use(alias.name, alias.lineno - 1, Form.IMPORTED, module)
+                yield Use(alias.name, alias.lineno - 1, Form.LOADED, _joined(module, alias.name))
+
+
+def _member_use(node: ast.Attribute, scope: _Scope) -> Iterator[Use]:
+    row = (node.end_lineno or 1) - 1
+    if _is_self(node.value):
+        yield Use(node.attr, row, Form.OWN)
+        return
+    head, between = node.value, list[str]()
+    while isinstance(head, ast.Attribute):
+        between.insert(0, head.attr)
+        head = head.value
+    if isinstance(head, ast.Name) and (source := scope.import_of(head.id)):
+        module = ".".join([_joined(source.module, source.name), *between])
+        yield Use(node.attr, row, Form.QUALIFIED, module, source)

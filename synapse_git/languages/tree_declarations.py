@@ -1,0 +1,175 @@
+"""The definitions and imports in a tree-sitter tree of JavaScript, TypeScript, Go, Rust or Java."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from tree_sitter import Node
+
+from synapse_git.languages import tree_imports
+from synapse_git.languages.symbols import Declarations, Definition
+from synapse_git.languages.tree_names import text_of
+
+_TYPES = re.compile(
+    r"((abstract_)?class|interface|enum|record|annotation_type|type_alias)_declaration|type_(spec|alias)|"
+    r"(struct|enum|union|trait|type)_item"
+)
+_VALUES = re.compile(
+    r"((generator_)?function|method|field)_declaration|variable_declarator|(const|var)_spec|"
+    r"(function|function_signature|const|static|mod)_item|(macro|method|(public_)?field)_definition|"
+    r"enum_(variant|constant)|function_signature|internal_module"
+)
+# TypeScript merges these, or takes them for overloads.
+_REPEATABLE = frozenset({"function_signature", "interface_declaration", "internal_module", "enum_declaration"})
+# Nothing below these nodes has a name that other code can use.
+_CLOSED = re.compile(
+    r"block|statement_block|constructor_body|.*parameters|parameter_list|token_tree|arrow_function|func_literal|"
+    r".*_expression|expression_list|object|array|class|(for|for_in|switch)_statement"
+)
+_MODULE_EXPORTS = ("exports", "module.exports")
+_BUILD_TAG = re.compile(rb"^//(go:build| \+build) ", re.MULTILINE)
+_EXPORTS_OTHERWISE = re.compile(rb"\bexports\s*[\[,)]|\bexport\s*=")
+
+
+def read(root: Node, family: str) -> Declarations:
+    """``family``: as `parsers.family` names it."""
+    definitions, imports = list[Definition](), tree_imports.Imports()
+    content = root.text or b""
+    has_unknown_exports = family == "JavaScript" and bool(_EXPORTS_OTHERWISE.search(content))
+    package = ""
+    waiting = [(child, "", True) for child in root.named_children]
+    while waiting:
+        node, owner, is_top = waiting.pop()
+        if node.type == "package_clause":
+            package = text_of(node.named_children[0])
+        elif node.type == "assignment_expression":
+            definitions += _assigned(node)
+            has_unknown_exports |= _replaces_exports(node)
+            waiting += [(value, owner, False) for value in node.children_by_field_name("right")]
+        elif not _CLOSED.fullmatch(node.type):
+            imports.read(node)
+            definitions += _defined(node, _receiver(node) or owner, family, is_top=is_top)
+            is_top = is_top and node.type not in ("mod_item", "ambient_declaration") and not _has_cfg(node)
+            waiting += [(child, _owner_below(node) or owner, is_top) for child in node.named_children]
+    if family == "JavaScript":
+        definitions += [_definition(name, name)._replace(is_import=True) for name in imports.aliases]
+    is_conditional = family == "Go" and bool(_BUILD_TAG.search(content))
+    found = frozenset(imports.found)
+    return Declarations(tuple(definitions), found, imports.has_wildcard, has_unknown_exports, package, is_conditional)
+
+
+def _definition(name: Node, statement: Node, owner: str = "") -> Definition:
+    rows = range(statement.start_point[0], statement.end_point[0] + 1)
+    return Definition(text_of(name), name.start_point[0], name.start_point[1], rows, owner)
+
+
+def _defined(node: Node, owner: str, family: str, *, is_top: bool) -> Iterator[Definition]:
+    if node.type in ("export_specifier", "namespace_export"):
+        yield _definition(node.named_children[-1], node)._replace(is_importable=True)
+    if not (_TYPES.fullmatch(node.type) or _VALUES.fullmatch(node.type)):
+        return
+    is_importable = not owner and _is_exported(node)
+    for field in node.children_by_field_name("name") or node.children_by_field_name("property"):
+        for name in _identifiers(field):
+            found = _definition(name, node, owner)
+            identity = _identity(node, found, family) if is_top and not _has_cfg(node) else ""
+            is_import = tree_imports.is_required(node)
+            yield found._replace(is_importable=is_importable, is_import=is_import, identity=identity)
+
+
+def _identifiers(name: Node) -> Iterator[Node]:
+    """The name itself, or those that a destructuring pattern binds."""
+    if name.type.endswith(("identifier", "identifier_pattern")):
+        yield name
+    elif name.type.endswith("_pattern"):
+        bound = name.children_by_field_name("value") or name.children_by_field_name("left") or name.named_children
+        for child in bound:
+            yield from _identifiers(child)
+
+
+def _identity(node: Node, definition: Definition, family: str) -> str:
+    name = f"{definition.owner}.{definition.name}"
+    match family:
+        case "Java":  # every name is in a class, and methods differ by their parameters' types
+            parameters = node.child_by_field_name("parameters")
+            if parameters is None:
+                return name
+            types = [text_of(one.child_by_field_name("type") or one) for one in parameters.named_children]
+            return f"{name}({','.join(types)})"
+        case "Go":
+            return "" if name == ".init" or node.type == "field_declaration" else name
+    if definition.owner or node.type in _REPEATABLE or node.type == "macro_definition":
+        return ""
+    if tree_imports.is_required(node) and node.parent and node.parent.type == "variable_declaration":
+        return ""  # `var` may load a module again
+    is_only_type = bool(_TYPES.fullmatch(node.type) or node.type == "mod_item") and "class" not in node.type
+    return f"type {name}" if is_only_type else name
+
+
+def _has_cfg(node: Node) -> bool:
+    """Is it an item of Rust that is compiled only under a condition?"""
+    above = node.prev_named_sibling if node.type.endswith("_item") else None
+    while above and above.type in ("attribute_item", "line_comment", "block_comment"):
+        if text_of(above).startswith("#[cfg"):
+            return True
+        above = above.prev_named_sibling
+    return False
+
+
+def _is_exported(node: Node) -> bool:
+    statement = node.parent
+    while statement and statement.type in ("lexical_declaration", "variable_declaration", "ambient_declaration"):
+        statement = statement.parent
+    if statement is None or statement.type != "export_statement":
+        return False
+    return not any(child.type == "default" for child in statement.children)
+
+
+def _owner_below(node: Node) -> str:
+    if node.type == "impl_item":
+        return _type_name(node.child_by_field_name("type"))
+    return _type_name(node.child_by_field_name("name")) if _TYPES.fullmatch(node.type) else ""
+
+
+def _receiver(node: Node) -> str:
+    """The type of a method of Go."""
+    receiver = node.child_by_field_name("receiver")
+    if receiver is None or not receiver.named_children:
+        return ""
+    return _type_name(receiver.named_children[0].child_by_field_name("type"))
+
+
+def _type_name(node: Node | None) -> str:
+    word = re.search(r"\w+", text_of(node)) if node else None
+    return word[0] if word else ""
+
+
+# ---- JavaScript defines members and exports by assigning to them ----
+
+
+def _assigned(assignment: Node) -> Iterator[Definition]:
+    target, value = assignment.child_by_field_name("left"), assignment.child_by_field_name("right")
+    if target is None or value is None:
+        return
+    if text_of(target) in _MODULE_EXPORTS:
+        for entry in value.named_children if value.type == "object" else ():
+            key = entry.child_by_field_name("key") or entry.child_by_field_name("name") or entry
+            if key.type.endswith("identifier"):
+                yield _definition(key, entry)._replace(is_importable=True)
+    elif (holder := target.child_by_field_name("object")) and (name := target.child_by_field_name("property")):
+        if text_of(holder) in _MODULE_EXPORTS:
+            yield _definition(name, assignment)._replace(is_importable=True)
+        else:
+            yield _definition(name, assignment, _type_name(holder))
+
+
+def _replaces_exports(assignment: Node) -> bool:
+    """Does it export something other than a plain list of names?"""
+    target, value = assignment.child_by_field_name("left"), assignment.child_by_field_name("right")
+    if target is None or value is None or text_of(target) not in _MODULE_EXPORTS:
+        return False
+    if value.type != "object":
+        return True
+    keys = [entry.child_by_field_name("key") or entry for entry in value.named_children]
+    return any(key.type in ("spread_element", "string", "computed_property_name") for key in keys)
