@@ -174,6 +174,8 @@ class Lander:
         outcome.notes += [
             f"kept both its new entries and those of {main.shown} in {repo_paths.show(path)}" for path in changelogs
         ]
+        if method is Method.REBASE:
+            outcome.notes += remarks.emptied_commits(self._here, branch, main, combined)
         if method is Method.SQUASH and not branches.changes(self._here, main.commit, combined):
             # Main has it all. Like a rebase, leave the branch at main instead of making an empty commit.
             dropped = combine.put_back(own_steps, branch._replace(commit=main.commit), combined)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Literal
 
 import msgspec
@@ -20,6 +21,11 @@ Lines = tuple[tuple[int, int], ...]
 """The first and last line of each place in a file as it is now, counted from 1."""
 
 MAIN_ID = "main"
+
+
+def lines_of(rows: Iterable[int]) -> Lines:
+    """``rows`` count from 0."""
+    return tuple((row + 1, row + 1) for row in sorted(rows))
 
 
 class Party(msgspec.Struct, frozen=True):
@@ -63,14 +69,71 @@ class Clash(msgspec.Struct, frozen=True):
         return self.kind not in ("driver", "unknown")
 
 
+class Break(msgspec.Struct, frozen=True):
+    """Something that Git merges without a conflict, and that then fails.
+
+    ``gone``, ``module``, ``arguments``: ``path`` uses ``name`` at ``lines``, and the opposite side has removed it from
+    ``other``, has removed that file, or has given it new ``parameters``. ``is_ours``: that was our side.
+    ``new_name``, ``new_path``: what has become of it, if that is known.
+    ``twice``, ``number``: our ``path`` and their ``other`` add the same name or number. ``ours_first``: as in `Clash`.
+    """
+
+    kind: Literal["gone", "module", "arguments", "twice", "number"]
+    name: str
+    path: WirePath
+    lines: Lines
+    other: WirePath
+    parameters: str = ""
+    new_name: str = ""
+    new_path: WirePath = ""
+    is_ours: bool = False
+    ours_first: bool = False
+
+    @property
+    def is_removal(self) -> bool:
+        return self.kind in ("gone", "module")
+
+    @property
+    def our_path(self) -> WirePath:
+        return self.other if self.is_ours else self.path
+
+    @property
+    def their_path(self) -> WirePath:
+        return self.path if self.is_ours else self.other
+
+    @property
+    def subject(self) -> tuple[str, str, WirePath]:
+        """The same while it lasts, wherever its lines move."""
+        return self.kind, self.name, self.path
+
+
+class Change(msgspec.Struct, frozen=True):
+    """Where this machine has the other side's change of ``paths``: between the commits ``base`` and ``tip``.
+
+    ``worktree``: the root whose files count instead of ``tip``, if some are uncommitted. ``untracked``: the new ones.
+    """
+
+    base: str
+    tip: str
+    paths: tuple[WirePath, ...]
+    worktree: WirePath = ""
+    untracked: tuple[WirePath, ...] = ()
+
+
 class Conflict(msgspec.Struct, frozen=True):
-    """``ours``: a worktree or branch of this machine. ``since``: when a hub first found it, in Unix seconds, or 0."""
+    """It has either ``files`` that Git cannot merge, or ``breaks``. So two sides may have two of these.
+
+    ``ours``: a worktree or branch of this machine. ``since``: when a hub first found it, in Unix seconds, or 0.
+    ``change``: None if the other side's lines are not on this machine, or were not looked for.
+    """
 
     ours: Party
     theirs: Party
     files: tuple[Clash, ...]
     since: float = 0.0
     caveat: Caveat = ""
+    breaks: tuple[Break, ...] = ()
+    change: Change | None = None
 
     @property
     def certain(self) -> list[Clash]:

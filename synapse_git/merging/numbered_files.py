@@ -3,19 +3,20 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Collection, Iterator, Mapping
 
 # 0003_users.sql, 12-title.md, 1.2.0.md, and Flyway's V1_2__users.sql.
 _NUMBER = re.compile(r"V(\d+(?:[._]\d+)*)__|(\d+(?:\.\d+)*)(?=[-_. ])", re.ASCII)
 _YEAR, _MONTH, _DAY = r"(?:19|20)\d\d", "(?:0[1-9]|1[0-2])", r"(?:0[1-9]|[12]\d|3[01])"
 _DATE = re.compile(
-    rf"V?(?:{_YEAR}[-_.]?{_MONTH}(?:{_DAY}\d*)?"  # 2026-03-01, 20260301120000
-    rf"|{_YEAR}[-_.]\d\d?[-_.]\d\d?"  # 2026-3-1
+    rf"V?(?:{_YEAR}[-_.]\d\d?[-_.]\d\d?"  # 2026-03-01, 2026-3-1
+    rf"|{_YEAR}[-_.]?{_MONTH}(?:{_DAY}\d*)?"  # 2026-03, 20260301120000
     rf"|\d\d?[-_.]\d\d?[-_.]{_YEAR}"  # 01-03-2026
     rf"|[1-9]\d[-_.]?{_MONTH}[-_.]?{_DAY}"  # 260301
     r"|20[2-9]\d)(?!\d)",  # 2026-review
     re.ASCII,
 )
+_DATE_OR_NUMBER = re.compile(rf"{_DATE.pattern}|(?<=[-_ ])(\d+)(?=[-_ ]|\.\D)|\d+", re.ASCII)
 
 _Place = tuple[str, tuple[int, ...]]
 
@@ -36,8 +37,23 @@ def taken_twice(ours: Mapping[str, str], theirs: Mapping[str, str]) -> list[tupl
     return [
         (min(mine[place]), min(others[place]))
         for place in sorted(mine.keys() & others.keys())
-        if set(map(_stem, mine[place])).isdisjoint(map(_stem, others[place]))
+        if are_different(mine[place], others[place])
     ]
+
+
+def are_different(ours: Collection[str], theirs: Collection[str]) -> bool:
+    """Do the names differ in more than their extensions?"""
+    return set(map(_stem, ours)).isdisjoint(map(_stem, theirs))
+
+
+def after_prefixes(path: str) -> Iterator[tuple[str, int]]:
+    """Each number in a file's name that follows a prefix and is no part of a date, with the path before it."""
+    if is_numbered(path):
+        return
+    start = path.rfind("/") + 1
+    for found in _DATE_OR_NUMBER.finditer(path, start):
+        if found[1]:
+            yield path[: found.start()], int(found[1])
 
 
 def is_numbered(path: str) -> bool:

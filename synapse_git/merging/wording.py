@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Sequence
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.merging.conflict import Clash, Conflict, Gap, Kind, Party
 
 _SHOWN_FILES = 20
+_ID_DIGITS = 12
 _WHAT: dict[Kind, str] = {
     "changed": "both change the same or adjacent lines",
     "inserted": "both add or change lines at this place",
     "added": "both add this file",
     "deleted": "one deletes it, the other changes it",
-    "moved": "one moves it, or replaces it with a directory",
+    "moved": "one moves it or its directory, or replaces it with a directory",
     "driver": "may conflict; its merge driver decides",
     "unknown": "both change this file, and the lines cannot be compared",
 }
@@ -45,13 +47,17 @@ def ranges(lines: Sequence[tuple[int, int]]) -> str:
 
 def place(clash: Clash, theirs: Party | None = None) -> str:
     """Such as ``src/cart.py, lines 41–47``. With ``theirs``, its line numbers follow if they are other ones."""
-    if not clash.lines:
-        return path_of(clash)
-    numbers = ranges(clash.lines)
-    word = "line" if numbers.isdigit() else "lines"
-    if theirs and clash.their_lines not in ((), clash.lines):
-        return f"{path_of(clash)}, {word} {numbers} ({ranges(clash.their_lines)} in {name(theirs)})"
-    return f"{path_of(clash)}, {word} {numbers}"
+    ours = at_lines(path_of(clash), clash.lines)
+    if theirs and clash.lines and clash.their_lines not in ((), clash.lines):
+        return f"{ours} ({ranges(clash.their_lines)} in {name(theirs)})"
+    return ours
+
+
+def at_lines(path: str, lines: Sequence[tuple[int, int]]) -> str:
+    if not lines:
+        return path
+    numbers = ranges(lines)
+    return f"{path}, line {numbers}" if numbers.isdigit() else f"{path}, lines {numbers}"
 
 
 def what(clash: Clash) -> str:
@@ -117,8 +123,34 @@ def update_from_base(conflict: Conflict, directory: str = "") -> str:
         return f"This matters only if the branch is meant for {base}, which its history does not show."
     if not conflict.ours.worktree:
         return f"To resolve it, merge {base} into {name(conflict.ours)}."
+    return f"To resolve it, once the work is committed: {merge(conflict, directory)}"
+
+
+def merge(conflict: Conflict, directory: str = "") -> str:
+    """The command that merges the other side into our worktree. ``directory``: as for `advice`."""
     git = f"git -C {texts.shell(directory)}" if directory else "git"
-    return f"To resolve it, once the work is committed: {git} merge {texts.shell_operand(conflict.theirs.branch)}"
+    return f"{git} merge {texts.shell_operand(conflict.theirs.branch)}"
+
+
+def how_to_look(conflict: Conflict, directory: str = "") -> list[str]:
+    """Lines that end in a command which shows the other side's change. ``directory``: as for `advice`."""
+    change = conflict.change
+    if change is None:
+        return ["Its change is not pushed yet, or not fetched."] if conflict.theirs.machine else []
+    root, base = repo_paths.from_wire(change.worktree), change.base[:_ID_DIGITS]
+    lines = []
+    if tracked := [_pathspec(repo_paths.from_wire(path)) for path in change.paths if path not in change.untracked]:
+        git = f"git -C {texts.shell(root or directory)}" if root or directory else "git"
+        commits = base if root else f"{base} {change.tip[:_ID_DIGITS]}"
+        lines.append(f"To see its change: {git} diff {commits} -- {' '.join(tracked)}")
+    if new := [texts.shell(f"{root}/{repo_paths.from_wire(path)}") for path in change.untracked]:
+        lines.append(f"To see what it has not added to Git yet: cat {' '.join(new)}")
+    return lines
+
+
+def _pathspec(path: str) -> str:
+    """It names this one file from any directory of a worktree."""
+    return texts.shell(f":/{path}" if re.fullmatch(r"\w[\w./-]*", path) else f":(top,literal){path}")
 
 
 def not_compared(gap: Gap) -> str:

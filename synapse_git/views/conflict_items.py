@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 
 from msgspec import structs
 
 from synapse_git.base import repo_paths
-from synapse_git.merging import wording
+from synapse_git.merging import break_wording, wording
 from synapse_git.merging.conflict import MAIN_ID, Conflict, Party
 from synapse_git.views import marks
 from synapse_git.views.items import Item, Kind
@@ -25,7 +25,7 @@ def root_of(party: Party) -> str:
 
 
 def by_worktree(predicted: Predicted) -> dict[str, list[Conflict]]:
-    """Those to show in each worktree's row, by its root."""
+    """Those to show in each worktree's row, by its root. Each has certain files, or breaks."""
     found: dict[str, list[Conflict]] = {}
     for conflicts in predicted.values():
         for conflict in _shown(conflicts):
@@ -58,14 +58,19 @@ def added_to(backlog: Iterable[Item], predicted: Predicted) -> list[Item]:
         by_pair = defaultdict[str, list[Conflict]](list)
         for conflict in _shown(conflicts):
             root = root_of(conflict.ours)
-            if conflict.theirs.is_base and root in stopped:
+            if conflict.files and conflict.theirs.is_base and root in stopped:
                 failed = items[stopped[root]]
                 items[stopped[root]] = failed._replace(advice=f"Resolve the conflict. {failed.advice}")
             else:
                 sides = sorted([_label(conflict.ours), _label(conflict.theirs)])
-                by_pair[marks.key("conflict", repository, sides)].append(conflict)
+                by_pair[marks.key("break" if conflict.breaks else "conflict", repository, sides)].append(conflict)
         items += [_item(repository, key, reports) for key, reports in by_pair.items()]
     return items
+
+
+def without_seen(items: Iterable[Item], seen: Collection[str]) -> list[Item]:
+    """Leave out the conflicts of which the person has seen every file. ``seen``: the keys of the marks."""
+    return [item for item in items if item.kind is not Kind.CONFLICT or not all(key in seen for key in item.marks)]
 
 
 def _shown(conflicts: Sequence[Conflict]) -> Iterator[Conflict]:
@@ -82,7 +87,7 @@ def _shown(conflicts: Sequence[Conflict]) -> Iterator[Conflict]:
             # As in `conflicts`: a file that conflicts with main is listed once, and has to be resolved there first.
             listed = with_main[ours.id] | with_main[theirs.id]
             files = [clash for clash in files if wording.path_of(clash) not in listed]
-        if files:
+        if files or conflict.breaks:
             yield structs.replace(conflict, files=tuple(files))
 
 
@@ -97,5 +102,10 @@ def _item(repository: str, key: str, reports: Sequence[Conflict]) -> Item:
     files = {wording.path_of(clash): clash for report in reports for clash in report.certain}
     conflict = structs.replace(conflict, files=tuple(files[path] for path in sorted(files)))
     since = min(report.since for report in reports)
-    advice = wording.advice(conflict) if conflict.theirs.is_remote else _SEE_DETAILS
-    return Item(Kind.CONFLICT, key, since, repository, root_of(conflict.ours), wording.headline(conflict), advice)
+    words = break_wording if conflict.breaks else wording
+    advice = words.advice(conflict) if conflict.theirs.is_remote else _SEE_DETAILS
+    # A mark for each file, so that the item returns when it spreads to another.
+    paths = {*files, *(repo_paths.from_wire(found.path) for report in reports for found in report.breaks)}
+    seen = {marks.key(key, path): since for path in sorted(paths)}
+    text = words.headline(conflict)
+    return Item(Kind.CONFLICT, key, since, repository, root_of(conflict.ours), text, advice, marks=seen)

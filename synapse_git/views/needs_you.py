@@ -31,6 +31,8 @@ def find(
     Raises: HubUnreachable, if the sessions are stored in a newer format.
     """
     items = [*_questions(env, worktrees, reader), *conflict_items.added_to(backlog, conflicts)]
+    if any(item.kind is Kind.CONFLICT for item in items):
+        items = conflict_items.without_seen(items, marks.SEEN.read(env))
     unique = {item.key: item for item in reversed(items)}
     return sorted(unique.values(), key=lambda item: (list(Kind).index(item.kind), -int(item.at), item.text))
 

@@ -17,8 +17,9 @@ from synapse_git.history.storage import location, turns
 from synapse_git.history.storage.store import Store
 from synapse_git.history.storage.turns import Turn
 from synapse_git.landing import branch_review
+from synapse_git.merging.conflict import Change
 from synapse_git.repo import checkout, guard_settings
-from synapse_git.views import changed_words, unseen_turns
+from synapse_git.views import changed_words, other_sides, unseen_turns
 from synapse_git.views.replies.review import Diff, ListedTurn
 
 UNCOMMITTED = "uncommitted"
@@ -71,6 +72,18 @@ def patch(env: Mapping[str, str], root: str, writer: str, part: str) -> Diff:
             raw, note = _of_turns(store, root, writer, [turn_review.find(store, writer, int(part))])
         else:
             raise UsageError(f"{texts.said(part)} is neither {UNCOMMITTED}, {BRANCH}, {NEW} nor the number of a turn")
+    return _as_diff(raw, note)
+
+
+def other_sides_patch(env: Mapping[str, str], root: str, change: Change) -> Diff:
+    """What the other side has changed in the files in which the worktree at ``root`` conflicts or breaks with it."""
+    with _history(env, root) as store:
+        if store is None:
+            return Diff()
+        return _as_diff(other_sides.patch(checkout.shared(checkout.at(root)), change))
+
+
+def _as_diff(raw: bytes, note: str = "") -> Diff:
     text = raw[:_MAX_PATCH_BYTES].decode("utf-8", "replace")
     return Diff(text, len(raw) > _MAX_PATCH_BYTES, note, changed_words.find(text))
 

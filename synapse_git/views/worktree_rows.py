@@ -11,6 +11,8 @@ from typing import TypeVar
 from msgspec import structs
 
 from synapse_git.base import repo_paths, texts
+from synapse_git.merging.conflict import Conflict
+from synapse_git.views import conflict_items
 from synapse_git.views.branch_states import BranchState, OnRemote
 from synapse_git.views.replies.rows import Landing, Need, WorktreeRow, Writer
 
@@ -18,8 +20,8 @@ R = TypeVar("R", bound=WorktreeRow)
 W = TypeVar("W", bound=Writer)
 
 
-def with_branch(row: R, branch: BranchState, *, conflicts: Sequence[str], losses: bool) -> R:
-    """Add the branch's state, ``need`` and ``progress`` to a row. ``conflicts``: the names of the other sides."""
+def with_branch(row: R, branch: BranchState, *, conflicts: Sequence[Conflict], losses: bool) -> R:
+    """Add the branch's state, ``need`` and ``progress`` to a row."""
     has_uncommitted = any(agent.work.files for agent in row.agents)
     if (branch.remote is OnRemote.MERGED or branch.has_landed) and not has_uncommitted:
         conflicts = ()  # the hub may not have compared it since
@@ -53,7 +55,8 @@ def _landing(branch: BranchState) -> Landing | None:
     )
 
 
-def _progress(branch: BranchState, conflicts: Sequence[str]) -> str:
+def _progress(branch: BranchState, predicted: Sequence[Conflict]) -> str:
+    conflicts = [conflict_items.rival(conflict) for conflict in predicted if conflict.files]
     words = [f"{branch.ahead} ahead"] if branch.ahead else []
     if not branch.operation and (branch.remote is OnRemote.MERGED or branch.has_landed):
         done = ", ".join([*words, "merged" if branch.remote is OnRemote.MERGED else "landed"])
@@ -66,6 +69,8 @@ def _progress(branch: BranchState, conflicts: Sequence[str]) -> str:
         words.append("failed before")
     if conflicts:
         words.append("conflicts")
+    elif predicted:
+        words.append("will break")
     if branch.remote and not branch.operation:
         words.append(branch.remote)
     return ", ".join(words)

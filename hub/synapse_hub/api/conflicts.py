@@ -31,7 +31,9 @@ async def predicted(host: Host, services: Services, request: Request) -> Respons
         raise Rejected("INVALID_REQUEST", "this hub guards no such repository", fix)
     repository = host.conflicts.of(common_dir)
     found = await in_own_thread(repository.all_conflicts)
-    return responses.current(services.hub, {"conflicts": repository.findings.conflicts, "fresh": found is not None})
+    known = repository.findings.conflicts
+    conflicts, breaks = [one for one in known if one.files], [one for one in known if one.breaks]
+    return responses.current(services.hub, {"conflicts": conflicts, "breaks": breaks, "fresh": found is not None})
 
 
 async def outlines(services: Services, request: Request) -> Response:

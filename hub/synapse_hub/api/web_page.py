@@ -25,6 +25,7 @@ from starlette.types import Receive, Scope, Send
 
 from synapse_git.base import texts
 from synapse_git.base.errors import SynapseError
+from synapse_git.views import conflict_items, other_sides
 from synapse_git.views.replies.review import Diff, Turns
 from synapse_hub.api import responses
 from synapse_hub.api.host import Host
@@ -129,8 +130,13 @@ class WebPage:
         answer: Diff | Turns = Diff() if what == "diff" else Turns()
         location, writer = await self._services.overview.location(asked.get("worktree", "")), asked.get("writer", "")
         try:
-            if location and what == "diff":
-                part = asked.get("part", review.UNCOMMITTED)
+            part = asked.get("part", review.UNCOMMITTED)
+            if location and what == "diff" and part.startswith(other_sides.PREFIX):
+                conflicts = conflict_items.by_worktree(self._services.checkouts.predicted).get(location.root, ())
+                for side in other_sides.listed(conflicts):
+                    if side.part == part:
+                        answer = await in_own_thread(review.other_sides_patch, os.environ, location.root, side.change)
+            elif location and what == "diff":
                 answer = await in_own_thread(review.patch, os.environ, location.root, writer, part)
             elif location:
                 answer = Turns(await in_own_thread(review.turns_of, os.environ, location.root, writer))

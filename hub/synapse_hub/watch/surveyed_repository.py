@@ -16,6 +16,7 @@ from synapse_git.base.errors import CheckoutError, SynapseError
 from synapse_git.merging.conflict import Conflict
 from synapse_git.merging.outlines import outlining
 from synapse_git.merging.outlines.outline import Agent, Machine, Outline
+from synapse_git.merging.outlines.sides import Source
 from synapse_git.merging.outlines.sources import Recorded
 from synapse_git.merging.outlines.survey import Survey
 from synapse_git.repo import checkout
@@ -134,7 +135,7 @@ class SurveyedRepository:
             for source in survey.own():
                 if source.root == here.root:
                     self.wake()
-                    return survey.conflicts(source)
+                    return _all_of(survey, source)
         return ()
 
     def _run(self) -> None:
@@ -161,7 +162,7 @@ class SurveyedRepository:
             agents = {source.root: self._hub.agents_in(here, source.root) for source in survey.own() if namespace}
             state = survey.version, namespace, agents
             if state != self._published:
-                conflicts = self._dated([found for source in survey.own() for found in survey.conflicts(source)])
+                conflicts = self._dated([found for source in survey.own() for found in _all_of(survey, source)])
                 outlines = outlining.outlines(survey, agents) if namespace else ()
                 self._publish(Findings(namespace, conflicts, outlines))
                 self._published, self._changed_at = state, time.monotonic()
@@ -181,14 +182,19 @@ class SurveyedRepository:
         return here
 
     def _dated(self, conflicts: Sequence[Conflict]) -> list[Conflict]:
-        known = {(found.ours.id, found.theirs.id): found.since for found in self.findings.conflicts}
+        known = {_identity(found): found.since for found in self.findings.conflicts}
         now = time.time()
-        return [
-            msgspec.structs.replace(found, since=known.get((found.ours.id, found.theirs.id), now))
-            for found in conflicts
-        ]
+        return [msgspec.structs.replace(found, since=known.get(_identity(found), now)) for found in conflicts]
 
     def _publish(self, findings: Findings) -> None:
         if findings != self.findings and not self._closed.is_set():
             self.findings = findings
             self._hub.publish(self._common_dir, findings)
+
+
+def _all_of(survey: Survey, source: Source) -> list[Conflict]:
+    return [*survey.conflicts(source), *survey.breaks(source)]
+
+
+def _identity(found: Conflict) -> tuple[str, str, bool]:
+    return found.ours.id, found.theirs.id, bool(found.breaks)

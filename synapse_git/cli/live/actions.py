@@ -56,6 +56,8 @@ class Actions:
     def press(self, key: str, worktrees: Sequence[Place], selected: Selected) -> str:
         """``worktrees`` and ``selected``: what the person saw when they pressed it."""
         row = selected.row
+        if selected.part and selected.part.other and key in ("d", "c", "u", "U", "m"):
+            return "These are the other side's lines. Select this worktree's own changes first"
         try:
             if key == "a":
                 return self._allow(worktrees, row.agent if row else None)

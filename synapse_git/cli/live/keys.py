@@ -89,6 +89,7 @@ def hints(
 ) -> Text:
     """Those that do something now, as many as fit. ``unsent``: the number of comments."""
     row, part = selected.row, selected.part
+    is_other = bool(part and part.other)
     agent = row.agent if row else None
     has_lines = bool(agent and agent.work.files)
     keys = {
@@ -100,12 +101,12 @@ def hints(
         "l losses": any(worktree.losses for worktree in worktrees),
         "v seen": any(item.marks for item in selected.own(needs)),
         "Tab next": bool(part),
-        "u undo": bool(part and part.name != BRANCH),
-        "c commit": has_lines,
+        "u undo": bool(part and part.name != BRANCH and not is_other),
+        "c commit": has_lines and not is_other,
         "L land": bool(row and row.worktree.ahead),
         "t team": has_team,
         "V all seen": any(item.marks for item in needs),
-        "d pager": bool(part or (agent and agent.tasks)),
+        "d pager": bool(part or (agent and agent.tasks)) and not is_other,
         "e events": bool(part),
         "s message": bool(agent and agent.name != "you" and not is_uncertain(agent.name)),
         "r release": bool(agent and agent.tasks),

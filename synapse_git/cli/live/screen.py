@@ -199,6 +199,8 @@ def _narrow_heading(selected: Selected, width: int) -> str:
     agent, part = selected.row.agent if selected.row else None, selected.part
     if part is None:
         return ""
+    if part.other:
+        return part.label
     if agent and agent.task and not part.is_turn:
         return f"{texts.said(agent.name)}: {part.label}  “{texts.said(agent.task)}”"
     return f"{_whose(selected, width // 3)}: {part.label}"

@@ -12,6 +12,7 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.cli.live import diff
 from synapse_git.cli.live.diff import File, Spot
 from synapse_git.cli.live.loader import Loader
+from synapse_git.merging.conflict import Change
 from synapse_git.views import review
 from synapse_git.views.items import ListedItem
 from synapse_git.views.replies.overview import Activity, Agent, Place
@@ -43,17 +44,21 @@ class Row(NamedTuple):
 
 
 class Part(NamedTuple):
-    """Something to review. ``name``: as `review.patch` takes it. ``turns``: their numbers, for `NEW`."""
+    """Something to review. ``name``: as `review.patch` takes it. ``turns``: their numbers, for `NEW`.
+
+    ``other``: for the other side of a conflict, its change. That can only be read.
+    """
 
     name: str
     label: str
     added: int = 0
     removed: int = 0
     turns: tuple[int, ...] = ()
+    other: Change | None = None
 
     @property
     def is_turn(self) -> bool:
-        return self.name not in (UNCOMMITTED, BRANCH, NEW)
+        return not self.other and self.name not in (UNCOMMITTED, BRANCH, NEW)
 
 
 class Selected(NamedTuple):
@@ -124,6 +129,7 @@ class Selection:
             worktree.ahead,
             [(one.work, one.state, one.unseen) for one in worktree.agents],
             happened,
+            worktree.other_sides,
         )
         turns = self._turns.get((root, row.name), stamp, partial(review.turns_of, self._env, root, row.name))
         parts = [*_unseen(row, turns.value or ()), *_parts_of(row), *map(_turn, turns.value or ())]
@@ -132,7 +138,7 @@ class Selection:
             return Selected(row, note=turns.problem)
         if self.focus is not Pane.AGENTS:  # a turn that ends now must not replace what the person is reading
             self._part = part.name
-        loaded = self._patches.get((root, row.name, part.name), stamp, partial(self._load, root, row.name, part.name))
+        loaded = self._patches.get((root, row.name, part.name), stamp, partial(self._load, root, row.name, part))
         files, note = loaded.value or ([] if loaded.problem else None, loaded.problem)
         return Selected(
             row, parts, part, files, next((file for file in files or () if file.path == self._file), None), note
@@ -164,9 +170,13 @@ class Selection:
     def _choose(self, row: tuple[str, str] | None, part: str) -> None:
         self._row, self._part, self._file, self.position = row, part, "", Position()
 
-    def _load(self, root: str, writer: str, part: str) -> tuple[list[File], str]:
-        patch = review.patch(self._env, root, writer, part)
-        notes = [patch.note, "Only the first part is shown. Press d for all of it." * patch.cut]
+    def _load(self, root: str, writer: str, part: Part) -> tuple[list[File], str]:
+        if part.other:
+            patch = review.other_sides_patch(self._env, root, part.other)
+            notes = ["Only the first part is shown." * patch.cut]
+        else:
+            patch = review.patch(self._env, root, writer, part.name)
+            notes = [patch.note, "Only the first part is shown. Press d for all of it." * patch.cut]
         return diff.parse(patch.patch, patch.words), " ".join(filter(None, notes))
 
 
@@ -192,6 +202,7 @@ def _parts_of(row: Row) -> list[Part]:
         parts.append(Part(UNCOMMITTED, "Uncommitted", work.added, work.removed))
     if ahead := row.worktree.ahead:
         parts.append(Part(BRANCH, f"Whole branch, {ahead} ahead"))
+    parts += [Part(side.part, f"Other side: {side.name}", other=side.change) for side in row.worktree.other_sides]
     return parts
 
 
@@ -202,7 +213,8 @@ def _turn(turn: ListedTurn) -> Part:
 
 def _default(parts: Sequence[Part]) -> Part | None:
     """The first that has something to show."""
-    return next((part for part in parts if not part.is_turn or part.added or part.removed), next(iter(parts), None))
+    own = [part for part in parts if not part.other]
+    return next((part for part in own if not part.is_turn or part.added or part.removed), next(iter(parts), None))
 
 
 def _beside(items: Sequence[T], current: T, step: int) -> T:

@@ -12,10 +12,10 @@ import msgspec
 from synapse_git.agents import agent_names
 from synapse_git.base import texts
 from synapse_git.base.errors import UsageError
-from synapse_git.cli.common import work_access
+from synapse_git.cli.common import predicted_conflicts, work_access
 from synapse_git.cli.common.command import command, text
 from synapse_git.cli.common.context import Context
-from synapse_git.views import backlog, marks, needs_you
+from synapse_git.views import backlog, conflict_items, marks, needs_you
 from synapse_git.views.items import Item, Kind
 from synapse_git.views.reader import Reader
 
@@ -26,6 +26,7 @@ _CALLED = {
     Kind.STASHED: "stash reminder",
     Kind.STALLED_LANDING: "stalled landing",
     Kind.FAILED_LANDING: "failed landing",
+    Kind.CONFLICT: "conflict",
 }
 
 
@@ -36,7 +37,8 @@ def seen(context: Context, agent: str | None, everywhere: bool) -> None:
     """Mark finished turns and warnings as seen.
 
     They leave the list of what needs you, and `diff --new` starts from here. Nothing else changes: lost work can
-    still be recovered. A question or a conflict stays until it is resolved. Agents cannot run this.
+    still be recovered. A question stays until it is answered, and a conflict returns if it spreads to another file.
+    Agents cannot run this.
 
     \b
       synapse-git seen           # in this repository, or in all if run outside one
@@ -54,6 +56,9 @@ def seen(context: Context, agent: str | None, everywhere: bool) -> None:
         items = [item for item in items if any(agent_names.related(name, agent) for name in item.agents)]
         if not items:
             _check_known(context, agent)
+    else:
+        conflicts = conflict_items.added_to((), predicted_conflicts.of_repositories(context, repositories))
+        items += conflict_items.without_seen(conflicts, marks.SEEN.read(context.hub))
     documents = [item.document() for item in items]
     needs_you.mark_seen(context.hub, documents)
     if not agent:
@@ -75,7 +80,7 @@ def _check_known(context: Context, agent: str) -> None:
 def _summary(items: Sequence[Item], agent: str | None) -> str:
     counts = Counter[Kind]()
     for item in items:
-        counts[item.kind] += len(item.marks)
+        counts[item.kind] += 1 if item.kind is Kind.CONFLICT else len(item.marks)
     if not counts:
         return f"Nothing new from {texts.said(agent)}." if agent else "Nothing new."
     return "Marked as seen: " + ", ".join(

@@ -209,9 +209,8 @@ def _rows(
             agents=worktree_rows.agents_by_urgency(agents),
             conflicts=status_conflicts.local(conflicts, worktrees),
         )
-        rivals = [conflict_items.rival(conflict) for conflict in conflicts]
         has_losses = any(item.kind is Kind.LOSS and item.root == worktree.root for item in items)
-        rows.append(worktree_rows.with_branch(row, worktree.branch, conflicts=rivals, losses=has_losses))
+        rows.append(worktree_rows.with_branch(row, worktree.branch, conflicts=conflicts, losses=has_losses))
     return rows
 
 

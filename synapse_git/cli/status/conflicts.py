@@ -4,43 +4,24 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from msgspec import Struct, structs
+from msgspec import structs
 
-from synapse_git.base import layout, repo_paths, texts
-from synapse_git.base.errors import HubUnreachable, Refused
-from synapse_git.cli.common import output
+from synapse_git.base import repo_paths, texts
+from synapse_git.cli.common import output, predicted_conflicts
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.status.worktrees import Worktree
 from synapse_git.merging.conflict import Conflict
-from synapse_git.views import conflict_items, side_by_side, worktree_rows
+from synapse_git.views import conflict_items, worktree_rows
 from synapse_git.views.conflict_items import Predicted
-from synapse_git.views.replies.decoding import decode
 from synapse_git.views.replies.status import Listed, NamedConflict, StatusRow
 
 _MAX_PATHS = 100
 
 
-class _Reply(Struct, frozen=True):
-    """``fresh``: false if the comparison failed or took too long, and these are earlier results."""
-
-    conflicts: Sequence[Conflict]
-    fresh: bool
-
-
 def find(context: Context, worktrees: Sequence[Worktree]) -> Predicted:
-    """Ask the hub about the guarded repositories. Prints a note for each that it cannot compare now."""
-
-    def ask(repository: str) -> _Reply:
-        if not layout.has_guard(repository):
-            return _Reply((), fresh=True)
-        try:
-            return decode(context.query("/v2/conflicts", repository=repository).document, _Reply)
-        except (Refused, HubUnreachable):
-            return _Reply((), fresh=False)
-
+    """Prints a note for each repository that the hub cannot compare now."""
     repositories = {worktree.repository for worktree in worktrees if worktree.branch.head}
-    replies = side_by_side.read_each(repositories, ask)
-    predicted = {repository: reply.conflicts for repository, reply in replies.items() if reply.fresh}
+    predicted = predicted_conflicts.of_repositories(context, repositories)
     for repository in sorted(repositories - predicted.keys()):
         root = next(worktree.root for worktree in worktrees if worktree.repository == repository)
         output.message(
@@ -54,7 +35,7 @@ def local(conflicts: Sequence[Conflict], worktrees: Sequence[Worktree]) -> list[
     ids = {worktree.root: worktree.listed.worktree for worktree in worktrees if worktree.listed}
     named = []
     for conflict in conflicts:
-        if conflict.theirs.is_remote:
+        if conflict.theirs.is_remote or conflict.breaks:
             continue
         other, name = "", conflict_items.base_name(conflict)
         if root := conflict_items.root_of(conflict.theirs):

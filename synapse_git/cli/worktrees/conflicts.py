@@ -19,7 +19,7 @@ from synapse_git.cli.worktrees.conflicts_report import Report
 from synapse_git.cli.worktrees.options import complete_refs
 from synapse_git.cli.worktrees.remote_conflicts import Remote
 from synapse_git.client import hub_client
-from synapse_git.merging.conflict import Party
+from synapse_git.merging.conflict import Conflict, Party
 from synapse_git.merging.trials import by_base, sides
 from synapse_git.merging.trials.sides import Side
 from synapse_git.repo import bases, checkout, git
@@ -48,7 +48,8 @@ def conflicts(context: Context, refs: str | None, only: str | None, into: str | 
     It compares this repository's worktrees, with their uncommitted changes, and the local branches of the last two
     weeks: each with its base, such as main, and with the others that have that base. It changes nothing. The exit
     status is 1 if they conflict, and 4 if some could not be compared. It also lists their conflicts with fetched
-    branches and with your team's other machines.
+    branches and with your team's other machines, and clean merges that will break, such as a new call of a renamed
+    function. Those do not change the exit status.
 
     \b
       synapse-git conflicts                             # in this repository
@@ -77,15 +78,15 @@ def conflicts(context: Context, refs: str | None, only: str | None, into: str | 
     remote = _remote(context, worktrees, is_named, is_required=all_hosts) if all_hosts or not refs else Remote()
     if remote.warning:
         output.message(f"note: {remote.warning}")
-    elsewhere = [one for one in remote.conflicts if is_wanted(_as_side(one.ours)) or is_wanted(_as_side(one.theirs))]
-    if only and not elsewhere and not any(map(is_wanted, (main, *given))):
+    remote = _limited(remote, is_wanted)
+    if only and not (remote.conflicts or remote.breaks) and not any(map(is_wanted, (main, *given))):
         _check_exists(here.root, only)
     every, given = given, by_base.without_copies(known, given, is_named)
     copies = [side for side in every if side not in given and not known.origins.start(side.ref)]
     # `land` takes only local branches, so a forge will merge all others.
     are_remote = bool(refs) and not str(refs).startswith("refs/heads")
     local = by_base.find(here, known, given, is_wanted, into=main if into else None, by_forge=are_remote or None)
-    report = Report(main.branch, len(given), local, remote._replace(conflicts=elsewhere), _who_is_where(context))
+    report = Report(main.branch, len(given), local, remote, _who_is_where(context))
     if context.json:
         output.structure(report.document())
     else:
@@ -126,6 +127,13 @@ def _remote(
         if is_required:
             raise
         return Remote(warning=f"fetched branches and other machines were not compared: {error}")
+
+
+def _limited(remote: Remote, is_wanted: Callable[[Side], bool]) -> Remote:
+    def wanted(found: Sequence[Conflict]) -> list[Conflict]:
+        return [one for one in found if is_wanted(_as_side(one.ours)) or is_wanted(_as_side(one.theirs))]
+
+    return remote._replace(conflicts=wanted(remote.conflicts), breaks=wanted(remote.breaks))
 
 
 def _as_side(party: Party) -> Side:

@@ -13,7 +13,7 @@ import msgspec
 from synapse_git.base import texts
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.worktrees.remote_conflicts import Remote
-from synapse_git.merging import wording
+from synapse_git.merging import break_wording, wording
 from synapse_git.merging.conflict import Clash, Conflict, Gap, Party
 from synapse_git.merging.trials.by_base import Result
 from synapse_git.views.reader import Reader
@@ -50,15 +50,23 @@ class Report:
             "unknown": [{**self._place(gap.side), "why": gap.why} for gap in self.local.gaps],
             "elsewhere": msgspec.to_builtins(self.remote.conflicts),
             "unknown_elsewhere": [*map(_remote_gap_document, self.remote.gaps)],
+            "breaks": [*map(self._breaks_document, self.local.breaks)],
+            "breaks_elsewhere": msgspec.to_builtins(self.remote.breaks),
         }
 
     def _conflict_document(self, conflict: Conflict, files: list[Clash]) -> dict[str, Any]:
+        return {"sides": self._sides(conflict), "files": [*map(_file_document, files)]}
+
+    def _breaks_document(self, conflict: Conflict) -> dict[str, Any]:
+        return {"sides": self._sides(conflict), "breaks": msgspec.to_builtins(conflict.breaks)}
+
+    def _sides(self, conflict: Conflict) -> list[dict[str, Any]]:
         sides = []
         for party in (conflict.ours, conflict.theirs):
             side = self.local.sides[party]
             agents = self.people.get(side.root, [])
             sides.append({**self._place(party), "agents": agents, "uncommitted": side.uncommitted})
-        return {"sides": sides, "files": [*map(_file_document, files)]}
+        return sides
 
     def _place(self, party: Party) -> dict[str, Any]:
         return {"branch": self.local.sides[party].branch, "worktree": party.worktree or None}
@@ -72,7 +80,10 @@ class Report:
         for conflict in self.local.conflicts:
             lines = wording.paragraph(conflict, names[conflict.ours], names[conflict.theirs])
             paragraphs.append([*lines, f"  {self._advice(context, conflict)}"])
-        paragraphs += map(self._remote_paragraph, self.remote.conflicts)
+        for conflict in self.local.breaks:
+            lines = break_wording.paragraph(conflict, names[conflict.ours], names[conflict.theirs])
+            paragraphs.append([*lines, f"  {break_wording.advice(conflict, self._directory(context, conflict))}"])
+        paragraphs += map(self._remote_paragraph, (*self.remote.conflicts, *self.remote.breaks))
         gaps = [f"  {names[gap.side]}: {gap.why}" for gap in self.local.gaps]
         gaps += [f"  {wording.not_compared(gap)}" for gap in self.remote.gaps]
         if len(gaps) > _SHOWN_GAPS:
@@ -85,7 +96,7 @@ class Report:
 
     def _summary(self, *, is_alone: bool) -> str:
         """Only what was compared with everything is said to merge cleanly."""
-        if self.remote.conflicts:
+        if self.remote.conflicts or self.remote.breaks or self.local.breaks:
             return ""
         named = {party for found in self.local.conflicts for party in (found.ours, found.theirs) if not party.is_base}
         rest = self.looked_at - len(named | {gap.side for gap in self.local.gaps})
@@ -101,11 +112,15 @@ class Report:
         there = " and ".join(map(reader.name, self.people.get(self.local.sides[party].root, ())))
         return f"{wording.name(party)} (with {there})" if there else wording.name(party)
 
+    def _directory(self, context: Context, conflict: Conflict) -> str:
+        """Our worktree as the reader would type it, '' if the reader is in it."""
+        root = self.local.sides[conflict.ours].root
+        return os.path.relpath(root, context.directory) if root and root != context.checkout.root else ""
+
     def _advice(self, context: Context, conflict: Conflict) -> str:
         ours, theirs = self.local.sides[conflict.ours], self.local.sides[conflict.theirs]
         if theirs.is_base:
-            is_elsewhere = ours.root and ours.root != context.checkout.root
-            return wording.advice(conflict, os.path.relpath(ours.root, context.directory) if is_elsewhere else "")
+            return wording.advice(conflict, self._directory(context, conflict))
         agents = [*self.people.get(theirs.root, ()), *self.people.get(ours.root, ())]
         others = [agent for agent in agents if agent != context.agent]
         if others and conflict.certain:
@@ -113,12 +128,13 @@ class Report:
         return wording.advice(conflict)
 
     def _remote_paragraph(self, conflict: Conflict) -> list[str]:
-        lines = wording.paragraph(conflict)
+        words = break_wording if conflict.breaks else wording
+        lines = words.paragraph(conflict)
         for machine in self.remote.machines:
             age_s = time.time() - machine.heard_at
             if machine.name == conflict.theirs.machine and age_s > _STALE_S:
                 lines.append(f"  {texts.said(machine.name)} last reported {texts.span(age_s)} ago.")
-        return [*lines, f"  {wording.advice(conflict)}"]
+        return [*lines, f"  {words.advice(conflict)}"]
 
 
 def _all_is_clean(sides: int) -> str:

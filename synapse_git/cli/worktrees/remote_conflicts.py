@@ -23,6 +23,7 @@ class Remote(NamedTuple):
     machines: Sequence[Machine] = ()
     warning: str = ""
     gaps: Sequence[Gap] = ()
+    breaks: Sequence[Conflict] = ()
 
 
 def find(context: Context, worktrees: Sequence[Side], is_named: Callable[[Party], bool]) -> Remote:
@@ -31,13 +32,14 @@ def find(context: Context, worktrees: Sequence[Side], is_named: Callable[[Party]
     project = here.project() if here.outer is here else None
     reported = from_hub.reported(context.hub, project.namespace) if project else from_hub.Reported()
     records = {side.root: Recorded(side.commit, None, partial(_uncommitted, side)) for side in worktrees}
-    conflicts, gaps = [], dict[Party, Gap]()
+    conflicts, breaks, gaps = [], [], dict[Party, Gap]()
     with closing(Survey(here, records.get, is_named)) as survey:
         survey.refresh(here, reported.machines)
         for source in survey.own() if survey.has_remote_sides() else ():
             conflicts += [found for found in survey.conflicts(source) if found.theirs.is_remote]
+            breaks += [found for found in survey.breaks(source) if found.theirs.is_remote]
             gaps |= {gap.side: gap for gap in survey.gaps(source) if gap.side.is_remote}
-    return Remote(conflicts, reported.machines, reported.warning, [*gaps.values(), *reported.gaps])
+    return Remote(conflicts, reported.machines, reported.warning, [*gaps.values(), *reported.gaps], breaks)
 
 
 def _uncommitted(side: Side) -> list[str]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 
 from synapse_git.base import repo_paths, texts
@@ -11,7 +12,7 @@ from synapse_git.landing.model.invocation import Invocation
 from synapse_git.landing.model.outcome import Outcome, Status
 from synapse_git.landing.stages import own_sources
 from synapse_git.landing.stages.destination import Candidate
-from synapse_git.merging import numbered_files
+from synapse_git.merging import merged_branches, numbered_files
 from synapse_git.repo import checkout, git, refs, settings
 from synapse_git.repo.checkout import Checkout
 
@@ -78,6 +79,26 @@ def on_all(invocation: Invocation, main: Branch, outcomes: Sequence[Outcome]) ->
     for outcome in outcomes:
         if outcome.tested and outcome.status not in _DONE:
             notes += own_sources.warnings(invocation, outcome)
+    return notes
+
+
+def emptied_commits(here: Checkout, branch: Branch, main: Branch, rebased: str) -> list[str]:
+    """Name the commits that a rebase has dropped, as when two branches raise one version. Raises: CheckoutError."""
+    if rebased == main.commit:  # the whole branch is reported as merged
+        return []
+
+    def listed(*revisions: str) -> Counter[str]:
+        """A rebase keeps each commit's date and subject."""
+        options = ("--no-commit-header", "--no-merges", "--reverse", "--format=%at %s")
+        return Counter(filter(None, git.output(here.common_dir, "rev-list", *options, *revisions, "--").split("\n")))
+
+    last = merged_branches.merged_part(here.common_dir, branch.commit, main.commit).last
+    dropped = listed(branch.commit, f"^{main.commit}", f"^{last}") - listed(f"{main.commit}..{rebased}")
+    base = main.shown.partition("/")[2] if main.ref.startswith("refs/remotes/") else main.shown
+    subjects = [texts.said(line.partition(" ")[2], most=100) for line in dropped.elements()]
+    notes = [f'dropped "{subject}": {base} already has its change' for subject in subjects[:_NAMED_COMMITS]]
+    if len(subjects) > _NAMED_COMMITS:
+        notes.append(f"and {len(subjects) - _NAMED_COMMITS} more such commits")
     return notes
 
 

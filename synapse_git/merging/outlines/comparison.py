@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
+from typing import NamedTuple
 
 import msgspec
 
@@ -15,13 +16,22 @@ from synapse_git.base.repo_paths import from_wire, to_wire
 from synapse_git.merging import numbered_files
 from synapse_git.merging.attributes import FileRules
 from synapse_git.merging.conflict import Clash, Party
-from synapse_git.merging.outlines import file_clashes, ranges
+from synapse_git.merging.outlines import directory_renames, file_clashes, ranges
 from synapse_git.merging.outlines.commit_graph import CommitGraph
 from synapse_git.merging.outlines.contents import Contents, MissingBlob
 from synapse_git.merging.outlines.moved_by_base import MovedByBase
 from synapse_git.merging.outlines.outline import File, Span
-from synapse_git.merging.outlines.sides import LocalSide, PeerSide, Side
+from synapse_git.merging.outlines.sides import LocalSide, PeerSide, Side, Source
+from synapse_git.repo import git
 from synapse_git.repo.branch_origins import BranchOrigins
+
+
+class Aligned(NamedTuple):
+    """Two sides without what is merged already. ``shared``: the unmerged commit at which both begin, or ''."""
+
+    ours: LocalSide
+    theirs: LocalSide
+    shared: str = ""
 
 
 class Comparison:
@@ -42,23 +52,42 @@ class Comparison:
 
     def may_conflict(self, ours: LocalSide, theirs: Side) -> bool:
         """A quick check. Sides that share a commit conflict also if one takes back what the other changes."""
-        return ours.meets(theirs) or self._share_commits(ours, theirs) or self._moved.may_concern(ours, theirs)
+        return ours.meets(theirs) or self.share_commits(ours, theirs) or self._moved.may_concern(ours, theirs)
 
     def clashes(self, ours: LocalSide, theirs: Side) -> Iterator[Clash]:
         """The files in which the two conflict."""
-        if not self._share_commits(ours, theirs) and not any(self._compare(ours, theirs)):
+        if not self.share_commits(ours, theirs) and not any(self._compare(ours, theirs)):
             return
-        ours = self.unmerged(ours)
         if isinstance(theirs, PeerSide):
-            yield from self._with_peer(ours, theirs)
-        elif theirs.party.is_base:
-            yield from self._compare(ours, theirs.since(ours.base))
-        elif self._is_backup_of(ours, theirs) or self._is_backup_of(theirs, ours):
-            return
-        elif shared := self._shared_commit(ours, theirs.tip):
-            yield from self._compare(ours.since(shared), theirs.since(shared), shared)
-        else:
-            yield from self._compare(ours, self.unmerged(theirs))
+            yield from self._with_peer(self.unmerged(ours), theirs)
+        elif pair := self.aligned(ours, theirs):
+            yield from self._compare(*pair)
+
+    def aligned(self, ours: LocalSide, theirs: LocalSide) -> Aligned | None:
+        """What each of the two brings to their merge. None if one is a backup of the other."""
+        ours = self.unmerged(ours)
+        if theirs.party.is_base:
+            return Aligned(ours, theirs.since(ours.base))
+        if self._is_backup_of(ours, theirs) or self._is_backup_of(theirs, ours):
+            return None
+        if shared := self._shared_commit(ours, theirs.tip):
+            return Aligned(ours.since(shared), theirs.since(shared), shared)
+        return Aligned(ours, self.unmerged(theirs))
+
+    def after_shared_commits(self, ours: LocalSide, peer: PeerSide) -> LocalSide:
+        """Our unmerged work, without the commits that ``peer`` has too."""
+        ours = self.unmerged(ours)
+        return ours.since(self._shared_with_peer(ours, self._newest_known(peer)) or ours.base)
+
+    def fetched_part(self, peer: PeerSide) -> LocalSide | None:
+        """The commits of a peer's outline that this machine has. None if there are none."""
+        known = self._newest_known(peer)
+        if not known or known == peer.base or not self._graph.has(peer.base):
+            return None
+        if peer.fetched is None or peer.fetched.tip != known:
+            with suppress(git.GitFailed):  # a partial clone lacks a tree
+                peer.fetched = LocalSide(self._graph, self._contents, Source(peer.party, "", known), peer.base)
+        return peer.fetched
 
     def unmerged(self, side: LocalSide) -> LocalSide:
         """``side`` without the commits that main has by a squash or a rebase."""
@@ -73,16 +102,23 @@ class Comparison:
         diff = self._contents.diff(old, new)
         return msgspec.structs.replace(file, spans=None if diff is None else ranges.mapped(file.spans, diff))
 
-    def _share_commits(self, ours: LocalSide, theirs: Side) -> bool:
+    def share_commits(self, ours: LocalSide, theirs: Side) -> bool:
+        """Do both have a commit that main lacks?"""
         if ours.base == ours.tip or theirs.party.is_base:
             return False
         if isinstance(theirs, PeerSide):
             return not theirs.commits.isdisjoint(ours.commits)
         return self._graph.share_commits(ours.tip, theirs.tip, self.main)
 
+    def _newest_known(self, peer: PeerSide) -> str:
+        return next(filter(self._graph.has, (peer.tip, *peer.outline.commits)), "")
+
+    def _shared_with_peer(self, ours: LocalSide, known: str) -> str:
+        return known if self._was_tip_of(ours, known) else self._shared_commit(ours, known)
+
     def _with_peer(self, ours: LocalSide, peer: PeerSide) -> Iterator[Clash]:
-        known = next(filter(self._graph.has, (peer.tip, *peer.outline.commits)), "")
-        shared = known if self._was_tip_of(ours, known) else self._shared_commit(ours, known)
+        known = self._newest_known(peer)
+        shared = self._shared_with_peer(ours, known)
         if shared and (later := peer.since(shared)):
             found = self._compare(ours.since(shared), later, shared)
         else:
@@ -104,7 +140,7 @@ class Comparison:
             if clash:
                 yield clash
         yield from self._under_other_names(ours, theirs)
-        for path in _files_in_the_way(ours, theirs):
+        for path in (*_files_in_the_way(ours, theirs), *self._in_renamed_directories(ours, theirs)):
             yield Clash(to_wire(path), "moved")
         if ours.numbered:
             for path, other in numbered_files.taken_twice(ours.numbered, theirs.numbered):
@@ -116,6 +152,12 @@ class Comparison:
             verdict = file_clashes.judge(our_file, their_file, is_whole=rules.merge == "binary")
             if verdict and (kind := rules.kind_of(verdict.kind, is_uncommitted=path in ours.source.uncommitted)):
                 yield Clash(our_file.path, kind, ours.lines(our_file, verdict.spans), verdict.ours_first)
+
+    def _in_renamed_directories(self, ours: LocalSide, theirs: Side) -> list[str]:
+        paths = [*directory_renames.stranded(self._contents, theirs, ours)]
+        if not ours.filled.isdisjoint(theirs.vacated) and self._graph.has(theirs.base):
+            paths += directory_renames.stranded(self._contents, ours, theirs)
+        return paths if paths and directory_renames.stop_a_merge(self._root) else []
 
     def _compare_file(self, ours: LocalSide, theirs: Side, path: str, shared: str, rules: FileRules) -> Clash | None:
         if shared == ours.base:

@@ -19,6 +19,7 @@ from synapse_git.repo.git_objects import GITLINK, GitObjects
 MAX_FILE_BYTES = 4 << 20
 
 _MAX_DIFFS = 5000
+_MAX_LISTINGS = 100
 _MAX_TIMES = 20_000
 # File systems round times, so a file that is younger than this may change again and keep its stamp.
 _RACY_S = 0.02
@@ -67,6 +68,7 @@ class Contents:
         self._missing = set[str]()
         self._written_at: dict[tuple[str, str, tuple[int, int, int]], float] = {}
         self.in_commit = lru_cache(_MAX_DIFFS)(self._in_commit)
+        self.beneath = lru_cache(_MAX_LISTINGS)(self._beneath)
         self.diff = lru_cache(_MAX_DIFFS)(self._diff)
 
     def read(self, version: Version, *, like: bytes | None = None) -> bytes | None:
@@ -87,6 +89,11 @@ class Contents:
         if b"\r\n" in content:
             return self.attributes.of(version.root, version.path).as_committed(content, like)
         return content
+
+    def beside(self, commit: str, path: str) -> list[str]:
+        """The paths of all that ``commit`` has in the directory of ``path``."""
+        directory, slash, _ = path.rpartition("/")
+        return [f"{directory}{slash}{name}" for name in self._objects.directory(commit, directory)]
 
     def forget_missing(self) -> None:
         """Call this after a fetch."""
@@ -115,6 +122,10 @@ class Contents:
         if entry is None or entry.mode == GITLINK or stat.S_ISDIR(entry.mode):
             return ""
         return entry.id
+
+    def _beneath(self, commit: str, directory: str) -> list[str]:
+        """The paths of all files below a directory other than the root."""
+        return [*self._objects.beneath(commit, directory)]
 
     def _diff(self, old: str, new: Version) -> ranges.Diff | None:
         """None if one of the two cannot be read."""

@@ -20,6 +20,7 @@ MAX_PER_MACHINE = 50
 MAX_AGENTS = 20
 MAX_COMMITS = 50
 MAX_BASES = 50
+MAX_REMOVED = 200
 MAX_NAME_CHARACTERS = 200
 END_OF_FILE = 1 << 30
 """Where the range of a file ends that is compared whole, such as a binary one."""
@@ -61,6 +62,19 @@ class File(msgspec.Struct, frozen=True, omit_defaults=True):
     renamed: WirePath = ""
 
 
+class Removed(NamedTuple):
+    """A definition that is gone from a file, by the place of its name in the base. The name itself is not sent.
+
+    ``line``: counted from 1, and 0 for the file as a module. ``column``: in bytes, counted from 0.
+    ``everywhere``: no code of that language has the name any more.
+    """
+
+    path: WirePath
+    line: _Line
+    column: _Line
+    everywhere: bool
+
+
 class Agent(msgspec.Struct, frozen=True):
     """``state``: ``working`` or ``idle``, or '' if unknown. ``task``: '' unless ``synapse.team.showTask`` is set."""
 
@@ -75,8 +89,8 @@ class Outline(msgspec.Struct, frozen=True, kw_only=True):
     ``commits``: the newest ones between ``base`` and ``tip``, by which a peer finds those that it shares.
     ``files_total`` also counts the files that did not fit. ``changed_at``: in Unix seconds.
     ``other_bases``: for peers that may lack ``base``, the files whose line numbers are different in their base.
-    ``leads_to``: the name of the branch's base, or of each that it may have. Hubs before 0.6.6 drop this and the next.
-    ``since``: for commits that peers may share, the changes after each.
+    ``leads_to``: the name of the branch's base, or of each that it may have. Hubs before 0.6.6 drop this and the rest.
+    ``since``: for commits that peers may share, the changes after each. ``removed``: None if it is not known.
     """
 
     id: OutlineId
@@ -91,6 +105,7 @@ class Outline(msgspec.Struct, frozen=True, kw_only=True):
     other_bases: dict[_Commit, tuple[File, ...]] = {}
     leads_to: Annotated[tuple[_Name, ...], msgspec.Meta(max_length=MAX_BASES)] = ()
     since: dict[_Commit, tuple[File, ...]] = {}
+    removed: Annotated[tuple[Removed, ...], msgspec.Meta(max_length=MAX_REMOVED)] | None = None
 
     @property
     def left_out(self) -> int:
@@ -122,6 +137,8 @@ def _ever_smaller(outline: Outline, tracked: int) -> Iterator[Outline]:
     yield msgspec.structs.replace(outline, since={})
     outline = msgspec.structs.replace(outline, since={}, other_bases={})
     yield outline
+    outline = msgspec.structs.replace(outline, removed=None)
+    yield outline
     paths = tuple(File(file.path, file.kind, None, file.renamed) for file in outline.files)
     # With the lines of the tracked files if those fit, and else with paths alone.
     for whole in (outline.files[:tracked], ()):
@@ -141,6 +158,8 @@ def decode(raw: msgspec.Raw) -> Outline:
         for files in (outline.files, *outline.other_bases.values(), *outline.since.values()):
             for file in files:
                 _check_file(file)
+        for removed in outline.removed or ():
+            _check_path(removed.path)
     except (msgspec.MsgspecError, InvalidScope, RecursionError) as error:
         raise ValueError(str(error)) from None
     if not all(name.isprintable() for name in _names(outline)):
@@ -161,11 +180,15 @@ def _names(outline: Outline) -> Iterator[str]:
         yield from (agent.name, agent.state, agent.task)
 
 
+def _check_path(given: WirePath) -> None:
+    path = repo_paths.from_wire(given)
+    if not path or repo_paths.normalise(path) != path:
+        raise ValueError(f"{path!r} is not the path of a file in a repository")
+
+
 def _check_file(file: File) -> None:
-    for given in (file.path, file.renamed or file.path):
-        path = repo_paths.from_wire(given)
-        if not path or repo_paths.normalise(path) != path:
-            raise ValueError(f"{path!r} is not the path of a file in a repository")
+    _check_path(file.path)
+    _check_path(file.renamed or file.path)
     end = 0
     for span in file.spans or ():
         if not end <= span.first <= span.after:

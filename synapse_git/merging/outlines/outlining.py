@@ -58,6 +58,7 @@ def of(survey: Survey, source: Source, agents: Sequence[Agent] = ()) -> Outline 
         other_bases=_on_other_bases(survey, comparison, side, files),
         leads_to=tuple(map(repo_paths.show, leads_to[: outline.MAX_BASES])),
         since=_since_shared_commits(survey, side),
+        removed=survey.finder.removed(side),
     )
     tracked = sum(not side.is_untracked(repo_paths.from_wire(file.path)) for file in files)
     return outline.within_limit(whole, tracked)

@@ -33,6 +33,7 @@ class Rivals:
         self._bases = branches.bases
         self._own = own
         self._peers = peers
+        self._peer_tips = {peer.party.branch: peer.tip for peer in peers}
         self._sides = sides
         self._graph = graph
         self.local = cache(self._local)
@@ -54,7 +55,7 @@ class Rivals:
         name = name_on_remote(side)
         if name == source.party.branch or self._is_below(source, side):
             return False
-        originals = [peer.tip for peer in self._peers if peer.party.branch == name]
+        originals = [self._peer_tips[name]] if name in self._peer_tips else []
         originals += [other.tip for other in self._own if other.party.branch == name and not self.is_copy(other)]
         return not originals or self._is_ahead(side.tip, originals[-1])
 

@@ -39,7 +39,10 @@ class Source(NamedTuple):
 
 
 class _Changes(ABC):
-    """The ``paths`` that differ between the commit ``base`` and a side. ``pending``, ``gone``: comparisons' caches."""
+    """The ``paths`` that differ between the commit ``base`` and a side.
+
+    ``pending`` and ``gone`` are caches of `Comparison`, and ``parsed`` is that of the search for breaks.
+    """
 
     def __init__(self, party: Party, base: str, tip: str, paths: frozenset[str]) -> None:
         self.party = party
@@ -48,6 +51,7 @@ class _Changes(ABC):
         self.paths = paths
         self.pending: dict[tuple[str, str, str], File | None] = {}
         self.gone: dict[str, list[str]] = {}
+        self.parsed: object = None
 
     @abstractmethod
     def letter(self, path: str) -> str:
@@ -59,6 +63,8 @@ class _Changes(ABC):
             return False
         if other.numbered and self.numbered:
             return True
+        if not (self.filled.isdisjoint(other.vacated) and self.vacated.isdisjoint(other.filled)):
+            return True
         return not (self.paths.isdisjoint(other.occupied) and other.paths.isdisjoint(self.occupied))
 
     @cached_property
@@ -66,6 +72,35 @@ class _Changes(ABC):
         """`paths`, and the directories above them."""
         parents = {path.rpartition("/")[0] for path in self.paths}
         return self.paths.union(*map(upwards, parents))
+
+    @cached_property
+    def added(self) -> list[str]:
+        return [path for path in self.paths if self.letter(path) == "A"]
+
+    @cached_property
+    def deleted(self) -> list[str]:
+        return [path for path in self.paths if self.letter(path) == "D"]
+
+    @cached_property
+    def filled(self) -> frozenset[str]:
+        """The directories that have a new file directly in them."""
+        return frozenset(path.rpartition("/")[0] for path in self.added)
+
+    @cached_property
+    def vacated(self) -> frozenset[str]:
+        """The directories below which a file is deleted or moved, without the root."""
+        parents = {path.rpartition("/")[0] for path in self.deleted}
+        return frozenset[str]().union(*map(upwards, parents)) - {""}
+
+    @cached_property
+    def prefixed_numbers(self) -> Mapping[tuple[str, int], list[str]]:
+        """The new files by each prefix and number in their names. A rename takes no new number."""
+        freed = {place for path in self.deleted for place in numbered_files.after_prefixes(path)}
+        found: dict[tuple[str, int], list[str]] = {}
+        for path in self.added:
+            for place in set(numbered_files.after_prefixes(path)) - freed:
+                found.setdefault(place, []).append(path)
+        return found
 
     @cached_property
     def numbered(self) -> Mapping[str, str]:
@@ -153,26 +188,18 @@ class LocalSide(_Changes):
             return "M"
         return "A" if is_there else "D"
 
-    @cached_property
-    def _added(self) -> list[str]:
-        return [path for path in self.paths if self.letter(path) == "A"]
-
-    @cached_property
-    def _deleted(self) -> list[str]:
-        return [path for path in self.paths if self.letter(path) == "D"]
-
     def _read_file(self, path: str) -> File | None:
         in_base = partial(self._contents.in_commit, self.base)
         old, new = in_base(path), self.version(path)
         if old == new:
             return None
         if not old:
-            origin = renames.counterpart(self._contents, path, new, self._deleted, in_base)
+            origin = renames.counterpart(self._contents, path, new, self.deleted, in_base)
             return File(to_wire(path), "added", self._spans(old, path), to_wire(origin))
         if new:
             spans = self._spans(old, path)
             return None if spans == () else File(to_wire(path), "changed", spans)
-        if target := renames.counterpart(self._contents, path, old, self._added, self.version):
+        if target := renames.counterpart(self._contents, path, old, self.added, self.version):
             return File(to_wire(path), "moved", self._spans(old, target), to_wire(target))
         return File(to_wire(path), "deleted", ())
 
@@ -184,13 +211,17 @@ class LocalSide(_Changes):
 
 
 class PeerSide(_Changes):
-    """Another machine's outline. ``shared``: a commit in `Outline.since`, for only the changes after that."""
+    """Another machine's outline. ``shared``: a commit in `Outline.since`, for only the changes after that.
+
+    ``fetched`` is the cache of `Comparison.fetched_part`.
+    """
 
     def __init__(self, machine: str, outline: Outline, shared: str = "") -> None:
         agents = tuple(agent.name for agent in outline.agents)
         party = Party("outline", f"{machine}/{outline.id}", outline.branch, machine=machine, agents=agents)
         self.outline = outline
         self.commits = frozenset(outline.commits)
+        self.fetched: LocalSide | None = None
         self._files = {from_wire(file.path): file for file in (outline.since[shared] if shared else outline.files)}
         super().__init__(party, shared or outline.base, outline.tip, frozenset(self._files))
 

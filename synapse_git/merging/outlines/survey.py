@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from itertools import islice
 
 from synapse_git.base.repo_paths import from_wire
 from synapse_git.history import sharing
 from synapse_git.merging import changelogs, gaps
 from synapse_git.merging.attributes import Attributes
+from synapse_git.merging.breaks import finder
 from synapse_git.merging.conflict import Caveat, Clash, Conflict, Gap, Party
+from synapse_git.merging.outlines import other_changes
 from synapse_git.merging.outlines.commit_graph import CommitGraph
 from synapse_git.merging.outlines.comparison import Comparison
 from synapse_git.merging.outlines.contents import Contents
@@ -45,6 +48,7 @@ class Survey:
         self._objects = GitObjects(here.common_dir)
         self.graph = CommitGraph(here.common_dir, self._objects)
         self._contents = Contents(self._objects, Attributes(here.common_dir))
+        self.finder = finder.Finder(here.common_dir, self.graph, self._contents)
         self._sources = Sources(here.common_dir, records)
         self._branches: Branches | None = None
         self._worktrees: list[Source] = []
@@ -52,6 +56,7 @@ class Survey:
         self._sides = SideCache(here.common_dir, self.graph, self._contents)
         self._rivals: Rivals | None = None
         self._conflicts: dict[str, list[Conflict]] = {}
+        self._breaks: dict[str, list[Conflict]] = {}
         self._gaps: dict[str, dict[str, Gap]] = {}
 
     def close(self) -> None:
@@ -79,6 +84,7 @@ class Survey:
         self._branches, self._worktrees, self._machines = branches, worktrees, machines
         self._rivals = Rivals(branches, self.own(), self.peers, self._sides, self.graph) if branches else None
         self._conflicts.clear()
+        self._breaks.clear()
         self._gaps.clear()
         self.version += 1
 
@@ -94,6 +100,18 @@ class Survey:
         if source.party.id not in self._conflicts:
             self._conflicts[source.party.id] = self._find(source)
         return self._conflicts[source.party.id]
+
+    def breaks(self, source: Source) -> list[Conflict]:
+        """What Git merges cleanly, and then fails, between one of `own` and all other sides."""
+        if source.party.id not in self._breaks:
+            found: dict[str, Conflict] = {}
+            for line in self.base_of(source).lines:
+                with suppress(git.GitFailed):  # `gaps` names it
+                    for conflict in self._breaks_towards(source, line):
+                        found.setdefault(conflict.theirs.id, conflict)
+            is_copy = bool(found) and self.is_copy(source)
+            self._breaks[source.party.id] = [] if is_copy else finder.without_repeats([*found.values()])
+        return self._breaks[source.party.id]
 
     def gaps(self, source: Source) -> list[Gap]:
         """The sides that `conflicts` could not compare with ``source``, or not wholly. It may be one itself."""
@@ -170,7 +188,25 @@ class Survey:
                 self._note(source, gaps.after_failure(self._here.common_dir, party, base, theirs.tip, problem))
             if clashes:
                 listed |= names
-                yield Conflict(source.party, theirs.party, tuple(clashes), caveat=self._caveat(ours, theirs))
+                change = other_changes.locate(comparison, theirs, (clash.other or clash.path for clash in clashes))
+                caveat = self._caveat(ours, theirs)
+                yield Conflict(source.party, theirs.party, tuple(clashes), caveat=caveat, change=change)
+
+    def _breaks_towards(self, source: Source, line: Mainline) -> Iterator[Conflict]:
+        rivals, listed = self._known()[1], set[str]()
+        for comparison, ours, theirs in self._pairs(source, line):
+            if not self.finder.may_break(comparison, ours, theirs) or not rivals.counts(source, theirs):
+                continue
+            names = {name_on_remote(theirs), theirs.tip}
+            if theirs.party.kind == "fetched" and names & listed:
+                continue
+            breaks = self.finder.between(comparison, ours, theirs)
+            if breaks and not (isinstance(theirs, LocalSide) and self.is_copy(theirs.source)):
+                listed |= names
+                paths = [path for found in breaks for path in (found.their_path, found.new_path)]
+                change = other_changes.locate(comparison, theirs, paths)
+                caveat = self._caveat(ours, theirs)
+                yield Conflict(source.party, theirs.party, (), caveat=caveat, breaks=breaks, change=change)
 
     def _pairs(self, source: Source, line: Mainline) -> Iterator[tuple[Comparison, LocalSide, Side]]:
         """The sides that lead to ``line``: that itself, this machine's, other machines', and fetched ones."""
@@ -203,7 +239,7 @@ class Survey:
 
     def _note(self, source: Source, *found: Gap) -> None:
         for gap in found:
-            self._gaps[source.party.id].setdefault(gap.side.id, gap)
+            self._gaps.setdefault(source.party.id, {}).setdefault(gap.side.id, gap)
 
     def _caveat(self, ours: LocalSide, theirs: Side) -> Caveat:
         if theirs.party.is_base and not self.base_of(ours.source).is_clear:

@@ -8,7 +8,7 @@ from typing import NamedTuple
 import msgspec
 
 from synapse_git.merging.conflict import Conflict, Gap, Party
-from synapse_git.merging.trials import search, sides
+from synapse_git.merging.trials import breaks, search, sides
 from synapse_git.merging.trials.sides import Side
 from synapse_git.repo import remotes
 from synapse_git.repo.bases import Bases
@@ -17,11 +17,12 @@ from synapse_git.repo.mainlines import Mainline
 
 
 class Result(NamedTuple):
-    """``sides``: each side and base, by the party that stands for it in ``conflicts`` and ``gaps``."""
+    """``sides``: each side and base, by the party that stands for it in ``conflicts``, ``gaps`` and ``breaks``."""
 
     conflicts: list[Conflict]
     gaps: list[Gap]
     sides: dict[Party, Side]
+    breaks: list[Conflict]
 
 
 def target(here: Checkout, known: Bases, line: Mainline) -> Side:
@@ -48,20 +49,22 @@ def find(
     by_forge: bool | None = None,
 ) -> Result:
     """``into``: the base of all, instead of each one's own. The others are as for `search.find`."""
-    conflicts: dict[tuple[Party, Party], Conflict] = {}
+    conflicts: dict[tuple[Party, Party, bool], Conflict] = {}
     gaps = {side.party: Gap(side.party, why) for side in given if (why := _why_incomplete(side))}
     readable = [side for side in given if not side.problem]
     groups = [(into, readable)] if into else _grouped(here, known, readable)
     by_party = {side.party: side for side in (*given, *(base for base, _ in groups))}
     for base, members in groups:
         found = search.find(here, base, members, concerns, by_forge=by_forge)
-        for conflict in found.conflicts:
+        for conflict in (*found.conflicts, *breaks.find(here, known, base, members, concerns)):
             ours = by_party[conflict.ours]
             is_guess = conflict.theirs.is_base and not into and not known.of(ours.ref, ours.commit).is_clear
             marked = msgspec.structs.replace(conflict, caveat="unclear_base") if is_guess else conflict
-            conflicts.setdefault((conflict.ours, conflict.theirs), marked)
+            conflicts.setdefault((conflict.ours, conflict.theirs, bool(conflict.breaks)), marked)
         gaps |= {gap.side: gap for gap in found.gaps}
-    return Result([*conflicts.values()], [*gaps.values()], by_party)
+    with_files = [conflict for conflict in conflicts.values() if conflict.files]
+    with_breaks = [conflict for conflict in conflicts.values() if conflict.breaks]
+    return Result(with_files, [*gaps.values()], by_party, with_breaks)
 
 
 def _grouped(here: Checkout, known: Bases, given: Sequence[Side]) -> list[tuple[Side, list[Side]]]:

@@ -7,7 +7,7 @@ with the base anyway is not blamed on a neighbour. Uncommitted work counts as on
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from itertools import combinations
 from typing import NamedTuple
@@ -60,7 +60,7 @@ class _Ahead(NamedTuple):
     """A side that the base does not have yet. ``commit``: merged with the base; ``contested``: what conflicts there.
 
     ``changes``: what it changes in the base, see `Merger.changed`. ``above``: the directories that those lie in.
-    ``oldest``: see `Beginning`.
+    ``oldest``: see `Beginning`. ``filled``, ``vacated``: the directories with a new file, and above a deleted one.
     """
 
     side: Side
@@ -69,12 +69,20 @@ class _Ahead(NamedTuple):
     changes: dict[str, str]
     above: set[str]
     oldest: frozenset[str]
+    filled: set[str]
+    vacated: set[str]
 
     def needs_git(self, other: _Ahead) -> bool:
-        """Do the two share a commit, or has one a file where the other has a directory?"""
+        """Do the two share a commit, or has one a file where the other has a directory, or in one that it renames?"""
+        if not (self.filled.isdisjoint(other.vacated) and self.vacated.isdisjoint(other.filled)):
+            return True
         if not self.oldest.isdisjoint(other.oldest):
             return True
         return not (other.above.isdisjoint(self.changes) and self.above.isdisjoint(other.changes))
+
+
+def _above(paths: Iterable[str]) -> set[str]:
+    return {above for path in paths for above in repo_paths.upwards(os.path.dirname(path))}
 
 
 class _Search:
@@ -136,8 +144,11 @@ class _Search:
         ahead = []
         for (side, contested), commit, changes in zip(merged_sides, commits, changed, strict=True):
             if beginning := beginnings.get(side.commit):
-                above = {above for path in changes for above in repo_paths.upwards(os.path.dirname(path))}
-                ahead.append(_Ahead(side, commit, contested, changes, above, beginning.oldest))
+                filled = {os.path.dirname(path) for path, letter in changes.items() if letter == "A"} - {""}
+                vacated = _above(path for path, letter in changes.items() if letter == "D")
+                ahead.append(
+                    _Ahead(side, commit, contested, changes, _above(changes), beginning.oldest, filled, vacated)
+                )
         return ahead
 
     def _base_for(self, side: Side) -> str:

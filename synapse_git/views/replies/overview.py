@@ -9,6 +9,7 @@ from collections.abc import Sequence
 
 from msgspec import Struct, field
 
+from synapse_git.merging.conflict import Change
 from synapse_git.views.items import ListedItem
 from synapse_git.views.replies.machines import RemoteMachine
 from synapse_git.views.replies.rows import Counts, WorktreeRow, Writer
@@ -91,6 +92,14 @@ class PlaceConflict(Struct, frozen=True, kw_only=True):
     since: int
 
 
+class OtherSide(Struct, frozen=True, kw_only=True):
+    """A side that a worktree conflicts or breaks with, and whose lines this machine has. ``part``: names its diff."""
+
+    part: str
+    name: str
+    change: Change
+
+
 class Place(WorktreeRow, frozen=True, kw_only=True):
     """A worktree, or without a root the shared tree of ``project``. ``place``: its root, for display.
 
@@ -105,6 +114,7 @@ class Place(WorktreeRow, frozen=True, kw_only=True):
     losses: Sequence[Loss] = ()
     problem: str = ""
     conflicts: Sequence[PlaceConflict] = ()
+    other_sides: Sequence[OtherSide] = ()
 
 
 class Span(Struct, frozen=True):

@@ -17,7 +17,7 @@ from synapse_git.changes.work.summary import Summary
 from synapse_git.history.lines.writers import YOU
 from synapse_git.merging import wording
 from synapse_git.merging.conflict import Conflict
-from synapse_git.views import conflict_items, needs_you, worktree_rows
+from synapse_git.views import conflict_items, needs_you, other_sides, worktree_rows
 from synapse_git.views.branch_states import BranchState
 from synapse_git.views.items import Item, Kind
 from synapse_git.views.replies.overview import Agent, Ask, ChangedFile, Place, PlaceConflict, Task, Wait, Work
@@ -133,12 +133,12 @@ class Places:
             losses=details.losses,
             problem=details.problem,
             slow=details.slow,
-            conflicts=[_conflict(conflict, names) for conflict in conflicts if not conflict.theirs.is_remote],
+            conflicts=[_conflict(one, names) for one in conflicts if one.files and not one.theirs.is_remote],
+            other_sides=other_sides.listed(conflicts),
             agents=worktree_rows.agents_by_urgency(agents),
         )
-        rivals = [conflict_items.rival(conflict) for conflict in conflicts]
         has_losses = any(item.kind is Kind.LOSS and item.root == root for item in self._items)
-        return worktree_rows.with_branch(place, branch, conflicts=rivals, losses=has_losses)
+        return worktree_rows.with_branch(place, branch, conflicts=conflicts, losses=has_losses)
 
     def _with_claims(self, agent: Agent, claims: Sequence[Claim], edits: Iterable[str]) -> Agent:
         """Add its claims to an agent. ``edits``: what it edited, the latest first."""

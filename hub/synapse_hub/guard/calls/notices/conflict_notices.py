@@ -1,4 +1,4 @@
-"""Tell an agent that its lines conflict with another branch, while it can still move them.
+"""Tell an agent that its lines conflict with another branch, while it can still move them, or break with it.
 
 Nothing is queued: each hook asks for the conflicts as they are, so one that has ended is never told.
 """
@@ -14,8 +14,8 @@ from synapse_git.agents import agent_names
 from synapse_git.base import texts
 from synapse_git.base.bounded import trim
 from synapse_git.base.repo_paths import from_wire, show
-from synapse_git.merging import wording
-from synapse_git.merging.conflict import Clash, Conflict, Party
+from synapse_git.merging import break_wording, wording
+from synapse_git.merging.conflict import Break, Clash, Conflict, Party
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.dialects.agent_event import Moment
@@ -25,6 +25,7 @@ from synapse_hub.service.conflict_watch import ConflictWatch
 _KEY = "conflict "
 _MAX_SIDES = 3
 _MAX_FILES = 3
+_MAX_BREAKS = 10
 # Fewer than the keys that are remembered for an agent, or the forgotten ones would be told again at every call.
 _MAX_KEYS = 2000
 _MAX_AGENTS = 1000
@@ -53,7 +54,6 @@ class ConflictNotices:
 
     def tell_again(self, agent: str) -> None:
         """The agent commits or pushes."""
-        self._notices.forget_key(agent, *self._notices.told_keys(agent, _KEY))
         self._publishing[agent] = None
         trim(self._publishing, _MAX_AGENTS)
 
@@ -62,39 +62,48 @@ class ConflictNotices:
         if run.event.moment is Moment.START:  # perhaps under the name of an earlier session
             self._places.pop(run.agent, None)
         home = run.home.outer if run.home else None
-        if home and not self._tell_of(run.agent, home, "Your work"):
+        if home and not self._tell_of(run.agent, home, ""):
             return
         for root in list(self._places.get(run.agent, ())):
             if (home and root == home.root) or not os.path.lexists(f"{root}/.git"):
                 continue
             if here := run.checkouts.around(root):
-                self._tell_of(run.agent, here, f"Your work in {show(root)}")
+                self._tell_of(run.agent, here, root)
         self._publishing.pop(run.agent, None)
 
-    def _tell_of(self, agent: str, here: Checkout, subject: str) -> bool:
-        """False if the comparison is not ready."""
+    def _tell_of(self, agent: str, here: Checkout, directory: str) -> bool:
+        """False if the comparison is not ready. ``directory``: the root of ``here``, '' if the agent is in it."""
         conflicts = self._watch.of(here.common_dir).conflicts_of(here)
         if conflicts is None:
             return False
         prefix = f"{_KEY}{here.tree()} "
         told = set(self._notices.told_keys(agent, prefix))
-        lasting = {prefix + _key(found, clash) for found in conflicts for clash in found.files}
-        self._notices.forget_key(agent, *(told - lasting))
-        if len(told & lasting) >= _MAX_KEYS:
+        settled = set[str]()
+        for found in conflicts:
+            for item in _items(found):
+                # A commit or a push is a reminder only for the side that is to act.
+                if agent not in self._publishing or _leaves_it_to_them(found, item):
+                    settled.add(prefix + _key(found, item))
+        self._notices.forget_key(agent, *(told - settled))
+        told &= settled
+        if len(told) >= _MAX_KEYS:
             return True
         news, keys = [], list[str]()
         for found in conflicts:
-            untold = [clash for clash in found.files if prefix + _key(found, clash) not in told]
-            if files := tuple(clash for clash in untold if self._is_own(agent, here, clash)):
-                news.append(msgspec.structs.replace(found, files=files))
-                keys += [prefix + _key(found, clash) for clash in files]
+            untold = [item for item in _items(found) if prefix + _key(found, item) not in told]
+            if own := [item for item in untold if self._is_own(agent, here, item)]:
+                files = tuple(item for item in own if isinstance(item, Clash))
+                breaks = tuple(item for item in own if isinstance(item, Break))
+                news.append(msgspec.structs.replace(found, files=files, breaks=breaks))
+                keys += [prefix + _key(found, item) for item in own]
         if news:
-            self._notices.say(agent, self._text(agent, subject, news), keys[:_MAX_KEYS])
+            self._notices.say(agent, self._text(agent, directory, news), keys[:_MAX_KEYS])
         return True
 
-    def _is_own(self, agent: str, here: Checkout, clash: Clash) -> bool:
+    def _is_own(self, agent: str, here: Checkout, item: Clash | Break) -> bool:
         """A file concerns those who wrote to it. A committed one also concerns whoever commits or pushes here."""
-        recorder, path = self._guard.work.checkout(here).recorder, from_wire(clash.path)
+        recorder = self._guard.work.checkout(here).recorder
+        path = from_wire(item.our_path if isinstance(item, Break) else item.path)
         state = recorder.store.file(recorder.id, path)
         if state and any(owner.may_be(agent) for owner in state.ownership.owners):
             return True
@@ -103,15 +112,17 @@ class ConflictNotices:
         entries = recorder.store.latest_entries_of(recorder.id, path, _MAX_ENTRIES)
         return any(stored.entry.writer.may_be(agent) and not stored.entry.moved for stored in entries)
 
-    def _text(self, agent: str, subject: str, conflicts: Sequence[Conflict]) -> str:
+    def _text(self, agent: str, directory: str, conflicts: Sequence[Conflict]) -> str:
         """Those that the agent can do something about come first."""
-        conflicts = sorted(conflicts, key=lambda found: not _to_act_on(found))
+        conflicts = sorted(conflicts, key=lambda found: not (found.breaks or _to_act_on(found)))
+        subject = f"Your work in {show(directory)}" if directory else "Your work"
         lines = []
         for found in conflicts[:_MAX_SIDES]:
             lines += self._describe(agent, subject, found)
+            lines += [f"  {line}" for line in wording.how_to_look(found, directory)]
         if len(conflicts) > _MAX_SIDES:
             lines.append(f"For {len(conflicts) - _MAX_SIDES} more:  synapse-git conflicts")
-        return "\n".join([*lines, *_advice(conflicts[:_MAX_SIDES])])
+        return "\n".join([*lines, *_advice(conflicts[:_MAX_SIDES], directory)])
 
     def _other_side(self, agent: str, theirs: Party) -> str:
         """With its agents, by the names under which `send` reaches them."""
@@ -131,6 +142,8 @@ class ConflictNotices:
 
     def _describe(self, agent: str, subject: str, found: Conflict) -> list[str]:
         other = self._other_side(agent, found.theirs)
+        if found.breaks:
+            return _describe_breaks(subject, other, found)
         if not found.certain and not found.with_driver:
             paths = texts.few([*map(wording.path_of, found.files)])
             return [f"synapse-git: The work of {other} also changes {paths}. The lines cannot be compared yet."]
@@ -147,21 +160,42 @@ class ConflictNotices:
         return lines
 
 
-def _key(found: Conflict, clash: Clash) -> str:
+def _describe_breaks(subject: str, other: str, found: Conflict) -> list[str]:
+    lines = [f"synapse-git: {subject} will break when it is merged with {other}. Git will not notice this:"]
+    theirs = wording.name(found.theirs) if found.theirs.is_base else "that branch"
+    lines += [f"  {break_wording.what(one, 'your work', theirs)}" for one in found.breaks[:_MAX_BREAKS]]
+    if len(found.breaks) > _MAX_BREAKS:
+        lines.append(f"  and {len(found.breaks) - _MAX_BREAKS} more:  synapse-git conflicts")
+    return lines
+
+
+def _items(found: Conflict) -> Sequence[Clash | Break]:
+    return found.files or found.breaks
+
+
+def _key(found: Conflict, item: Clash | Break) -> str:
     """A file is news again if its conflict is of another kind: after "also changes", or once it is deleted."""
-    kind = "changed" if clash.kind == "inserted" else clash.kind
-    return f"{found.theirs.id} {kind} {wording.path_of(clash)}"
+    if isinstance(item, Break):
+        return f"{found.theirs.id} {item.kind} {item.name} {show(from_wire(item.path))}"
+    kind = "changed" if item.kind == "inserted" else item.kind
+    return f"{found.theirs.id} {kind} {wording.path_of(item)}"
+
+
+def _leaves_it_to_them(found: Conflict, item: Clash | Break) -> bool:
+    """Of two writers who are both told, only the later one acts. If both moved their lines, they might meet again."""
+    if isinstance(item, Break) and item.is_ours:
+        return not found.theirs.is_base
+    return found.theirs.kind in ("worktree", "outline") and item.ours_first
 
 
 def _to_act_on(found: Conflict) -> list[Clash]:
-    """Of two writers who are both told, only the later one acts. If both moved their lines, they might meet again."""
-    both_are_told = found.theirs.kind in ("worktree", "outline")
-    return [clash for clash in found.certain if not (both_are_told and clash.ours_first)]
+    return [clash for clash in found.certain if not _leaves_it_to_them(found, clash)]
 
 
-def _advice(conflicts: Sequence[Conflict]) -> list[str]:
+def _advice(conflicts: Sequence[Conflict], directory: str) -> list[str]:
     sentences = []
     for found in conflicts:
+        sentences += [_for_break(found, one, directory) for one in found.breaks if not one.ours_first]
         if found.with_driver and not found.certain:
             sentences.append("Go on, and tell the user that it may conflict.")
         for clash in _to_act_on(found):
@@ -176,6 +210,22 @@ def _advice(conflicts: Sequence[Conflict]) -> list[str]:
             else:
                 sentences.append("Where the task needs this change, go on, and tell the user about the conflict.")
     return [*dict.fromkeys(sentences)] or ["You need not do anything."]
+
+
+def _for_break(found: Conflict, one: Break, directory: str) -> str:
+    if found.caveat == "unfetched":
+        return f"Tell the user. {wording.MAY_BE_MERGED}"
+    if one.kind == "number":
+        return wording.RENUMBER
+    if found.theirs.is_base:
+        return break_wording.update_from_base(found, directory)
+    if one.kind == "twice":
+        return "Give yours another name if it does something else. Otherwise go on, and tell the user."
+    if not one.is_ours:
+        return "That change is not merged yet, so keep your code working as it is. Go on, and tell the user about this."
+    if one.is_removal:
+        return "Go on, and tell the user. If your task allows it, keep the old name as an alias."
+    return "Go on, and tell the user. If your task allows it, keep the old calls working, such as by a default value."
 
 
 def _for_base(found: Conflict) -> str:

@@ -1,0 +1,87 @@
+"""The words for a merge that is clean and breaks. Agents' notices, the views, `conflicts` and `land` all use these."""
+
+from __future__ import annotations
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.repo_paths import WirePath
+from synapse_git.merging import wording
+from synapse_git.merging.conflict import Break, Conflict
+
+_SHOWN = 20
+_MAX_PARAMETERS_CHARACTERS = 200
+
+
+def what(found: Break, ours: str, theirs: str) -> str:
+    """Where it breaks, and why. ``ours``, ``theirs``: what the sentence calls the two sides."""
+    user, changer = (theirs, ours) if found.is_ours else (ours, theirs)
+    name, other = texts.said(found.name), _shown(found.other)
+    place = wording.at_lines(_shown(found.path), found.lines)
+    match found.kind:
+        case "gone":
+            return f"{place}: {user} uses {name}, which {changer} {_fate(found)}"
+        case "module" if found.new_path:
+            return f"{place}: {user} imports {other}, which {changer} moves to {_shown(found.new_path)}"
+        case "module":
+            return f"{place}: {user} imports {other}, which {changer} deletes"
+        case "arguments":
+            now = f"{name}({texts.said(found.parameters, most=_MAX_PARAMETERS_CHARACTERS)})"
+            return (
+                f"{place}: {user} calls {name} with arguments that no longer fit: {changer} makes it {now} in {other}"
+            )
+        case "twice":
+            return f"{place}: {ours} defines {name}, and so does {theirs} in {other}"
+        case "number":
+            return f"{place}: {ours} takes the same number as {other} in {theirs}"
+
+
+def _fate(found: Break) -> str:
+    if found.new_name:
+        return f"renames to {texts.said(found.new_name)} in {_shown(found.new_path or found.other)}"
+    if found.new_path:
+        return f"moves from {_shown(found.other)} to {_shown(found.new_path)}"
+    return f"removes from {_shown(found.other)}, or renames"
+
+
+def _shown(path: WirePath) -> str:
+    return repo_paths.show(repo_paths.from_wire(path))
+
+
+def headline(conflict: Conflict) -> str:
+    """One sentence without a full stop."""
+    names = dict.fromkeys(texts.said(found.name) for found in conflict.breaks)
+    paths = dict.fromkeys(_shown(found.path) for found in conflict.breaks)
+    return f"{wording.both(conflict)} will break when merged: {texts.few([*names])} in {texts.few([*paths])}"
+
+
+def paragraph(conflict: Conflict, ours: str = "", theirs: str = "") -> list[str]:
+    """A heading, and a line for each break. ``ours``, ``theirs``: longer names for the sides of one machine."""
+    sides = f"{ours} and {theirs}" if ours else wording.both(conflict)
+    lines = [f"{sides} will break when they are merged"]
+    for found in conflict.breaks[:_SHOWN]:
+        lines.append(f"  {what(found, wording.name(conflict.ours), wording.name(conflict.theirs))}")
+    if len(conflict.breaks) > _SHOWN:
+        lines.append(f"  and {len(conflict.breaks) - _SHOWN} more: synapse-git conflicts --json")
+    return lines
+
+
+def advice(conflict: Conflict, directory: str = "") -> str:
+    """What a person can do. ``directory``: as for `wording.advice`."""
+    kinds = {found.kind for found in conflict.breaks}
+    if conflict.caveat == "unfetched":
+        return wording.MAY_BE_MERGED
+    if kinds == {"number"}:
+        return wording.RENUMBER
+    if conflict.theirs.is_base:
+        return update_from_base(conflict, directory)
+    if any(found.is_removal for found in conflict.breaks):
+        return "Whoever merges second has to mend it, unless the old name stays as an alias."
+    return "Whoever merges second has to mend it."
+
+
+def update_from_base(conflict: Conflict, directory: str = "") -> str:
+    base = wording.name(conflict.theirs)
+    if conflict.caveat == "unclear_base":
+        return wording.update_from_base(conflict)
+    if not conflict.ours.worktree:
+        return f"Merge {base} into {wording.name(conflict.ours)}, and then mend those lines."
+    return f"Update the branch from {base}, and then mend those lines. To update: {wording.merge(conflict, directory)}"

@@ -1,0 +1,74 @@
+"""One side changes the parameters of a function in Python, and the other has a new call that no longer fits."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from synapse_git.base.repo_paths import to_wire
+from synapse_git.languages.symbols import Declarations, Definition, Form, Use
+from synapse_git.merging.breaks import modules
+from synapse_git.merging.breaks.side_code import FileChange, SideCode
+from synapse_git.merging.conflict import Break, lines_of
+
+
+def find(changer: SideCode, user: SideCode) -> Iterator[Break]:
+    """Raises: CheckoutError."""
+    for name in sorted(changer.reshaped.keys() & user.gained.keys()):
+        for path in changer.reshaped[name]:
+            yield from _of_function(changer, user, path, name)
+
+
+def _of_function(changer: SideCode, user: SideCode, path: str, name: str) -> Iterator[Break]:
+    change = changer.change(path)
+    old = _only(changer.before(change), name)
+    new = _only(changer.after(change), name) if old and old.signature else None
+    if not (old and old.signature and new and new.signature) or old.owner != new.owner:
+        return
+    if old.signature == new.signature:
+        return
+    rows: dict[str, set[int]] = {}
+    for caller, use in user.new_uses([name]):
+        misfits = use.call and old.signature.accepts(use.call) and not new.signature.accepts(use.call)
+        if misfits and _calls(changer, user, caller, use, path, old):
+            rows.setdefault(caller.path, set()).add(use.row)
+    own = _only(user.after(user.change(path)), name) if rows else None
+    if own is None or own.signature != old.signature:  # with a change of its own, the result is not known
+        return
+    for calling_path, found in rows.items():
+        yield Break("arguments", name, to_wire(calling_path), lines_of(found), to_wire(path), new.signature.text)
+
+
+def _only(declared: Declarations | None, name: str) -> Definition | None:
+    """None unless the file defines the name exactly once."""
+    found = [one for one in declared.definitions if one.name == name] if declared else []
+    return found[0] if len(found) == 1 else None
+
+
+def _calls(changer: SideCode, user: SideCode, caller: FileChange, use: Use, path: str, function: Definition) -> bool:
+    """Will the merged call reach ``function``, which is in ``path``?"""
+    before, after = user.before(caller), user.after(caller)
+    if before is None or after is None:
+        return False
+    if function.owner:
+        classes = [one for one in after.definitions if one.name == function.owner]
+        return use.form is Form.OWN and caller.old_path == path and any(use.row in one.rows for one in classes)
+    if not use.module:
+        return use.form is Form.PLAIN and caller.old_path == path and not after.has_every_name
+    if use.through in before.imports:
+        theirs = changer.after(changer.change(caller.old_path))
+        if theirs is None or use.through not in theirs.imports:
+            return False
+    return _leads_to(user, caller.path, use, path)
+
+
+def _leads_to(user: SideCode, importer: str, use: Use, path: str) -> bool:
+    """Directly, or through a package above the file that imports the function from it."""
+    if modules.names_file(user, importer, use.module, path):
+        return True
+    package = path
+    while package := package.rpartition("/")[0]:
+        init = f"{package}/__init__.py"
+        if modules.names_file(user, importer, use.module, init) and (declared := user.after(user.change(init))):
+            sources = [one for one in declared.imports if one.alias == one.name == use.name]
+            return len(sources) == 1 and modules.names_file(user, init, sources[0].module, path)
+    return False

@@ -1,0 +1,84 @@
+"""The words on the lines that a change adds and removes. They tell which files are worth parsing. Pure."""
+
+from __future__ import annotations
+
+import re
+import sys
+from collections import Counter
+from collections.abc import Collection, Iterable, Sequence
+from typing import NamedTuple
+
+WORD = re.compile(r"[\w$]+")
+
+_PYTHON_BINDING = re.compile(
+    r"\s*(?:async\s+)?(?:def|class)\s+(\w+)"
+    r"|\s*(?:from\s+\S+\s+)?import\b(.*)"
+    r"|\s*([\w.,()\[\] ]+?)\s*(?::|=(?!=))"
+    r"|\s*([\w, ]+)\)?\s*(?:#.*)?$"  # a line of a wrapped import
+)
+_PYTHON_HEADER = re.compile(r"def\s+(\w+)\s*\(.{0,4000}?\)\s*(?:->|:)", re.DOTALL)
+_PYTHON_CLASS = re.compile(r"^class\s+(\w+)", re.MULTILINE)
+_COMMENT_OR_STRING = re.compile(r"""//.*|/\*.*|^\s*\*.*|"[^"]*"|'[^']*'""")
+_MAX_LINE_CHARACTERS = 1000  # longer ones are generated
+_KEYWORDS = frozenset(
+    {"self", "this", "return", "if", "else", "for", "in", "as", "try", "def", "import", "const", "let", "func", "fn"}
+)
+
+
+class ChangedLines(NamedTuple):
+    """Rows count from 0. ``gained``: the words on added lines. ``lost``: those whose definition may be gone.
+
+    ``reshaped``: the functions of Python whose parameters may have changed.
+    """
+
+    added_rows: Collection[int] = ()
+    removed_rows: Collection[int] = ()
+    gained: frozenset[str] = frozenset()
+    lost: frozenset[str] = frozenset()
+    reshaped: frozenset[str] = frozenset()
+
+
+def between(old: bytes, new: bytes, family: str) -> ChangedLines:
+    """A line that has only moved within the file is no change."""
+    old_text, new_text = (content.decode(errors="replace").replace("\r\n", "\n") for content in (old, new))
+    old_lines, new_lines = old_text.split("\n"), new_text.split("\n")
+    balance = Counter(new_lines)
+    balance.subtract(Counter(old_lines))
+    added = {line for line, count in balance.items() if count > 0 and len(line) <= _MAX_LINE_CHARACTERS}
+    removed = {line for line, count in balance.items() if count < 0 and len(line) <= _MAX_LINE_CHARACTERS}
+    if family == "Python":
+        lost, reshaped = _bound_in_python(removed), _reshaped(old_text, new_text)
+    else:
+        lost, reshaped = _rarer(removed, added, balance), frozenset()
+    return ChangedLines(_rows(new_lines, added), _rows(old_lines, removed), _words(added), lost, reshaped)
+
+
+def _rows(lines: Sequence[str], wanted: Collection[str]) -> frozenset[int]:
+    return frozenset(row for row, line in enumerate(lines) if line in wanted)
+
+
+def _words(lines: Iterable[str]) -> frozenset[str]:
+    return frozenset(map(sys.intern, set(WORD.findall("\n".join(lines))) - _KEYWORDS))
+
+
+def _bound_in_python(lines: Iterable[str]) -> frozenset[str]:
+    matches = filter(None, map(_PYTHON_BINDING.match, lines))
+    return _words(found[found.lastindex or 0] for found in matches)
+
+
+def _rarer(removed: Iterable[str], added: Iterable[str], balance: Counter[str]) -> frozenset[str]:
+    """The words that the code has less often than before, and those that JavaScript may have ceased to export."""
+    counts = Counter[str]()
+    for line in (*removed, *added):
+        for word in WORD.findall(_COMMENT_OR_STRING.sub("", line)):
+            counts[word] += balance[line]
+    exports = [line for line in removed if "export" in line]
+    return _words([*exports, *(word for word, count in counts.items() if count < 0)])
+
+
+def _reshaped(old: str, new: str) -> frozenset[str]:
+    headers = {header[0] for header in _PYTHON_HEADER.finditer(new)}
+    names = {header[1] for header in _PYTHON_HEADER.finditer(old) if header[0] not in headers}
+    if "__init__" in names:
+        names.update(_PYTHON_CLASS.findall(old))
+    return frozenset(names)

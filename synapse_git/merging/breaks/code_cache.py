@@ -1,0 +1,94 @@
+"""Parse the versions of a repository's files, and keep the answers by version."""
+
+from __future__ import annotations
+
+import os
+from collections import defaultdict
+from collections.abc import Collection, Mapping, Sequence
+from functools import lru_cache
+
+from synapse_git.base import repo_paths
+from synapse_git.base.bounded import trim
+from synapse_git.languages import parsers
+from synapse_git.languages.source import Mention, Source
+from synapse_git.languages.symbols import Declarations, Use
+from synapse_git.merging.breaks import changed_lines
+from synapse_git.merging.breaks.changed_lines import ChangedLines
+from synapse_git.merging.outlines.contents import Contents, Version
+from synapse_git.repo import git
+
+_MAX_CHANGES = 10_000
+_MAX_ANSWERS = 2000
+# A syntax tree is large, and is needed only for the few questions that follow each other.
+_MAX_TREES = 4
+
+
+class CodeCache:
+    """For one repository, and one thread at a time. Methods may raise `CheckoutError`."""
+
+    def __init__(self, common_dir: str, contents: Contents) -> None:
+        self.contents = contents
+        self._common_dir = common_dir
+        self._files_with: dict[tuple[str, str, str], Sequence[str]] = {}
+        self._source = lru_cache(_MAX_TREES)(self._parse)
+        self.changed_lines = lru_cache(_MAX_CHANGES)(self._changed_lines)
+        self.declarations = lru_cache(_MAX_ANSWERS)(self._declarations)
+        self.uses = lru_cache(_MAX_ANSWERS)(self._uses)
+        self.mentions = lru_cache(_MAX_ANSWERS)(self._mentions)
+
+    def text(self, version: Version) -> bytes:
+        return self.contents.read(version) or b""
+
+    def files_with(self, commit: str, family: str, names: Collection[str]) -> Mapping[str, Sequence[str]]:
+        """For each name, the files of a language in ``commit`` that have it as a word."""
+        trim(self._files_with, _MAX_ANSWERS)
+        if unknown := [name for name in names if (commit, family, name) not in self._files_with]:
+            found = self._grep(commit, family, unknown)
+            self._files_with |= {(commit, family, name): [*found.get(name, ())] for name in unknown}
+        return {name: self._files_with[commit, family, name] for name in names}
+
+    def _grep(self, commit: str, family: str, names: Sequence[str]) -> Mapping[str, Collection[str]]:
+        options = ["--no-color", "--no-line-number", "--no-column", "--no-recurse-submodules", "-a", "-z", "-owF"]
+        patterns = [word for name in names for word in ("-e", name)]
+        files = [f"*{extension}" for extension in parsers.extensions(family)]
+        env = {**git.scrubbed(os.environ), "GIT_NO_LAZY_FETCH": "1"}
+        words = ["--git-dir", self._common_dir, "grep", "--full-name", *options, *patterns, commit, "--", *files]
+        status, printed, errors = git.ask(["-C", self._common_dir, *words], env)
+        if status > 1 or errors:  # Git only warns of a file that a partial clone lacks
+            raise git.GitFailed(f"git grep failed: {errors}")
+        found = defaultdict[str, dict[str, None]](dict)
+        for line in repo_paths.from_bytes(printed).split(f"{commit}:")[1:]:
+            path, _, name = line.removesuffix("\n").partition("\0")
+            found[name][path] = None
+        return found
+
+    def _changed_lines(self, family: str, old: Version, new: Version) -> ChangedLines:
+        texts = self.text(old), self.text(new)
+        if old == new or max(map(len, texts)) > parsers.MAX_PARSED_BYTES:
+            return ChangedLines()
+        return changed_lines.between(*texts, family)
+
+    def _parse(self, path: str, version: Version) -> Source | None:
+        content = self.contents.read(version)
+        return None if content is None else parsers.source(path, content)
+
+    def _declarations(self, path: str, version: Version) -> Declarations | None:
+        """None if the file does not parse. One that does not exist declares nothing."""
+        if not version:
+            return Declarations((), frozenset())
+        source = self._source(path, version)
+        return source.declarations() if source else None
+
+    def _uses(self, path: str, version: Version, names: frozenset[str]) -> Sequence[Use]:
+        source = self._source(path, version) if version else None
+        return source.uses(names) if source else ()
+
+    def _mentions(self, path: str, version: Version, name: str) -> Sequence[Mention] | None:
+        """None if the file has the word, and does not parse."""
+        content = self.contents.read(version)
+        if not version or (content is not None and name.encode() not in content):
+            return ()
+        source = self._source(path, version)
+        if source is None or self.declarations(path, version) is None:
+            return None
+        return [*source.mentions([name])]

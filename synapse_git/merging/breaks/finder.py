@@ -1,0 +1,154 @@
+"""Find what breaks when two sides are merged. The hooks, the views, `conflicts` and `land` all ask here.
+
+Words are compared first, and only the files whose changed lines share one are parsed. In doubt nothing is reported.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from typing import NamedTuple
+
+from msgspec import structs
+
+from synapse_git.base.repo_paths import from_wire
+from synapse_git.merging.breaks import arguments, gone, numbers, twice
+from synapse_git.merging.breaks.code_cache import CodeCache
+from synapse_git.merging.breaks.removals import LocalRemover, PeerRemover
+from synapse_git.merging.breaks.side_code import SideCode
+from synapse_git.merging.conflict import Break, Conflict
+from synapse_git.merging.outlines.commit_graph import CommitGraph
+from synapse_git.merging.outlines.comparison import Comparison
+from synapse_git.merging.outlines.contents import Contents
+from synapse_git.merging.outlines.outline import Removed
+from synapse_git.merging.outlines.sides import LocalSide, PeerSide, Side
+from synapse_git.repo import git
+
+MAX_BREAKS = 100
+"""More between two sides are not reported."""
+
+
+class _Local(NamedTuple):
+    changes: SideCode
+    remover: LocalRemover
+
+
+class Finder:
+    """For one repository, and one thread at a time. Methods may raise `CheckoutError`."""
+
+    def __init__(self, common_dir: str, graph: CommitGraph, contents: Contents) -> None:
+        self._graph = graph
+        self._contents = contents
+        self._code = CodeCache(common_dir, contents)
+
+    def may_break(self, comparison: Comparison, ours: LocalSide, theirs: Side) -> bool:
+        """A quick check, which parses none of this machine's work."""
+        if not theirs.paths or ours.party.id == theirs.party.id:
+            return False
+        if not ours.prefixed_numbers.keys().isdisjoint(theirs.prefixed_numbers):
+            return True
+        our = self._local(ours).changes
+        if not our.paths:
+            return False
+        if isinstance(theirs, PeerSide):
+            return bool(theirs.outline.removed) or comparison.fetched_part(theirs) is not None
+        their = self._local(theirs).changes
+        if not their.paths:
+            return False
+        if _may_lose(our, their) or _may_lose(their, our) or any(twice.neighbours(our, their)):
+            return True
+        return comparison.share_commits(ours, theirs)
+
+    def between(self, comparison: Comparison, ours: LocalSide, theirs: Side) -> tuple[Break, ...]:
+        """None where a partial clone lacks a file that would tell."""
+        try:
+            if isinstance(theirs, PeerSide):
+                found = self._with_peer(comparison, ours, theirs)
+            else:
+                found = self._with_local(comparison, ours, theirs)
+            found.sort(key=lambda one: (from_wire(one.path), one.lines, one.name))
+            return tuple(_with_order(one, ours, theirs) for one in found[:MAX_BREAKS])
+        except git.GitFailed:
+            return ()
+
+    def removed(self, side: LocalSide) -> tuple[Removed, ...]:
+        """What the outline of ``side`` says of the names that it has removed."""
+        try:
+            return self._local(side).remover.positions()
+        except git.GitFailed:
+            return ()
+
+    def _with_local(self, comparison: Comparison, ours: LocalSide, theirs: LocalSide) -> list[Break]:
+        # As for conflicts, Git is asked what is merged already only after a first pass has found something.
+        if not comparison.share_commits(ours, theirs) and not any(self._compare(ours, theirs)):
+            return []
+        pair = comparison.aligned(ours, theirs)
+        return [*self._compare(pair.ours, pair.theirs)] if pair else []
+
+    def _with_peer(self, comparison: Comparison, ours: LocalSide, peer: PeerSide) -> list[Break]:
+        fetched = comparison.fetched_part(peer)
+        pushed = self._with_local(comparison, ours, fetched) if fetched else []
+        found = []
+        if any(self._by_outline(ours, peer)):
+            found = [*self._by_outline(comparison.after_shared_commits(ours, peer), peer)]
+        if peer.outline.removed is not None:  # the outline is newer than the push, which says more about a name
+            listed = {one.subject for one in found}
+            pushed = [one for one in pushed if one.subject in listed or one.is_ours or not one.is_removal]
+        return [*{one.subject: one for one in (*found, *pushed)}.values()]
+
+    def _by_outline(self, ours: LocalSide, peer: PeerSide) -> Iterator[Break]:
+        yield from numbers.find(self._contents, ours, peer)
+        if peer.outline.removed and self._graph.has(peer.base):
+            if not isinstance(peer.parsed, PeerRemover):
+                peer.parsed = PeerRemover(self._code, peer)
+            yield from gone.find(peer.parsed, self._local(ours).changes)
+
+    def _compare(self, ours: LocalSide, theirs: LocalSide) -> Iterator[Break]:
+        yield from numbers.find(self._contents, ours, theirs)
+        our, their = self._local(ours), self._local(theirs)
+        yield from gone.find(their.remover, our.changes)
+        yield from arguments.find(their.changes, our.changes)
+        yield from _as_ours(gone.find(our.remover, their.changes))
+        yield from _as_ours(arguments.find(our.changes, their.changes))
+        yield from twice.find(our.changes, their.changes)
+
+    def _local(self, side: LocalSide) -> _Local:
+        if not isinstance(side.parsed, _Local):
+            changes = SideCode(self._code, side)
+            side.parsed = _Local(changes, LocalRemover(changes))
+        return side.parsed
+
+
+def _may_lose(changer: SideCode, user: SideCode) -> bool:
+    used = user.gained.keys()
+    return not (used.isdisjoint(changer.lost.keys()) and used.isdisjoint(changer.reshaped.keys()))
+
+
+def _as_ours(found: Iterable[Break]) -> Iterator[Break]:
+    return (structs.replace(one, is_ours=True) for one in found)
+
+
+def _with_order(found: Break, ours: Side, theirs: Side) -> Break:
+    """Of two equal additions, the later one gives way."""
+    if found.kind not in ("twice", "number") or theirs.party.kind not in ("worktree", "outline"):
+        return found
+    is_first = _written_at(ours, from_wire(found.path)) < _written_at(theirs, from_wire(found.other))
+    return structs.replace(found, ours_first=is_first)
+
+
+def _written_at(side: Side, path: str) -> float:
+    file = side.file(path)
+    return min((span.written_at for span in (file and file.spans) or ()), default=0.0)
+
+
+def without_repeats(conflicts: Sequence[Conflict]) -> list[Conflict]:
+    """What breaks with a side's base is not blamed on another side too."""
+    with_base = {(found.ours, one.subject) for found in conflicts if found.theirs.is_base for one in found.breaks}
+    kept = []
+    for found in conflicts:
+        breaks = found.breaks
+        if not found.theirs.is_base:
+            users = {False: found.ours, True: found.theirs}
+            breaks = tuple(one for one in breaks if (users[one.is_ours], one.subject) not in with_base)
+        if breaks:
+            kept.append(structs.replace(found, breaks=breaks))
+    return kept

@@ -1,0 +1,31 @@
+"""Both sides add a file with the same number after a prefix, such as ``ADR-007-cache.md`` and ``ADR-007-queue.md``."""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Iterator
+
+from synapse_git.base.repo_paths import to_wire
+from synapse_git.merging import numbered_files
+from synapse_git.merging.conflict import Break
+from synapse_git.merging.outlines.contents import Contents
+from synapse_git.merging.outlines.sides import Side
+
+
+def find(contents: Contents, ours: Side, theirs: Side) -> Iterator[Break]:
+    """Only where the base shows that the number counts up. Raises: CheckoutError."""
+    reported = set[str]()
+    for place in sorted(ours.prefixed_numbers.keys() & theirs.prefixed_numbers.keys()):
+        our_paths, their_paths = ours.prefixed_numbers[place], theirs.prefixed_numbers[place]
+        path = min(our_paths)
+        if path in reported or not numbered_files.are_different(our_paths, their_paths):
+            continue
+        prefix, number = place
+        existing = contents.beside(ours.base, path)
+        numbers = {
+            found for one in existing for before, found in numbered_files.after_prefixes(one) if before == prefix
+        }
+        # Where the base has this very number, several files share one on purpose.
+        if numbers and min(numbers) < number and number not in numbers:
+            reported.add(path)
+            yield Break("number", f"{posixpath.basename(prefix)}{number}", to_wire(path), (), to_wire(min(their_paths)))

@@ -1,0 +1,51 @@
+"""The other side's lines of a conflict, for the live view and the page."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import closing
+
+from msgspec import structs
+
+from synapse_git.base.repo_paths import from_wire
+from synapse_git.merging import wording
+from synapse_git.merging.attributes import Attributes
+from synapse_git.merging.conflict import Change, Conflict
+from synapse_git.merging.outlines.contents import Contents, on_disk
+from synapse_git.repo.git_objects import GitObjects
+from synapse_git.views.replies.overview import OtherSide
+
+PREFIX = "other:"
+"""The name of such a part begins with this."""
+
+
+def listed(conflicts: Sequence[Conflict]) -> list[OtherSide]:
+    """One for each side whose change is on this machine. ``conflicts``: those of one worktree."""
+    sides: dict[str, OtherSide] = {}
+    for conflict in conflicts:
+        change, part = conflict.change, PREFIX + conflict.theirs.id
+        if change is None or not change.paths:
+            continue
+        if part in sides:  # it both conflicts and breaks
+            earlier = sides[part].change
+            paths = tuple(dict.fromkeys((*earlier.paths, *change.paths)))
+            change = structs.replace(change, paths=paths, worktree=change.worktree or earlier.worktree)
+        sides[part] = OtherSide(part=part, name=wording.name(conflict.theirs), change=change)
+    return [*sides.values()]
+
+
+def patch(common_dir: str, change: Change) -> bytes:
+    """As ``git diff`` prints it, with untracked files too. Raises: CheckoutError."""
+    from synapse_git.base.libgit2 import pygit2
+
+    patches, root = [], from_wire(change.worktree)
+    with closing(GitObjects(common_dir)) as objects:
+        contents = Contents(objects, Attributes(common_dir))
+        for path in map(from_wire, change.paths):
+            version = on_disk(root, path) if root else contents.in_commit(change.tip, path)
+            old = contents.read(contents.in_commit(change.base, path))
+            new = contents.read(version, like=old)
+            if old != new and (new is not None or not version):
+                name = path.encode(errors="replace").decode()
+                patches.append(pygit2.Patch.create_from(old, new, old_as_path=name, new_as_path=name).data)
+    return b"".join(patches)

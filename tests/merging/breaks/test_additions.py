@@ -1,0 +1,109 @@
+"""A name or a number that both sides add, and a new file in a renamed directory."""
+
+import pytest
+
+from tests.merging.breaks.pair import Pair, received
+
+FRAMES = {
+    "a.py": "a = 1\n{}b = 2\nc = 3\nd = 4\n{}e = 5\n",
+    "a.ts": "a();\n{}b();\nc();\nd();\n{}e();\n",
+    "a.go": "package a\n{}var b int\nvar c int\nvar d int\n{}var e int\n",
+    "a.rs": "fn a() {{}}\n{}fn b() {{}}\nfn c() {{}}\nfn d() {{}}\n{}fn e() {{}}\n",
+    "A.java": "class A {{\n{}int b;\nint c;\nint d;\n{}}}\n",
+}
+
+
+@pytest.mark.parametrize(
+    ("path", "first", "second", "is_twice"),
+    [
+        ("a.py", "def clamp(): ...", "", True),
+        ("a.py", "clamp = 1", "class clamp: ...", True),
+        ("a.py", "def _(clamp): ...", "", False),
+        ("a.py", "import clamp", "", False),
+        ("a.py", "@overload\ndef clamp(): ...", "", False),
+        ("a.py", "if a:\n    def clamp(): ...", "", False),
+        ("a.py", "class A:\n    clamp = 1", "class B:\n    clamp = 1", False),
+        ("a.ts", "export const clamp = 1;", "function clamp() {}", True),
+        ("a.ts", "function clamp(a: string): void;", "function clamp(a: number): void;", False),
+        ("a.ts", "interface clamp {}", "", False),
+        ("a.ts", "type clamp = 1;", "const clamp = 1;", False),
+        ("a.go", "func clamp() {}", "", True),
+        ("a.go", "func init() { clamp() }", "", False),
+        ("a.go", "var _ = clamp", "", False),
+        ("a.go", "func (a A) clamp() {}", "func (b B) clamp() {}", False),
+        ("a.rs", "fn clamp() {}", "", True),
+        ("a.rs", "#[cfg(unix)]\nfn clamp() {}", "#[cfg(windows)]\nfn clamp() {}", False),
+        ("A.java", "void clamp(int a) {}", "void clamp(int b) {}", True),
+        ("A.java", "void clamp(int a) {}", "void clamp(long a) {}", False),
+    ],
+)
+def test_both_add_a_name_to_one_file(box, path, first, second, is_twice):
+    frame = FRAMES[path]
+    texts = frame.format("", ""), frame.format(f"{first}\n", ""), frame.format("", f"{second or first}\n")
+    found = Pair(box, *({path: text} for text in texts)).breaks()
+    assert [(one.kind, one.name) for one in found] == [("twice", "clamp")] * is_twice
+
+
+@pytest.mark.parametrize("second", ["def clamp(): ...\n", "def clamp(a): ...\n"])
+def test_one_place_is_merged_into_one_or_is_a_plain_conflict(box, second):
+    texts = (FRAMES["a.py"].format(added, "") for added in ("", "def clamp(): ...\n", second))
+    assert Pair(box, *({"a.py": text} for text in texts)).breaks() == []
+
+
+@pytest.mark.parametrize(
+    ("path", "start", "is_twice"),
+    [
+        ("p/c.go", "package p", True),
+        ("q/c.go", "package p", False),
+        ("p/c_test.go", "package p_test", False),
+        ("p/c_windows.go", "package p", False),
+        ("p/c.go", "//go:build cgo\n\npackage p", False),
+    ],
+)
+def test_both_add_a_name_to_one_package_of_go(box, path, start, is_twice):
+    function = "\n\nfunc clamp() {}\n"
+    pair = Pair(box, {"p/a.go": "package p\n"}, {"p/b.go": f"package p{function}"}, {path: start + function})
+    assert [(one.kind, one.other) for one in pair.breaks()] == [("twice", "p/b.go")] * is_twice
+
+
+@pytest.mark.parametrize(
+    ("existing", "first", "second", "is_twice"),
+    [
+        ("ADR-006-a.md", "ADR-007-b.md", "ADR-007-c.md", True),
+        ("2031_01_05_000001_a.sql", "2031_01_05_000002_b.sql", "2031_01_05_000002_c.sql", True),
+        ("20310105-1-a.sql", "20310105-2-b.sql", "20310105-2-c.sql", True),
+        ("ADR-006-a.md", "ADR-007-b.md", "ADR-008-c.md", False),
+        ("ADR-006-a.md", "ADR-007-b.md", "ADR-007-b.svg", False),
+        ("RFC-006-a.md", "ADR-007-b.md", "ADR-007-c.md", False),
+        ("ADR-008-a.md", "ADR-007-b.md", "ADR-007-c.md", False),
+        ("2031-01-04-a.md", "2031-01-05-b.md", "2031-01-05-c.md", False),
+        ("notes-2031-01-04-a.md", "notes-2031-01-05-b.md", "notes-2031-01-05-c.md", False),
+        ("sha1_a.txt", "sha256_b.txt", "sha256_c.txt", False),
+    ],
+)
+def test_both_take_a_number_after_a_prefix(box, existing, first, second, is_twice):
+    pair = Pair(box, *({f"docs/{name}": name} for name in (existing, first, second)))
+    expected = [("number", f"docs/{first}")] * is_twice
+    assert [(one.kind, one.other) for one in pair.breaks()] == expected
+    assert box.synapse("conflicts", cwd=pair.root).code == 0
+    assert [(one.kind, one.other) for one in pair.breaks(machines=received(pair.send_one()))] == expected
+
+
+@pytest.mark.parametrize(
+    ("kept", "added", "setting"),
+    [
+        ({}, "docs/new", "conflict"),
+        ({}, "docs/new", "true"),
+        ({}, "docs/deeper/new", "conflict"),
+        ({}, "new", "conflict"),
+        ({"docs/kept": "kept"}, "docs/new", "conflict"),
+    ],
+)
+def test_a_new_file_in_a_renamed_directory_conflicts_as_in_git(box, kept, added, setting):
+    pair = Pair(box, {"docs/a": "text\n", **kept}, {"docs/a": None, "manual/a": "text\n"}, {added: "new\n"})
+    pair.git("config", "merge.directoryRenames", setting)
+    by_git = box.git("merge-tree", "--write-tree", "one", "two", cwd=pair.root).code
+    assert box.synapse("conflicts", cwd=pair.root).code == by_git
+    with pair.survey() as survey:
+        found = [clash.path for source in survey.own() for one in survey.conflicts(source) for clash in one.files]
+    assert found == [added, added] * by_git

@@ -1,0 +1,219 @@
+"""A new use of a name that the other side has removed, on this machine and from an outline."""
+
+import msgspec
+import pytest
+
+from synapse_git.merging.outlines.outline import Removed
+from tests.merging.breaks.pair import Pair, received
+
+PY = "def total(net):\n    return net * 2\n\n\ndef other():\n    return 1\n"
+PY_CLASS = "class Cart:\n    def total(self):\n        return 2\n\n    def other(self):\n        return 1\n"
+JS = "export function total(net) {\n  return net * 2;\n}\n\nexport const other = 1;\n"
+COMMON_JS = "function total(net) {\n  return net * 2;\n}\nmodule.exports = { total };\n"
+JS_CLASS = "class Cart {\n  total() {\n    return 2;\n  }\n}\n"
+TS = "export interface total {\n  net: number;\n}\n"
+GO = "package cart\n\nfunc total(net int) int {\n\treturn net * 2\n}\n"
+GO_TYPE = "package cart\n\ntype Cart struct{}\n\nfunc (c *Cart) total() int {\n\treturn 2\n}\n"
+RUST = "pub fn total(net: i32) -> i32 {\n    net * 2\n}\n"
+RUST_TYPE = "pub struct Cart;\n\nimpl Cart {\n    pub fn total(&self) -> i32 {\n        2\n    }\n}\n"
+JAVA = "package shop;\n\nclass Cart {\n  static int total(int net) {\n    return net * 2;\n  }\n}\n"
+MANIFESTS = {"go.mod": "module example.com/shop\n", "Cargo.toml": '[package]\nname = "my-shop"\n'}
+
+DEFINING = {
+    "py": ("src/cart.py", PY),
+    "py class": ("src/cart.py", PY_CLASS),
+    "js": ("src/cart.js", JS),
+    "common js": ("src/cart.js", COMMON_JS),
+    "js class": ("src/cart.js", JS_CLASS),
+    "ts": ("src/cart.ts", TS),
+    "go": ("cart/cart.go", GO),
+    "go type": ("cart/cart.go", GO_TYPE),
+    "rust": ("src/cart.rs", RUST),
+    "rust type": ("src/cart.rs", RUST_TYPE),
+    "java": ("shop/Cart.java", JAVA),
+}
+
+USES = [
+    ("py", "src/new.py", "from cart import total\n"),
+    ("py", "src/new.py", "from .cart import total as sum_up\n"),
+    ("py", "tests/new.py", "import cart\n\ncart.total(1)\n"),
+    ("py", "new.py", "from src import cart as c\n\n\ndef f():\n    return c.total(1)\n"),
+    ("py", "new.py", "def f():\n    import src.cart\n    return src.cart.total\n"),
+    ("py", "src/cart.py", PY + "\n\nprint(f'{total(1)}')\n"),
+    ("py class", "src/new.py", "from cart import Cart\nclass Big(Cart):\n    def f(self):\n        self.total()\n"),
+    ("js", "src/new.js", "import { total as sum } from './cart.js';\n"),
+    ("js", "new.tsx", "import * as cart from './src/cart';\nconst a = <b>{cart.total(1)}</b>;\n"),
+    ("js", "src/index.js", "export { total } from './cart';\n"),
+    ("js", "src/cart.js", JS + "console.log(total(1));\n"),
+    ("common js", "src/new.js", "const { total } = require('./cart');\n"),
+    ("common js", "src/new.js", "const cart = require('./cart');\ncart.total(1);\n"),
+    ("common js", "src/new.js", "require('./cart').total(1);\n"),
+    ("js class", "src/cart.js", JS_CLASS + "class Big extends Cart {\n  f() { this.total(); }\n}\n"),
+    ("ts", "src/new.ts", "import type { total } from './cart.js';\n"),
+    ("go", "cart/new.go", "package cart\n\nfunc f() int { return total(1) }\n"),
+    ("go", "main.go", 'package main\n\nimport "example.com/shop/cart"\n\nvar a = cart.total(1)\n'),
+    ("go type", "cart/new.go", "package cart\n\nfunc (c Cart) f() int { return c.total() }\n"),
+    ("rust", "src/new.rs", "use crate::cart::{total, other};\n"),
+    ("rust", "tests/new.rs", "use my_shop::total;\n"),
+    ("rust", "src/new.rs", "fn f() { cart::total(1); }\n"),
+    ("rust", "src/new.rs", "fn f() { assert_eq!(crate::cart::total(1), 2); }\n"),
+    ("rust", "src/cart.rs", RUST + "\nmod tests {\n    use super::*;\n    fn f() { total(1); }\n}\n"),
+    ("rust type", "src/new.rs", "impl Cart {\n    fn f(&self) -> i32 { self.total() }\n}\n"),
+    ("rust type", "src/new.rs", "use crate::cart::Cart;\nfn f() { Cart::total(&Cart); }\n"),
+    ("java", "shop/New.java", "class New { int a = Cart.total(1); }\n"),
+    ("java", "app/New.java", "import static shop.Cart.total;\nclass New {}\n"),
+    ("java", "app/New.java", "import shop.Cart;\nclass New extends Cart { int f() { return total(1); } }\n"),
+]
+
+NO_USES = [
+    ("py", "src/new.py", "# total\nprint('total')\n"),
+    ("py", "src/new.py", "def f(total):\n    return total\n"),
+    ("py", "src/new.py", "def f():\n    total = 1\n    return lambda: total\n"),
+    ("py", "src/new.py", "print([total for total in range(2)], dict(total=1))\n"),
+    ("py", "src/new.py", "def total():\n    pass\n\n\ntotal()\n"),
+    ("py", "src/new.py", "from numbers_lib import total\n\ntotal(1)\n"),
+    ("py", "src/new.py", "import order\n\norder.total()\norder.cart.total()\n"),
+    ("py", "src/new.py", "import cart\n\n\ndef f(cart):\n    return cart.total\n"),
+    ("py", "src/new.py", "from numbers_lib import *\n\ntotal(1)\n"),
+    ("py", "src/new.py", "try:\n    from cart import total\nexcept ImportError:\n    pass\n"),
+    ("py", "src/new.py", "from cart import total\n\ndef broken(:\n"),
+    ("py", "src/new.py", "class Other:\n    def f(self):\n        return self.total\n"),
+    ("py", "src/new.js", "total(1);\n"),
+    ("py class", "src/new.py", "from cart import Cart\n\nCart().total()\n"),
+    ("py class", "src/new.py", "class Big(Cart):\n    total = 1\n    def f(self):\n        self.total\n"),
+    ("js", "src/new.js", "// total\nconsole.log('total', `total`, { total: 1 }, order.total);\n"),
+    ("js", "src/new.js", "function f({ total }) { return total; }\nconst g = (total) => total;\n"),
+    ("js", "src/new.js", "import { total } from 'cart';\ntotal(1);\n"),
+    ("js", "src/new.js", "import total from './cart';\ntotal(1);\n"),
+    ("js", "src/new.js", "const total = 1;\nconsole.log(total);\n"),
+    ("js", "src/new.jsx", "const a = <total />;\n"),
+    ("js", "src/new.js", "import { total } from './cart';\nfunction (\n"),
+    ("go", "cart/new.go", "package cart\n\nfunc f() int {\n\ttotal := 1\n\treturn total\n}\n"),
+    ("go", "cart/new.go", "package cart\n\nvar a = Order{total: 1}.total\n"),
+    ("go", "main.go", 'package main\n\nimport "example.org/cart"\n\nvar a = cart.total(1)\n'),
+    ("go type", "cart/new.go", "package cart\n\nfunc f(c Order) int { return c.total() }\n"),
+    ("rust", "src/new.rs", "use money::total;\nfn f() { total(1); }\n"),
+    ("rust", "src/new.rs", "use money::*;\nfn f() { total(1); }\n"),
+    ("rust", "src/new.rs", "#[arg(total)]\nfn f(cart: Order) { let total = cart.total(); g(total); }\n"),
+    ("rust type", "src/new.rs", "fn f() { Order::total(); }\n"),
+    ("java", "shop/New.java", "class New { int f(Cart cart, int total) { return cart.total() + total; } }\n"),
+    ("java", "app/New.java", "import other.Cart;\nclass New { int a = Cart.total(1); }\n"),
+]
+
+
+def renamed(box, defining, path, text):
+    file, old = DEFINING[defining]
+    return Pair(box, {file: old, **MANIFESTS}, {file: old.replace("total", "amount")}, {path: text})
+
+
+def summary(breaks):
+    return [(found.kind, found.name, found.path) for found in breaks]
+
+
+@pytest.mark.parametrize(("defining", "path", "text"), USES)
+def test_a_new_use_of_a_renamed_definition_breaks(box, defining, path, text):
+    pair = renamed(box, defining, path, text)
+    [found] = pair.breaks()
+    assert (found.kind, found.name, found.path, found.new_name) == ("gone", "total", path, "amount")
+    assert pair.breaks("one") == [msgspec.structs.replace(found, is_ours=True)]
+    sent = pair.send_one()
+    assert b"amount" not in (wire := msgspec.json.encode(sent)) and b'"total' not in wire
+    assert pair.breaks(machines=received(sent)) == [msgspec.structs.replace(found, new_name="")]
+
+
+@pytest.mark.parametrize(("defining", "path", "text"), NO_USES)
+def test_what_only_looks_like_a_use_does_not(box, defining, path, text):
+    pair = renamed(box, defining, path, text)
+    assert pair.breaks() == pair.breaks(machines=received(pair.send_one())) == []
+
+
+IMPORT = {"new.py": "from cart import total\n"}
+WITHOUT = "def other():\n    return 1\n"
+PLAIN_CALL = {"cart.py": PY + "\n\ntotal(1)\n"}
+
+
+@pytest.mark.parametrize(
+    ("base", "one", "two", "expected"),
+    [
+        # What the name has become.
+        ({}, {"cart.py": WITHOUT, "tax.py": PY}, IMPORT, [("gone", "total", "new.py")]),
+        ({}, {"cart.py": "from tax import total\n", "tax.py": PY}, IMPORT, []),
+        ({}, {"cart.py": "from tax import *\n", "tax.py": PY}, IMPORT, []),
+        ({}, {"cart.py": WITHOUT + "def __getattr__(name): ...\n"}, IMPORT, []),
+        ({}, {"cart.py": WITHOUT + "total = other\n"}, IMPORT, []),
+        ({}, {"cart.py": "def other(:\n"}, IMPORT, []),
+        # Any other use needs the name to be gone from all code.
+        ({"a.py": "x.total\n"}, {"cart.py": WITHOUT}, PLAIN_CALL, []),
+        ({"a.py": "total(:\n"}, {"cart.py": WITHOUT}, PLAIN_CALL, []),
+        ({"a.py": "# total\n", "a.js": "total"}, {"cart.py": WITHOUT}, PLAIN_CALL, [("gone", "total", "cart.py")]),
+        ({"a.py": "def max(): ...\n\nb = 1\n"}, {"a.py": "b = 1\n"}, {"a.py": "def max(): ...\n\nb = 1\nmax()\n"}, []),
+        # An import that was there, and a use that was.
+        (IMPORT, {"cart.py": WITHOUT, "new.py": ""}, {"new.py": "from cart import total\n\n\n\ntotal()\n"}, [("gone", "total", "new.py")]),
+        (IMPORT, {"cart.py": WITHOUT, "tax.py": PY, "new.py": "from tax import total\n"}, {"new.py": "from cart import total\n\n\ntotal()\n"}, []),
+        (IMPORT, {"cart.py": WITHOUT}, {"new.py": "from cart import total, other\n"}, []),
+        (IMPORT, {"cart.py": WITHOUT}, {"new.py": None, "moved.py": IMPORT["new.py"]}, []),
+        # Modules.
+        ({}, {"cart.py": None, "basket.py": PY}, IMPORT, [("module", "cart", "new.py")]),
+        ({}, {"cart.py": None}, {"new.py": "import cart\n"}, [("module", "cart", "new.py")]),
+        ({}, {"cart.py": None, "cart/__init__.py": PY}, IMPORT, []),
+        ({}, {"cart.py": None, "src/cart.py": PY}, IMPORT, []),
+        ({"app/cart.py": PY}, {"cart.py": None}, {"app/new.py": "import cart\n"}, []),
+        ({"p/__init__.py": "", "p/json.py": ""}, {"p/json.py": None}, {"p/new.py": "import json\n"}, []),
+        ({"p/__init__.py": "", "p/a.py": ""}, {"p/a.py": None}, {"new.py": "from p import a\n"}, [("module", "a", "new.py")]),
+        ({"p/__init__.py": "", "p/a.py": ""}, {"p/__init__.py": None}, {"new.py": "import p\n"}, []),
+        ({"p/__init__.py": "from . import a\n", "p/a.py": ""}, {"p/__init__.py": ""}, {"new.py": "from p import a\n"}, []),
+        ({"p/a.py": PY}, {"p/a.py": None, "q/a.py": PY}, {"p/new.py": "from .a import total\n"}, []),
+        ({"my-cart.js": JS}, {"my-cart.js": None}, {"a.js": "import './my-cart';\n"}, [("module", "my-cart", "a.js")]),
+        ({"cart.js": JS}, {"cart.js": None, "cart.ts": JS}, {"a.js": "import { total } from './cart';\n"}, []),
+        ({"cart.js": JS}, {"cart.js": "export * from './tax';\n"}, {"a.js": "import { total } from './cart';\n"}, []),
+        ({"cart.js": JS}, {"cart.js": JS.removeprefix("export ")}, {"a.js": "import { total } from './cart';\n"}, [("gone", "total", "a.js")]),
+        ({"lib.rs": "mod cart;\n", "cart.rs": RUST}, {"lib.rs": "", "cart.rs": None}, {"a.rs": "use crate::cart;\n"}, [("gone", "cart", "a.rs")]),
+        ({"a.go": GO}, {"a.go": "package cart\n", "b.go": GO}, {"c.go": "package cart\n\nvar a = total(1)\n"}, []),
+        ({"shop/Cart.java": JAVA}, {"shop/Cart.java": None}, {"shop/A.java": "class A { Cart c; }\n"}, [("gone", "Cart", "shop/A.java")]),
+    ],
+)
+def test_the_merged_code_decides(box, base, one, two, expected):
+    pair = Pair(box, {"cart.py": PY, **base}, one, two)
+    assert summary(pair.breaks()) == expected
+    assert summary(pair.breaks(machines=received(pair.send_one()))) == expected
+
+
+def test_the_base_is_blamed_once_it_has_the_rename(box):
+    pair = renamed(box, *USES[0])
+    pair.git("merge", "-q", "--squash", "one")
+    pair.git("commit", "-qm", "squashed")
+    with pair.survey() as survey:
+        found = {source.party.branch: survey.breaks(source) for source in survey.own()}
+    assert [conflict.theirs.is_base for conflict in found["two"]] == [True]
+    assert found["one"] == found["main"] == []
+
+
+def test_a_branch_that_continues_another_does_not_break_it(box):
+    pair = Pair(box, {"cart.py": PY}, {}, IMPORT)
+    script = "git switch -qC one two; sed -i.old s/total/amount/ *.py; git commit -qam rename; git switch -q main"
+    box.done("sh", "-ec", script, cwd=pair.root)
+    assert pair.breaks() == []
+
+
+def test_a_fetched_branch_is_read_where_an_older_hub_has_dropped_the_positions(box):
+    pair = renamed(box, *USES[0])
+    tip = pair.git("rev-parse", "one")
+    stripped = msgspec.structs.replace(pair.send_one(), removed=None)
+    assert pair.breaks(machines=received(stripped)) == []
+    fetched = msgspec.structs.replace(stripped, tip=tip)
+    assert [found.new_name for found in pair.breaks(machines=received(fetched))] == ["amount"]
+    with_alias_since = msgspec.structs.replace(fetched, removed=())
+    assert pair.breaks(machines=received(with_alias_since)) == []
+
+
+def test_a_peers_positions_count_only_where_a_definition_is(box):
+    pair = renamed(box, *USES[0])
+    sent = pair.send_one()
+    assert sent.removed == (Removed("src/cart.py", 1, 4, everywhere=True),)
+    places = [("src/cart.py", 1, 5), ("src/cart.py", 9999, 4), ("src/cart.py", 0, 0), ("go.mod", 1, 0), ("a.py", 1, 4)]
+    wrong = tuple(Removed(*place, everywhere=True) for place in places)
+    assert pair.breaks(machines=received(msgspec.structs.replace(sent, removed=wrong))) == []
+    assert pair.breaks(machines=received(msgspec.structs.replace(sent, base="2" * 40))) == []
+    for removed in ([["../cart.py", 1, 4, True]], [["a.py", -1, 4, True]], [["a.py", 1, 4, True]] * 201):
+        with pytest.raises(ValueError, match=r"\.\.|removed"):
+            received(msgspec.structs.replace(sent, removed=removed))
