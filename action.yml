@@ -1,5 +1,5 @@
 name: Conflicts between pull requests
-description: Comments on open pull requests that would conflict with each other. It never fails a check.
+description: Comments on open pull requests that would conflict or break with each other. It never fails a check.
 inputs:
   token:
     description: May write comments on pull requests.

@@ -1,4 +1,4 @@
-"""Keeps one comment on each open pull request that would conflict with another open one; for `action.yml`.
+"""Keeps one comment on each open pull request that would conflict or break with another one; for `action.yml`.
 
 It does not read the workflow's event, so any trigger will do. It runs in a clone with the whole history of the base
 branches. Nothing of a pull request is checked out or run.
@@ -20,6 +20,15 @@ import httpx
 MARK = "<!-- conflicts between pull requests -->"
 MOST_FILES = 20
 PAGE_SIZE = 100
+CONFLICTS = "This changes the same lines as other open pull requests. Whoever merges second has to resolve it."
+BREAKS = "Git will not notice it, but this breaks when it is merged with:"
+BREAK_WORDS = {
+    "gone": "{path} uses {name}, which is removed from {other} or renamed",
+    "module": "{path} imports {other}, which is deleted or moved",
+    "arguments": "{path} calls {name}, whose parameters change in {other}",
+    "twice": "both define {name} in {path}",
+    "number": "{path} and {other} take the same number",
+}
 
 
 def main() -> int:
@@ -40,7 +49,7 @@ def main() -> int:
                 problems.append(f"#{number} cannot be compared: {why}")
                 continue
             try:
-                tell(number, comment(number, found["conflicts"]))
+                tell(number, comment(number, found))
             except httpx.HTTPError as error:
                 problems.append(f"#{number} cannot be commented on: {error}")
     for problem in problems:
@@ -50,8 +59,6 @@ def main() -> int:
 
 def compare(base: str, numbers: list[int]) -> dict[str, Any]:
     """What `synapse-git conflicts` says of these pull requests into ``base``."""
-    if len(numbers) < 2:
-        return {"conflicts": [], "unknown": []}
     # Those that were fetched before are closed by now, or have another base.
     git("update-ref", "--stdin", stdin=git("for-each-ref", "--format=delete %(refname)", "refs/pull"))
     heads = [f"+refs/pull/{number}/head:refs/pull/{number}/head" for number in numbers]
@@ -68,21 +75,46 @@ def git(*arguments: str, stdin: bytes = b"") -> bytes:
     return subprocess.run(["git", *arguments], input=stdin, stdout=subprocess.PIPE, check=True).stdout
 
 
-def comment(number: int, conflicts: list[dict[str, Any]]) -> str:
+def comment(number: int, found: dict[str, Any]) -> str:
     """What to say; '' if there is nothing. GitHub itself tells of conflicts with the base branch."""
-    lines = []
-    for conflict in conflicts:
-        branches = {side["branch"] for side in conflict["sides"]}
-        others = branches - {f"pull/{number}/head"}
-        if len(others) == 1 and others != branches and (other := others.pop()).startswith("pull/"):
-            files = [json.dumps(file["path"], ensure_ascii=False).replace("`", "'") for file in conflict["files"]]
-            more = [f"{len(files) - MOST_FILES} more"] * (len(files) > MOST_FILES)
-            listed = ", ".join([*(f"`{file[1:-1]}`" for file in files[:MOST_FILES]), *more])
-            lines.append(f"- #{other.split('/')[1]}: {listed}")
-    if not lines:
+    conflicts, breaks = [], []
+    for conflict in found["conflicts"]:
+        if (other := other_side(number, conflict)).startswith("#"):
+            conflicts.append(f"- {other}: {listed([code(file['path']) for file in conflict['files']])}")
+    for pair in found["breaks"]:
+        if other := other_side(number, pair):
+            breaks.append(f"- {other}: {listed([*map(describe, pair['breaks'])], '; ')}")
+    paragraphs = []
+    if conflicts:
+        paragraphs += [CONFLICTS, "\n".join(sorted(conflicts))]
+    if breaks:
+        paragraphs += [BREAKS, "\n".join(sorted(breaks))]
+    return MARK + "\n" + "\n\n".join(paragraphs) if paragraphs else ""
+
+
+def other_side(number: int, pair: dict[str, Any]) -> str:
+    """Such as ``#7``; '' if the pair is not about this pull request."""
+    branches = [side["branch"] for side in pair["sides"]]
+    if f"pull/{number}/head" not in branches:
         return ""
-    start = "This changes the same lines as other open pull requests. Whoever merges second has to resolve it."
-    return "\n".join([MARK, start, "", *sorted(lines)])
+    branches.remove(f"pull/{number}/head")
+    if branches[0].startswith("pull/"):
+        return f"#{branches[0].split('/')[1]}"
+    return "the base branch" if branches[0].startswith("refs/remotes/") else ""
+
+
+def describe(found: dict[str, Any]) -> str:
+    return BREAK_WORDS[found["kind"]].format(**{key: code(found[key]) for key in ("name", "path", "other")})
+
+
+def code(text: object) -> str:
+    """A pull request's text, which must not be read as Markdown."""
+    return "`" + json.dumps(text, ensure_ascii=False).replace("`", "'")[1:-1] + "`"
+
+
+def listed(items: list[str], separator: str = ", ") -> str:
+    more = [f"{len(items) - MOST_FILES} more"] * (len(items) > MOST_FILES)
+    return separator.join([*items[:MOST_FILES], *more])
 
 
 def tell(number: int, text: str) -> None:

@@ -120,3 +120,27 @@ def test_a_comment_comes_and_goes_with_the_conflict(box: Box, github: GitHub) ->
     propose(box, github, 7, "a.txt", 10)
     github.locked.add(6)
     assert (7, "- #6: `a.txt`") in comments(status=1), "one that cannot be commented on does not stop the others"
+
+
+def test_a_comment_names_a_break_with_another_pull_request_and_then_with_the_base(box: Box, github: GitHub) -> None:
+    box.done("git", "init", "-q", "--bare", "github.git")
+    box.cwd = box.init("author")
+    script = """
+    save() { git add .; git commit -qm change; git push -q origin "HEAD:$1"; }
+    git remote add origin ../github.git; echo 'total = 1' >cart.py; save main
+    git switch -qc rename; echo 'amount = 1' >cart.py; save refs/pull/6/head
+    git switch -qc use main; echo 'from cart import total' >bill.py; save refs/pull/8/head
+    git clone -q ../github.git ../runner"""
+    box.done("sh", "-ec", script)
+    github.pulls.update({6: "main", 8: "main"})
+    host, port = github.server_address[:2]
+    env = {"GITHUB_API_URL": f"http://{host!s}:{port}", "GITHUB_REPOSITORY": "shop/shop", "GITHUB_TOKEN": "secret"}
+
+    def comment() -> str:
+        box.done(sys.executable, SCRIPT, cwd=box.cwd.parent / "runner", env=env)
+        return next(body for pull, body in github.comments.values() if pull == 8)
+
+    assert comment().endswith("- #6: `bill.py` uses `total`, which is removed from `cart.py` or renamed")
+    box.done("git", "push", "-q", "origin", "rename:main")
+    del github.pulls[6]
+    assert "- the base branch: `bill.py` uses `total`" in comment()

@@ -23,7 +23,14 @@ def test_two_machines_show_a_claim_a_refusal_and_a_warning_and_leave_nothing(box
     monkeypatch.setattr(stage, "play", note_hubs_and_play)
     ended = box.synapse("demo", "--team", env={"TMPDIR": str(scratch)})
     assert ended.code == 0, ended.text
-    story = ["will conflict with branch", "claimed docs/guide.md", "SCOPE_CONFLICT", "held by ben/", "team init"]
+    story = [
+        "will conflict with branch",
+        "your work uses logout",
+        "claimed docs/guide.md",
+        "SCOPE_CONFLICT",
+        "held by ben/",
+        "team init",
+    ]
     places = [ended.out.index(text) for text in story]
     assert places == sorted(places) and "remember-me" in ended.out
     assert list(scratch.iterdir()) == [] and not (box.state / "hub.toml").exists()

@@ -1,9 +1,9 @@
-"""The story of ``demo --team``: a warning of a conflict, a forwarded claim, and a refused commit."""
+"""The story of ``demo --team``: warnings of a conflict and of a break, a forwarded claim, and a refused commit."""
 
 from __future__ import annotations
 
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import ExitStack
 from functools import partial
 
@@ -29,7 +29,7 @@ def set_up(env: Mapping[str, str], place: str, hubs: ExitStack) -> Story:
     bens_agent = Actor("ben/claude-1", "magenta", member, session="claude-2")
     return Story(
         f"Ana and Ben each have a machine, a branch and a coding agent. Ben has joined Ana's team, {_TEAM}.\n"
-        "Edits warn of conflicts. A typed claim is forwarded to her machine, and counts on both.",
+        "Edits warn of conflicts, and of merges that will break. A typed claim counts on both machines.",
         [
             Scene(anas_agent, edit=Edit("login(user)", "login(user, remember=False)")),
             Scene(
@@ -37,7 +37,15 @@ def set_up(env: Mapping[str, str], place: str, hubs: ExitStack) -> Story:
                 edit=Edit("login(user)", "login(user, code)"),
                 shows=True,
                 must_say="will conflict",
-                wait=partial(_wait_for_outline, member),
+                wait=partial(_wait_for_outline, member, _changes_code),
+            ),
+            Scene(anas_agent, edit=Edit("def logout(user)", "def sign_out(user)")),
+            Scene(
+                bens_agent,
+                edit=Edit("login(user, code): ...", "login(user, code): logout(user)"),
+                shows=True,
+                must_say="will break",
+                wait=partial(_wait_for_outline, member, _removes_a_name),
             ),
             Scene(bens_agent, f"synapse-git claim {GUIDE} -t rewrite", shows=True),
             Scene(
@@ -64,17 +72,21 @@ def _form_team(owner: Machine, member: Machine) -> None:
     invited.run(f'printf %s "$TOKEN" | synapse-git team join {invitation.url} --name ben')
 
 
-def _wait_for_outline(machine: Machine) -> None:
+def _wait_for_outline(machine: Machine, has_edit: Callable[[outline.Outline], bool]) -> None:
     """Wait until the machine knows of the other's edit. After a timeout the scene fails, and says so."""
     deadline = time.monotonic() + _TIMEOUT_S
-    while CODE not in _changed_elsewhere(machine) and time.monotonic() < deadline:
+    while not any(map(has_edit, _outlines_of_others(machine))) and time.monotonic() < deadline:
         time.sleep(_POLL_S)
 
 
-def _changed_elsewhere(machine: Machine) -> list[object]:
+def _outlines_of_others(machine: Machine) -> list[outline.Outline]:
     reply = hub_client.query(machine.env, "/v2/outlines").document
-    paths: list[object] = []
-    for other in decode(reply["machines"], list[outline.Machine]):
-        for work in other.outlines:
-            paths += [file.path for file in work.files]
-    return paths
+    return [work for other in decode(reply["machines"], list[outline.Machine]) for work in other.outlines]
+
+
+def _removes_a_name(work: outline.Outline) -> bool:
+    return bool(work.removed)
+
+
+def _changes_code(work: outline.Outline) -> bool:
+    return any(file.path == CODE for file in work.files)
