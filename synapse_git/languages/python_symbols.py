@@ -35,7 +35,7 @@ def declarations(tree: ast.Module, content: bytes) -> Declarations:
             has_every_name |= node.names[0].name == "*"
         elif isinstance(node, ast.Global):
             definitions += [_definition(name, node, node, "", lines) for name in node.names]
-    has_every_name |= any(definition.name == "__getattr__" for definition in definitions)
+    has_every_name |= any(definition.name == "__getattr__" and not definition.owner for definition in definitions)
     return Declarations(tuple(definitions), frozenset(imports), has_every_name)
 
 

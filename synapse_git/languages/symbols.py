@@ -71,6 +71,11 @@ class Declarations(NamedTuple):
     package: str = ""
     is_conditional: bool = False
 
+    @property
+    def has_every_member(self) -> bool:
+        """Can a class of Python in this file supply any attribute?"""
+        return any(definition.name == "__getattr__" for definition in self.definitions)
+
 
 class Form(Enum):
     """``PLAIN``: ``total``. ``OWN``: ``self.total``. ``QUALIFIED``: ``cart.total``, where ``cart`` is a module.

@@ -10,6 +10,7 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.merging.conflict import Clash, Conflict, Gap, Kind, Party
 
 _SHOWN_FILES = 20
+_SHOWN_NEW_FILES = 3
 _ID_DIGITS = 12
 _WHAT: dict[Kind, str] = {
     "changed": "both change the same or adjacent lines",
@@ -143,8 +144,10 @@ def how_to_look(conflict: Conflict, directory: str = "") -> list[str]:
         git = f"git -C {texts.shell(root or directory)}" if root or directory else "git"
         commits = base if root else f"{base} {change.tip[:_ID_DIGITS]}"
         lines.append(f"To see its change: {git} diff {commits} -- {' '.join(tracked)}")
-    if new := [texts.shell(f"{root}/{repo_paths.from_wire(path)}") for path in change.untracked]:
-        lines.append(f"To see what it has not added to Git yet: cat {' '.join(new)}")
+    for path in change.untracked[:_SHOWN_NEW_FILES]:
+        # This form of `git diff` exits with 1 when it has shown something.
+        file = texts.shell(f"{root}/{repo_paths.from_wire(path)}")
+        lines.append(f"To see its new file: git diff --no-index /dev/null {file} || true")
     return lines
 
 

@@ -11,8 +11,6 @@ from typing import TypeVar
 from msgspec import structs
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.merging.conflict import Conflict
-from synapse_git.views import conflict_items
 from synapse_git.views.branch_states import BranchState, OnRemote
 from synapse_git.views.replies.rows import Landing, Need, WorktreeRow, Writer
 
@@ -20,11 +18,14 @@ R = TypeVar("R", bound=WorktreeRow)
 W = TypeVar("W", bound=Writer)
 
 
-def with_branch(row: R, branch: BranchState, *, conflicts: Sequence[Conflict], losses: bool) -> R:
-    """Add the branch's state, ``need`` and ``progress`` to a row."""
+def with_branch(row: R, branch: BranchState, *, conflicts: Sequence[str], losses: bool, breaks: bool = False) -> R:
+    """Add the branch's state, ``need`` and ``progress`` to a row. ``conflicts``: the names of the other sides.
+
+    ``breaks``: it merges cleanly with some side, and the result is broken.
+    """
     has_uncommitted = any(agent.work.files for agent in row.agents)
     if (branch.remote is OnRemote.MERGED or branch.has_landed) and not has_uncommitted:
-        conflicts = ()  # the hub may not have compared it since
+        conflicts, breaks = (), False  # the hub may not have compared it since
     return structs.replace(
         row,
         branch=os.fsencode(branch.branch).decode("utf-8", "replace"),
@@ -36,8 +37,8 @@ def with_branch(row: R, branch: BranchState, *, conflicts: Sequence[Conflict], l
         pull_request=texts.said(branch.pull_request, most=None),
         subject=texts.said(branch.subject),
         landing=_landing(branch),
-        need=_need(branch, row.agents, conflicts=bool(conflicts), losses=losses),
-        progress=_progress(branch, conflicts),
+        need=_need(branch, row.agents, conflicts=bool(conflicts) or breaks, losses=losses),
+        progress=_progress(branch, conflicts, breaks=breaks),
     )
 
 
@@ -55,8 +56,7 @@ def _landing(branch: BranchState) -> Landing | None:
     )
 
 
-def _progress(branch: BranchState, predicted: Sequence[Conflict]) -> str:
-    conflicts = [conflict_items.rival(conflict) for conflict in predicted if conflict.files]
+def _progress(branch: BranchState, conflicts: Sequence[str], *, breaks: bool) -> str:
     words = [f"{branch.ahead} ahead"] if branch.ahead else []
     if not branch.operation and (branch.remote is OnRemote.MERGED or branch.has_landed):
         done = ", ".join([*words, "merged" if branch.remote is OnRemote.MERGED else "landed"])
@@ -69,7 +69,7 @@ def _progress(branch: BranchState, predicted: Sequence[Conflict]) -> str:
         words.append("failed before")
     if conflicts:
         words.append("conflicts")
-    elif predicted:
+    elif breaks:
         words.append("will break")
     if branch.remote and not branch.operation:
         words.append(branch.remote)

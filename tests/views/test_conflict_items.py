@@ -30,7 +30,8 @@ def test_a_landing_that_failed_at_a_conflict_is_no_second_item(box):
     ((text, advice),) = items(box)
     assert text == "two did not land" and advice.startswith("Resolve the conflict. Try again: ")
     as_person(box, "synapse-git seen")
-    assert items(box) == [("two and main conflict in src/a.py", "See: synapse-git conflicts")]
+    assert items(box) == []
+    assert "two and main conflict in 1 file" in box.synapse("conflicts").out
 
 
 def test_a_fetched_branch_is_shown_only_where_it_conflicts(box):

@@ -209,8 +209,10 @@ def _rows(
             agents=worktree_rows.agents_by_urgency(agents),
             conflicts=status_conflicts.local(conflicts, worktrees),
         )
+        rivals = [conflict_items.rival(conflict) for conflict in conflicts if conflict.files]
+        breaks = any(conflict.breaks for conflict in conflicts)
         has_losses = any(item.kind is Kind.LOSS and item.root == worktree.root for item in items)
-        rows.append(worktree_rows.with_branch(row, worktree.branch, conflicts=conflicts, losses=has_losses))
+        rows.append(worktree_rows.with_branch(row, worktree.branch, conflicts=rivals, losses=has_losses, breaks=breaks))
     return rows
 
 

@@ -44,22 +44,13 @@ class Finder:
         """A quick check, which parses none of this machine's work."""
         if not theirs.paths or ours.party.id == theirs.party.id:
             return False
-        if not ours.prefixed_numbers.keys().isdisjoint(theirs.prefixed_numbers):
-            return True
-        our = self._local(ours).changes
-        if not our.paths:
+        try:
+            return self._have_something_in_common(comparison, ours, theirs)
+        except git.GitFailed:
             return False
-        if isinstance(theirs, PeerSide):
-            return bool(theirs.outline.removed) or comparison.fetched_part(theirs) is not None
-        their = self._local(theirs).changes
-        if not their.paths:
-            return False
-        if _may_lose(our, their) or _may_lose(their, our) or any(twice.neighbours(our, their)):
-            return True
-        return comparison.share_commits(ours, theirs)
 
     def between(self, comparison: Comparison, ours: LocalSide, theirs: Side) -> tuple[Break, ...]:
-        """None where a partial clone lacks a file that would tell."""
+        """Empty where a partial clone lacks a file that would tell."""
         try:
             if isinstance(theirs, PeerSide):
                 found = self._with_peer(comparison, ours, theirs)
@@ -76,6 +67,21 @@ class Finder:
             return self._local(side).remover.positions()
         except git.GitFailed:
             return ()
+
+    def _have_something_in_common(self, comparison: Comparison, ours: LocalSide, theirs: Side) -> bool:
+        if theirs.prefixed_numbers and not theirs.prefixed_numbers.keys().isdisjoint(ours.prefixed_numbers):
+            return True
+        our = self._local(ours).changes
+        if not our.paths:
+            return False
+        if isinstance(theirs, PeerSide):
+            return bool(theirs.outline.removed) or comparison.fetched_part(theirs) is not None
+        their = self._local(theirs).changes
+        if not their.paths:
+            return False
+        if _may_lose(our, their) or _may_lose(their, our) or any(twice.neighbours(our, their)):
+            return True
+        return comparison.share_commits(ours, theirs)
 
     def _with_local(self, comparison: Comparison, ours: LocalSide, theirs: LocalSide) -> list[Break]:
         # As for conflicts, Git is asked what is merged already only after a first pass has found something.

@@ -111,7 +111,7 @@ class _Case:
         if after is None or (after.has_every_name and use.form is not Form.QUALIFIED):
             return False
         if use.form is Form.OWN:
-            return self._knows_owner(definition)
+            return not after.has_every_member and self._knows_owner(definition)
         if definition.is_import:
             return use.form is Form.PLAIN and change.old_path == path
         if use.module:

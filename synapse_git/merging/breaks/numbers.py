@@ -14,6 +14,8 @@ from synapse_git.merging.outlines.sides import Side
 
 def find(contents: Contents, ours: Side, theirs: Side) -> Iterator[Break]:
     """Only where the base shows that the number counts up. Raises: CheckoutError."""
+    if not theirs.prefixed_numbers:
+        return
     reported = set[str]()
     for place in sorted(ours.prefixed_numbers.keys() & theirs.prefixed_numbers.keys()):
         our_paths, their_paths = ours.prefixed_numbers[place], theirs.prefixed_numbers[place]

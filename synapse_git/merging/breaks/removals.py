@@ -113,7 +113,7 @@ class LocalRemover:
             if definition.is_importable:
                 stays = after.has_unknown_exports or any(one.is_importable for one in left)
             else:
-                stays = any(one.owner == definition.owner for one in left)
+                stays = after.has_every_member or any(one.owner == definition.owner for one in left)
             if not stays:
                 yield definition
 

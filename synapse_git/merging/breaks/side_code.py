@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import posixpath
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from contextlib import suppress
 from functools import cache, cached_property
 from typing import NamedTuple
 
@@ -19,6 +18,9 @@ from synapse_git.merging.outlines.sides import LocalSide
 
 MAX_FILES = 2000
 """A side that changes more files of code is not searched."""
+
+# Each file that a partial clone lacks costs two processes.
+_MAX_MISSING = 20
 
 
 class FileChange(NamedTuple):
@@ -115,10 +117,14 @@ class SideCode:
     @cached_property
     def _lines(self) -> dict[str, ChangedLines]:
         """Without regard to renames, which are costly to find."""
-        found = {}
+        found, missing = {}, 0
         for path in self.paths:
-            with suppress(MissingBlob):
+            try:
                 found[path] = self.code.changed_lines(parsers.family(path), self.in_base(path), self.side.version(path))
+            except MissingBlob:
+                missing += 1
+            if missing == _MAX_MISSING:
+                break
         return found
 
     def _change(self, path: str) -> FileChange:

@@ -81,9 +81,10 @@ class Comparison:
 
     def fetched_part(self, peer: PeerSide) -> LocalSide | None:
         """The commits of a peer's outline that this machine has. None if there are none."""
-        known = self._newest_known(peer)
-        if not known or known == peer.base or not self._graph.has(peer.base):
+        oldest = (peer.tip, *peer.outline.commits)[-1]
+        if oldest == peer.base or not (self._graph.has(oldest) and self._graph.has(peer.base)):
             return None
+        known = self._newest_known(peer)
         if peer.fetched is None or peer.fetched.tip != known:
             with suppress(git.GitFailed):  # a partial clone lacks a tree
                 peer.fetched = LocalSide(self._graph, self._contents, Source(peer.party, "", known), peer.base)

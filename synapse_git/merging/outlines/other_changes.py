@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import posixpath
 from collections.abc import Iterable
 
 from synapse_git.base.repo_paths import WirePath, from_wire, to_wire
@@ -14,10 +15,10 @@ from synapse_git.repo import git
 _MAX_PATHS = 10
 
 
-def locate(comparison: Comparison, theirs: Side, files: Iterable[WirePath]) -> Change | None:
+def locate(comparison: Comparison, ours: LocalSide, theirs: Side, files: Iterable[WirePath]) -> Change | None:
     """None if the change of those files is only on another machine. Raises: CheckoutError."""
     try:
-        paths = _with_other_names(theirs, [*map(from_wire, filter(None, files))])
+        paths = _their_paths(ours, theirs, [*dict.fromkeys(map(from_wire, filter(None, files)))][:_MAX_PATHS])
         side = _if_pushed(comparison, theirs, paths) if isinstance(theirs, PeerSide) else theirs
         if side is None:
             return None
@@ -28,19 +29,26 @@ def locate(comparison: Comparison, theirs: Side, files: Iterable[WirePath]) -> C
     return Change(side.base, side.tip, tuple(map(to_wire, paths)), worktree, untracked)
 
 
-def _with_other_names(side: Side, given: list[str]) -> list[str]:
-    """Its changed files among ``given``, under both names. For any other, those of the same directory."""
+def _their_paths(ours: LocalSide, theirs: Side, given: list[str]) -> list[str]:
+    """The files of ``theirs`` that show why ``given`` conflict."""
     paths = []
-    for path in [*dict.fromkeys(given)][:_MAX_PATHS]:
-        if path in side.paths:
+    for path in _with_other_names(ours, given):
+        parent = posixpath.dirname(path)
+        if path in theirs.paths:
             paths.append(path)
-        else:
-            directory = path.rpartition("/")[0] + "/"
-            paths += sorted(other for other in side.paths if other.startswith((directory, f"{path}/")))[:1]
-    for path in [*paths]:
-        if side.letter(path) in "AD" and (file := side.file(path)) and file.renamed:
-            paths.append(from_wire(file.renamed))
-    return [*dict.fromkeys(paths)]
+        elif path in theirs.occupied or parent in theirs.vacated:  # one file stands for its directory
+            directory = path if path in theirs.occupied else parent
+            paths.append(min(other for other in theirs.paths if other.startswith(f"{directory}/")))
+    return _with_other_names(theirs, paths)
+
+
+def _with_other_names(side: Side, paths: list[str]) -> list[str]:
+    """A renamed file is listed under both names."""
+    others = []
+    for path in paths:
+        if path in side.paths and side.letter(path) in "AD" and (file := side.file(path)) and file.renamed:
+            others.append(from_wire(file.renamed))
+    return [*dict.fromkeys((*paths, *others))]
 
 
 def _if_pushed(comparison: Comparison, peer: PeerSide, paths: list[str]) -> LocalSide | None:

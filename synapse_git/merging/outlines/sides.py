@@ -63,7 +63,10 @@ class _Changes(ABC):
             return False
         if other.numbered and self.numbered:
             return True
-        if not (self.filled.isdisjoint(other.vacated) and self.vacated.isdisjoint(other.filled)):
+        # `occupied` is asked first, since the others have to look at each of our uncommitted files.
+        if not self.occupied.isdisjoint(other.vacated) and not self.filled.isdisjoint(other.vacated):
+            return True
+        if not self.occupied.isdisjoint(other.filled) and not self.vacated.isdisjoint(other.filled):
             return True
         return not (self.paths.isdisjoint(other.occupied) and other.paths.isdisjoint(self.occupied))
 
@@ -83,8 +86,8 @@ class _Changes(ABC):
 
     @cached_property
     def filled(self) -> frozenset[str]:
-        """The directories that have a new file directly in them."""
-        return frozenset(path.rpartition("/")[0] for path in self.added)
+        """The directories that have a new file directly in them, without the root."""
+        return frozenset(path.rpartition("/")[0] for path in self.added) - {""}
 
     @cached_property
     def vacated(self) -> frozenset[str]:

@@ -188,7 +188,8 @@ class Survey:
                 self._note(source, gaps.after_failure(self._here.common_dir, party, base, theirs.tip, problem))
             if clashes:
                 listed |= names
-                change = other_changes.locate(comparison, theirs, (clash.other or clash.path for clash in clashes))
+                paths = [clash.other or clash.path for clash in clashes]
+                change = other_changes.locate(comparison, ours, theirs, paths)
                 caveat = self._caveat(ours, theirs)
                 yield Conflict(source.party, theirs.party, tuple(clashes), caveat=caveat, change=change)
 
@@ -204,7 +205,7 @@ class Survey:
             if breaks and not (isinstance(theirs, LocalSide) and self.is_copy(theirs.source)):
                 listed |= names
                 paths = [path for found in breaks for path in (found.their_path, found.new_path)]
-                change = other_changes.locate(comparison, theirs, paths)
+                change = other_changes.locate(comparison, ours, theirs, paths)
                 caveat = self._caveat(ours, theirs)
                 yield Conflict(source.party, theirs.party, (), caveat=caveat, breaks=breaks, change=change)
 

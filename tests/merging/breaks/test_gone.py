@@ -3,6 +3,7 @@
 import msgspec
 import pytest
 
+from synapse_git.languages import parsers
 from synapse_git.merging.outlines.outline import Removed
 from tests.merging.breaks.pair import Pair, received
 
@@ -39,6 +40,7 @@ USES = [
     ("py", "tests/new.py", "import cart\n\ncart.total(1)\n"),
     ("py", "new.py", "from src import cart as c\n\n\ndef f():\n    return c.total(1)\n"),
     ("py", "new.py", "def f():\n    import src.cart\n    return src.cart.total\n"),
+    ("py", "src/cart.py", PY + "class Any:\n    def __getattr__(self, name):\n        return total(1)\n"),
     ("py", "src/cart.py", PY + "\n\nprint(f'{total(1)}')\n"),
     ("py class", "src/new.py", "from cart import Cart\nclass Big(Cart):\n    def f(self):\n        self.total()\n"),
     ("js", "src/new.js", "import { total as sum } from './cart.js';\n"),
@@ -79,6 +81,7 @@ NO_USES = [
     ("py", "src/new.py", "from cart import total\n\ndef broken(:\n"),
     ("py", "src/new.py", "class Other:\n    def f(self):\n        return self.total\n"),
     ("py", "src/new.js", "total(1);\n"),
+    ("py class", "src/new.py", "class Big(Cart):\n    def __getattr__(self, name):\n        self.total\n"),
     ("py class", "src/new.py", "from cart import Cart\n\nCart().total()\n"),
     ("py class", "src/new.py", "class Big(Cart):\n    total = 1\n    def f(self):\n        self.total\n"),
     ("js", "src/new.js", "// total\nconsole.log('total', `total`, { total: 1 }, order.total);\n"),
@@ -148,8 +151,18 @@ PLAIN_CALL = {"cart.py": PY + "\n\ntotal(1)\n"}
         ({"a.py": "# total\n", "a.js": "total"}, {"cart.py": WITHOUT}, PLAIN_CALL, [("gone", "total", "cart.py")]),
         ({"a.py": "def max(): ...\n\nb = 1\n"}, {"a.py": "b = 1\n"}, {"a.py": "def max(): ...\n\nb = 1\nmax()\n"}, []),
         # An import that was there, and a use that was.
-        (IMPORT, {"cart.py": WITHOUT, "new.py": ""}, {"new.py": "from cart import total\n\n\n\ntotal()\n"}, [("gone", "total", "new.py")]),
-        (IMPORT, {"cart.py": WITHOUT, "tax.py": PY, "new.py": "from tax import total\n"}, {"new.py": "from cart import total\n\n\ntotal()\n"}, []),
+        (
+            IMPORT,
+            {"cart.py": WITHOUT, "new.py": ""},
+            {"new.py": "from cart import total\n\n\n\ntotal()\n"},
+            [("gone", "total", "new.py")],
+        ),
+        (
+            IMPORT,
+            {"cart.py": WITHOUT, "tax.py": PY, "new.py": "from tax import total\n"},
+            {"new.py": "from cart import total\n\n\ntotal()\n"},
+            [],
+        ),
         (IMPORT, {"cart.py": WITHOUT}, {"new.py": "from cart import total, other\n"}, []),
         (IMPORT, {"cart.py": WITHOUT}, {"new.py": None, "moved.py": IMPORT["new.py"]}, []),
         # Modules.
@@ -159,17 +172,42 @@ PLAIN_CALL = {"cart.py": PY + "\n\ntotal(1)\n"}
         ({}, {"cart.py": None, "src/cart.py": PY}, IMPORT, []),
         ({"app/cart.py": PY}, {"cart.py": None}, {"app/new.py": "import cart\n"}, []),
         ({"p/__init__.py": "", "p/json.py": ""}, {"p/json.py": None}, {"p/new.py": "import json\n"}, []),
-        ({"p/__init__.py": "", "p/a.py": ""}, {"p/a.py": None}, {"new.py": "from p import a\n"}, [("module", "a", "new.py")]),
+        (
+            {"p/__init__.py": "", "p/a.py": ""},
+            {"p/a.py": None},
+            {"new.py": "from p import a\n"},
+            [("module", "a", "new.py")],
+        ),
         ({"p/__init__.py": "", "p/a.py": ""}, {"p/__init__.py": None}, {"new.py": "import p\n"}, []),
-        ({"p/__init__.py": "from . import a\n", "p/a.py": ""}, {"p/__init__.py": ""}, {"new.py": "from p import a\n"}, []),
+        (
+            {"p/__init__.py": "from . import a\n", "p/a.py": ""},
+            {"p/__init__.py": ""},
+            {"new.py": "from p import a\n"},
+            [],
+        ),
         ({"p/a.py": PY}, {"p/a.py": None, "q/a.py": PY}, {"p/new.py": "from .a import total\n"}, []),
         ({"my-cart.js": JS}, {"my-cart.js": None}, {"a.js": "import './my-cart';\n"}, [("module", "my-cart", "a.js")]),
         ({"cart.js": JS}, {"cart.js": None, "cart.ts": JS}, {"a.js": "import { total } from './cart';\n"}, []),
         ({"cart.js": JS}, {"cart.js": "export * from './tax';\n"}, {"a.js": "import { total } from './cart';\n"}, []),
-        ({"cart.js": JS}, {"cart.js": JS.removeprefix("export ")}, {"a.js": "import { total } from './cart';\n"}, [("gone", "total", "a.js")]),
-        ({"lib.rs": "mod cart;\n", "cart.rs": RUST}, {"lib.rs": "", "cart.rs": None}, {"a.rs": "use crate::cart;\n"}, [("gone", "cart", "a.rs")]),
+        (
+            {"cart.js": JS},
+            {"cart.js": JS.removeprefix("export ")},
+            {"a.js": "import { total } from './cart';\n"},
+            [("gone", "total", "a.js")],
+        ),
+        (
+            {"lib.rs": "mod cart;\n", "cart.rs": RUST},
+            {"lib.rs": "", "cart.rs": None},
+            {"a.rs": "use crate::cart;\n"},
+            [("gone", "cart", "a.rs")],
+        ),
         ({"a.go": GO}, {"a.go": "package cart\n", "b.go": GO}, {"c.go": "package cart\n\nvar a = total(1)\n"}, []),
-        ({"shop/Cart.java": JAVA}, {"shop/Cart.java": None}, {"shop/A.java": "class A { Cart c; }\n"}, [("gone", "Cart", "shop/A.java")]),
+        (
+            {"shop/Cart.java": JAVA},
+            {"shop/Cart.java": None},
+            {"shop/A.java": "class A { Cart c; }\n"},
+            [("gone", "Cart", "shop/A.java")],
+        ),
     ],
 )
 def test_the_merged_code_decides(box, base, one, two, expected):
@@ -217,3 +255,9 @@ def test_a_peers_positions_count_only_where_a_definition_is(box):
     for removed in ([["../cart.py", 1, 4, True]], [["a.py", -1, 4, True]], [["a.py", 1, 4, True]] * 201):
         with pytest.raises(ValueError, match=r"\.\.|removed"):
             received(msgspec.structs.replace(sent, removed=removed))
+
+
+def test_nothing_is_parsed_unless_changed_lines_share_a_word(box, monkeypatch):
+    pair = renamed(box, "js", "src/new.js", "console.log(other);\n")
+    monkeypatch.setattr(parsers, "source", lambda path, _: pytest.fail(f"{path} was parsed"))
+    assert pair.breaks() == []

@@ -137,8 +137,10 @@ class Places:
             other_sides=other_sides.listed(conflicts),
             agents=worktree_rows.agents_by_urgency(agents),
         )
+        rivals = [conflict_items.rival(conflict) for conflict in conflicts if conflict.files]
+        breaks = any(conflict.breaks for conflict in conflicts)
         has_losses = any(item.kind is Kind.LOSS and item.root == root for item in self._items)
-        return worktree_rows.with_branch(place, branch, conflicts=conflicts, losses=has_losses)
+        return worktree_rows.with_branch(place, branch, conflicts=rivals, losses=has_losses, breaks=breaks)
 
     def _with_claims(self, agent: Agent, claims: Sequence[Claim], edits: Iterable[str]) -> Agent:
         """Add its claims to an agent. ``edits``: what it edited, the latest first."""

@@ -1,5 +1,8 @@
 """Agents in worktrees of their own hear of conflicts while they work."""
 
+import re
+import shlex
+
 import pytest
 
 from synapse_git.client import hub_client
@@ -52,6 +55,35 @@ def test_a_scripts_conflict_is_told_at_once_and_again_at_its_commit_and_push(box
     assert "near, line 31" in ben.run("git commit -qm ben").told
     assert "near, line 31" in ben.run("git init -q --bare ../remote; git push -q ../remote HEAD").told
     assert "near: one deletes it" in ben.run("git rm -q near").told
+
+
+def test_the_earlier_writer_is_not_reminded_at_its_commit(agents):
+    ana, ben = agents
+    ana.edit("near", "line 10\n", "ana\n")
+    ben.edit("near", "line 10\n", "ben\n")
+    assert "Yours came first" in ana.heard_by_next_call()
+    assert ana.run("git commit -qam ana").told == ""
+
+
+@pytest.mark.parametrize("path", ["near", "new", "a [b]'*"])
+@pytest.mark.parametrize("ending", ["", "; git add .", "; git add .; git commit -qm ana"])
+def test_the_notice_has_a_command_that_shows_the_other_sides_change(box, agents, path, ending):
+    ana, ben = agents
+    ana.run(f"echo theirs >>{shlex.quote(path)}{ending}")
+    [command] = re.findall(r"^  To see .*?: (.*)", ben.write(path, LINES + "ours\n").told, re.MULTILINE)
+    assert "theirs" in box.done("sh", "-c", command, cwd=ben.cwd / "src")
+    assert ben.run(command).told == ""
+
+
+def test_a_seen_conflict_returns_when_it_spreads(box, agents):
+    for agent in agents:
+        agent.edit("near", "line 10\n", f"{agent.name}\n")
+    assert "1 conflict" in box.done("synapse-git", "seen")
+    assert "conflict in near" not in box.synapse("status").out
+    assert box.synapse("conflicts").code == 1
+    for agent in agents:
+        agent.edit("far", "line 10\n", f"{agent.name}\n")
+    assert "conflict in far, near" in box.synapse("status").out
 
 
 def test_a_conflict_that_has_ended_is_not_told_and_a_new_one_is(agents):

@@ -1,0 +1,110 @@
+"""Agents and the person hear of a clean merge that will break."""
+
+import sys
+
+import httpx
+import pytest
+
+from synapse_git.client import hub_client
+from tests.live_terminal import live_view
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.waiting import until
+
+BILL = "from cart import total\n\nprint(total(1))\n"
+
+
+@pytest.fixture
+def agents(box, repo):
+    """Ana has renamed a function."""
+    box.write("cart.py", "def total(net):\n    return net * 2\n")
+    script = """git add .; git commit -qm cart; git clone -q --bare . ../remote; git remote add origin ../remote
+    git fetch -q; git config synapse.land.by pr; git worktree add -q ../ana; git worktree add -q ../ben"""
+    box.done("sh", "-ec", script)
+    ana, ben = (SimulatedAgent.started(box, repo.parent / name) for name in ("ana", "ben"))
+    ana.edit("cart.py", "total", "amount")
+    return ana, ben
+
+
+def merge_rename(box, ana):
+    ana.run("git commit -qam rename")
+    ana.end_session()
+    box.done("sh", "-ec", "git -C ../remote fetch -q ../ana ana:main; git fetch -q")
+
+
+def test_both_hear_of_it_and_it_changes_no_exit_status(box, agents):
+    ana, ben = agents
+    told = ben.write("bill.py", BILL).told
+    assert "will break when it is merged with branch ana (claude-1)" in told and "tell the user" in told
+    assert "bill.py, lines 1, 3: your work uses total, which that branch renames to amount in cart.py" in told
+    assert "keep the old name as an alias" in ana.heard_by_next_call()
+    assert ana.run("git commit -qam rename").told == ""
+    assert "uses total" in ben.run("git add .; git commit -qm bill").told
+    assert "ana and ben will break when merged: total in bill.py" in box.synapse("status").out
+    listed = box.synapse("conflicts", "--all-hosts", "--json")
+    assert (listed.code, listed.json()["conflicts"]) == (0, [])
+    assert [found["name"] for pair in listed.json()["breaks"] for found in pair["breaks"]] == ["total"]
+    assert "cleanly" not in box.synapse("conflicts").out
+    ana.run("echo 'total = amount' >>cart.py")
+    assert "break" not in box.synapse("status").out + box.synapse("conflicts").out
+
+
+def test_once_the_rename_is_merged_the_notice_is_enough_to_mend_the_branch(box, agents):
+    ana, ben = agents
+    ben.write("bill.py", BILL)
+    ben.heard()
+    merge_rename(box, ana)
+    told = ben.heard_by_next_call()
+    assert "bill.py, lines 1, 3: your work uses total, which origin/main renames to amount in cart.py" in told
+    assert "commit" not in told and "branch ana" not in told
+    ben.run(told.rpartition("To update: ")[2])
+    assert ben.write("bill.py", BILL.replace("total", "amount")).told == ""
+    assert box.done(sys.executable, "-B", "bill.py", cwd=ben.cwd).strip() == "2"
+
+
+@pytest.mark.parametrize(("is_merged", "said"), [(False, "will break when merged with ana"), (True, "by origin/main")])
+def test_a_landing_names_what_its_push_breaks_and_goes_on(box, agents, is_merged, said):
+    ana, ben = agents
+    ben.write("bill.py", BILL)
+    ben.run("git add .; git commit -qm bill")
+    ben.end_session()
+    if is_merged:
+        merge_rename(box, ana)
+    landed = box.synapse("land", "--pr", cwd=ben.cwd)
+    assert landed.code == 0 and f"{said}: bill.py, lines 1, 3: this branch uses total" in landed.text
+
+
+def test_a_landing_names_a_commit_that_became_empty(box, agents):
+    ana, ben = agents
+    ben.run("echo a >other; git add .; git commit -qm other")
+    ben.edit("cart.py", "total", "amount")
+    ben.run("git commit -qam 'Rename it too'")
+    ben.end_session()
+    merge_rename(box, ana)
+    landed = box.synapse("land", "--pr", cwd=ben.cwd).text
+    assert landed.count("dropped") == landed.count('dropped "Rename it too": main already has its change') == 1
+
+
+def test_the_live_view_shows_the_other_sides_lines(box, agents):
+    _, ben = agents
+    ben.write("bill.py", BILL)
+    with live_view(box, LINES="40") as type_until:
+        type_until("", "Other side: ben")
+        type_until("\tjjj", "+print(total(1))")
+        type_until("u", "These are the other side's lines")
+
+
+def test_the_page_serves_the_other_sides_lines(box, agents):
+    _, ben = agents
+    ben.write("bill.py", BILL)
+
+    def rows():
+        worktrees = hub_client.query(box.env, "/v2/overview").document["worktrees"]
+        return [row for row in worktrees if row["branch"] == "ben" and row["other_sides"]]
+
+    [row] = until(rows)
+    assert row["progress"] == "will break" and row["conflicts"] == []
+    url = box.done("synapse-git", "web", "--no-browser").strip()
+    with httpx.Client(trust_env=False) as browser:
+        browser.get(url)
+        query = {"worktree": row["worktree"], "part": row["other_sides"][0]["part"]}
+        assert "+def amount(net):" in browser.get(f"{url.partition('?')[0]}diff", params=query).json()["patch"]
