@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import os
-from collections import defaultdict
+import tempfile
+from collections import Counter, defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from functools import lru_cache
+from pathlib import Path
 
 from synapse_git.base import repo_paths
 from synapse_git.base.bounded import trim
@@ -35,6 +37,7 @@ class CodeCache:
         self.declarations = lru_cache(_MAX_ANSWERS)(self._declarations)
         self.uses = lru_cache(_MAX_ANSWERS)(self._uses)
         self.mentions = lru_cache(_MAX_ANSWERS)(self._mentions)
+        self.repeated_in_merge = lru_cache(_MAX_ANSWERS)(self._repeated_in_merge)
 
     def text(self, version: Version) -> bytes:
         return self.contents.read(version) or b""
@@ -92,3 +95,16 @@ class CodeCache:
         if source is None or self.declarations(path, version) is None:
             return None
         return [*source.mentions([name])]
+
+    def _repeated_in_merge(self, path: str, base: Version, ours: Version, theirs: Version) -> frozenset[str]:
+        """The identities that Git's merge of the file defines more than once. None at all if the merge conflicts."""
+        texts = {"ours": self.text(ours), "base": self.text(base), "theirs": self.text(theirs)}
+        if texts["ours"] == texts["theirs"]:
+            return frozenset()
+        with tempfile.TemporaryDirectory(prefix="synapse-git-merge-") as scratch:
+            for name, content in texts.items():
+                Path(scratch, name).write_bytes(content)
+            status, merged, _ = git.ask(["-C", scratch, "merge-file", "-p", "-q", *texts], git.scrubbed(os.environ))
+        declared = None if status else parsers.source(path, merged).declarations()
+        counts = Counter(definition.identity for definition in (declared.definitions if declared else ()))
+        return frozenset(identity for identity, count in counts.items() if count > 1)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
+from weakref import WeakSet
 
 from msgspec import structs
 
@@ -28,8 +29,11 @@ MAX_BREAKS = 100
 
 
 class _Local(NamedTuple):
+    """``fits``: the sides with which nothing was found. An edit makes a new side, so only its pairs are redone."""
+
     changes: SideCode
     remover: LocalRemover
+    fits: WeakSet[LocalSide]
 
 
 class Finder:
@@ -85,10 +89,17 @@ class Finder:
 
     def _with_local(self, comparison: Comparison, ours: LocalSide, theirs: LocalSide) -> list[Break]:
         # As for conflicts, Git is asked what is merged already only after a first pass has found something.
-        if not comparison.share_commits(ours, theirs) and not any(self._compare(ours, theirs)):
+        if not comparison.share_commits(ours, theirs) and self._fit(ours, theirs):
             return []
         pair = comparison.aligned(ours, theirs)
         return [*self._compare(pair.ours, pair.theirs)] if pair else []
+
+    def _fit(self, ours: LocalSide, theirs: LocalSide) -> bool:
+        if theirs not in self._local(ours).fits:
+            if any(self._compare(ours, theirs)):
+                return False
+            self._local(ours).fits.add(theirs)
+        return True
 
     def _with_peer(self, comparison: Comparison, ours: LocalSide, peer: PeerSide) -> list[Break]:
         fetched = comparison.fetched_part(peer)
@@ -120,7 +131,7 @@ class Finder:
     def _local(self, side: LocalSide) -> _Local:
         if not isinstance(side.parsed, _Local):
             changes = SideCode(self._code, side)
-            side.parsed = _Local(changes, LocalRemover(changes))
+            side.parsed = _Local(changes, LocalRemover(changes), WeakSet())
         return side.parsed
 
 

@@ -10,7 +10,7 @@ from synapse_git.languages import parsers
 from synapse_git.languages.symbols import Definition, Form, Use
 from synapse_git.merging.breaks import modules
 from synapse_git.merging.breaks.removals import Removal, Remover
-from synapse_git.merging.breaks.side_code import FileChange, SideCode
+from synapse_git.merging.breaks.side_code import FileChange, SideCode, module_word
 from synapse_git.merging.conflict import Break, lines_of
 from synapse_git.merging.outlines import directory_renames
 
@@ -22,7 +22,11 @@ def find(remover: Remover, user: SideCode) -> Iterator[Break]:
     """Raises: CheckoutError."""
     names = [name for name in user.gained.keys() & remover.words if remover.removals(name)]
     rows: dict[tuple[str, Removal], set[int]] = {}
-    for change, use in user.new_uses(names):
+
+    def may_matter(change: FileChange, name: str) -> bool:
+        return any(_may_import(user, change, one) or remover.is_gone_everywhere(one) for one in remover.removals(name))
+
+    for change, use in user.new_uses(names, may_matter):
         # Of a definition and the imports of it, the definition says more.
         removals = sorted(remover.removals(use.name), key=lambda one: bool(one.definition and one.definition.is_import))
         if removal := next((one for one in removals if _Case(remover, one, user, change, use).breaks()), None):
@@ -38,6 +42,20 @@ def find(remover: Remover, user: SideCode) -> Iterator[Break]:
             new_name=successor.name,
             new_path=to_wire(successor.path),
         )
+
+
+def _may_import(user: SideCode, change: FileChange, removal: Removal) -> bool:
+    """Could the file import from the one of ``removal``? This parses only the base's version of it."""
+    if removal.definition is None:
+        return True
+    if not removal.definition.is_importable:
+        return False
+    word = module_word(removal.path)
+    is_package = posixpath.basename(removal.path).startswith(("__init__.", "index."))  # it can be imported as "."
+    if is_package or word in change.lines.gained:
+        return True
+    before = user.before(change)
+    return before is not None and any(word in f"{source.module} {source.name}" for source in before.imports)
 
 
 class _Case:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import posixpath
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from functools import cache, cached_property
 from typing import NamedTuple
 
@@ -86,11 +86,16 @@ class SideCode:
         known = {(one.owner, one.name, one.identity) for one in before.definitions}
         return [one for one in after.definitions if (one.owner, one.name, one.identity) not in known]
 
-    def new_uses(self, names: Collection[str]) -> Iterator[tuple[FileChange, Use]]:
-        """The uses on added lines, in the files that have more uses of that kind than before."""
+    def new_uses(
+        self, names: Collection[str], may_matter: Callable[[FileChange, str], bool] = lambda *_: True
+    ) -> Iterator[tuple[FileChange, Use]]:
+        """The uses on added lines, in the files that have more uses of that kind than before.
+
+        A file is parsed only if one of the names ``may_matter`` in it.
+        """
         for path in sorted({path for name in names for path in self.gained.get(name, ())}):
             change = self.change(path)
-            wanted = change.lines.gained.intersection(names)
+            wanted = frozenset(name for name in change.lines.gained.intersection(names) if may_matter(change, name))
             if not wanted or self.after(change) is None or self.before(change) is None:
                 continue
             earlier = [*map(_kind, self.code.uses(change.old_path, change.old, wanted))]

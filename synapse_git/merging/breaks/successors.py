@@ -32,7 +32,7 @@ def find(changes: SideCode, path: str, definition: Definition | None) -> Success
             if (new.owner, new.name) == (definition.owner, definition.name) and not new.is_import and other != path:
                 return Successor(path=other)
     old_words = _words(changes, change.old, definition)
-    similarities = {}
+    similarities: dict[str, float] = {}
     for new in changes.new_definitions(change)[:_MAX_CANDIDATES]:
         if (new.owner, new.is_import) == (definition.owner, definition.is_import) and new.name != definition.name:
             similarity = SequenceMatcher(None, old_words, _words(changes, change.new, new), autojunk=False).ratio()

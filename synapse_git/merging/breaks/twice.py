@@ -2,27 +2,20 @@
 
 from __future__ import annotations
 
-import os
-import posixpath
 import re
-import tempfile
 from collections.abc import Iterator
-from functools import lru_cache
-from pathlib import Path
 
 from synapse_git.base.repo_paths import to_wire
-from synapse_git.languages import parsers
 from synapse_git.languages.symbols import Definition
 from synapse_git.merging.breaks.side_code import FileChange, SideCode
 from synapse_git.merging.conflict import Break, lines_of
-from synapse_git.repo import git
+from synapse_git.merging.outlines.contents import OnDisk
 
 # Go builds a file with such a name only for that system or processor.
 _PLATFORM_FILE = re.compile(
     r"_(aix|android|darwin|dragonfly|freebsd|illumos|ios|js|linux|netbsd|openbsd|plan9|solaris|wasip1|windows|zos|"
     r"386|amd64|arm|arm64|loong64|mips|mipsle|mips64|mips64le|ppc64|ppc64le|riscv64|s390x|wasm)(_test)?\.go$"
 )
-_CACHED_MERGES = 8
 
 
 def neighbours(ours: SideCode, theirs: SideCode) -> Iterator[tuple[str, str]]:
@@ -38,15 +31,20 @@ def find(ours: SideCode, theirs: SideCode) -> Iterator[Break]:
     """Raises: CheckoutError."""
     for our_path, their_path in sorted(neighbours(ours, theirs)):
         our_change, their_change = ours.change(our_path), theirs.change(their_path)
-        # Theirs is parsed first, since ours changes with every edit.
-        others = _added(theirs, their_change)
-        if our_change.lines.gained.isdisjoint(one.name for one in others.values()):
+        # The older one is parsed first, since the newer one may change with every edit.
+        pairs = (ours, our_change), (theirs, their_change)
+        older, newer = sorted(pairs, key=lambda pair: _written_at(pair[1]))
+        if newer[1].lines.gained.isdisjoint(one.name for one in _added(*older).values()):
             continue
+        others = _added(theirs, their_change)
         for identity, definition in _added(ours, our_change).items():
             if identity in others and _both_stay(ours, our_change, theirs, their_change, identity):
-                yield Break(
-                    "twice", definition.name, to_wire(our_path), lines_of([definition.row]), to_wire(their_path)
-                )
+                lines = lines_of([definition.row])
+                yield Break("twice", definition.name, to_wire(our_path), lines, to_wire(their_path))
+
+
+def _written_at(change: FileChange) -> float:
+    return change.new.written_at if isinstance(change.new, OnDisk) else 0.0
 
 
 def _added(side: SideCode, change: FileChange) -> dict[str, Definition]:
@@ -66,17 +64,4 @@ def _both_stay(ours: SideCode, our: FileChange, theirs: SideCode, their: FileCha
         return is_one_package and our.old_path != their.old_path
     if not our.old or not their.old:  # Git takes one of two equal new files, and reports different ones
         return False
-    text = ours.code.text
-    return _count_in_merge(our.path, text(our.old), text(our.new), text(their.new), identity) > 1
-
-
-@lru_cache(_CACHED_MERGES)
-def _count_in_merge(path: str, base: bytes, ours: bytes, theirs: bytes, identity: str) -> int:
-    """How often Git's merge of the file has the definition. 0 if the merge conflicts."""
-    with tempfile.TemporaryDirectory(prefix="synapse-git-merge-") as scratch:
-        for name, content in (("ours", ours), ("base", base), ("theirs", theirs)):
-            Path(scratch, name).write_bytes(content)
-        command = ["-C", scratch, "merge-file", "--stdout", "--quiet", "ours", "base", "theirs"]
-        status, merged, _ = git.ask(command, git.scrubbed(os.environ))
-    declared = None if status else parsers.source(posixpath.basename(path), merged).declarations()
-    return sum(one.identity == identity for one in declared.definitions) if declared else 0
+    return identity in ours.code.repeated_in_merge(our.path, our.old, our.new, their.new)

@@ -261,3 +261,10 @@ def test_nothing_is_parsed_unless_changed_lines_share_a_word(box, monkeypatch):
     pair = renamed(box, "js", "src/new.js", "console.log(other);\n")
     monkeypatch.setattr(parsers, "source", lambda path, _: pytest.fail(f"{path} was parsed"))
     assert pair.breaks() == []
+
+
+def test_a_file_is_not_parsed_for_a_name_that_lives_on_and_that_it_cannot_import(box, monkeypatch):
+    pair = Pair(box, {"cart.py": PY, "tax.py": PY}, {"cart.py": WITHOUT}, {"new.py": "order.total()\n"})
+    parsed, parse = [], parsers.source
+    monkeypatch.setattr(parsers, "source", lambda path, content: parsed.append(path) or parse(path, content))
+    assert pair.breaks() == [] and "new.py" not in parsed
