@@ -1,0 +1,50 @@
+"""The oracles: mypy for Python, `tsc` for JavaScript, and Go's own type checker. `tsc` and `go` must be on PATH."""
+
+import os
+import re
+import subprocess
+import sys
+import tempfile
+from functools import cache
+from pathlib import Path
+
+_ENV = dict(os.environ)  # a replay changes it
+_SCRATCH = tempfile.TemporaryDirectory(prefix="bench-checkers-")
+_MYPY = ("--check-untyped-defs", "--follow-imports=silent", "--no-site-packages", "--config-file=", "--no-pretty")
+_TSC = ("--allowJs", "--checkJs", "--noEmit", "--noImplicitThis", "--lib", "es5", "--module", "commonjs")
+
+
+@cache
+def _go_checker():
+    program = f"{_SCRATCH.name}/typecheck"
+    source = Path(__file__).with_name("typecheck.go")
+    subprocess.run(["go", "build", "-o", program, source], env=_ENV, check=True)
+    return program
+
+
+def errors(root, path, name):
+    """How many errors in the file ``path`` have ``name`` in their text. None for a language without a checker."""
+    env = _ENV
+    match os.path.splitext(path)[1]:
+        case ".py":
+            env = {**_ENV, "MYPYPATH": f"{root}/src"}
+            command = [sys.executable, "-m", "mypy", *_MYPY, f"--cache-dir={_SCRATCH.name}", path]
+        case ".js":
+            command = ["tsc", *_TSC, path]
+        case ".go":
+            command = [_go_checker(), os.path.dirname(path) or "."]
+        case _:
+            return None
+    printed = subprocess.run(command, cwd=root, env=env, capture_output=True, text=True, check=False).stdout
+    messages = [line.removeprefix(path) for line in printed.splitlines() if line.startswith(path)]
+    return sum(bool(re.search(rf"\b{re.escape(name)}\b", line)) for line in messages if ": note:" not in line)
+
+
+def confirms(replay, side, merged, path, name):
+    """Has the merged file more errors about the name than it has on its own side?"""
+    replay.check_out(merged)
+    after = errors(replay.box.cwd, path, name)
+    if not after:
+        return False
+    replay.check_out(side)
+    return after > errors(replay.box.cwd, path, name)

@@ -1,0 +1,67 @@
+"""Replay real merges: ``python -m tests.bench.breaks.false_alarms REPOSITORY…``.
+
+A warning is true only by evidence that the product has no part in: the language's checker finds a new error about the
+name in Git's merge, or the project's own merge commit mended it. It then took out every line that was warned of, or
+put back a line with the name that Git's merge lacks.
+"""
+
+import os
+import re
+import sys
+from collections import Counter
+
+from synapse_git.languages import parsers
+from tests.bench.breaks import checkers, replay
+
+MAX_MERGES = int(os.environ.get("MERGES", "1000"))
+COLUMNS = ("merges", "both change code", "warned of", "by the checker", "by the merge commit", "false alarms")
+
+
+def verdict(project, merge, first, second, found):
+    user = second if found.is_ours else first
+    merged, conflicting = project.merge(first, second)
+    if found.path not in conflicting and checkers.confirms(project, user, merged, found.path, found.name):
+        return "by the checker"
+    lines = project.read(user, found.path).split(b"\n")
+    by_git, by_project = (project.read(tree, found.path).split(b"\n") for tree in (merged, merge))
+    warned = [lines[number - 1] for number, _ in found.lines]
+    if warned and all(by_project.count(line) < by_git.count(line) for line in warned):
+        return "by the merge commit"
+    by_git, by_project = (set(project.read(tree, found.other).split(b"\n")) for tree in (merged, merge))
+    restored = (by_project - by_git) & set(project.read(user, found.other).split(b"\n"))
+    if any(re.search(rb"\b%s\b" % re.escape(found.name.encode()), line) for line in restored):
+        return "by the merge commit"
+    return "false alarms"
+
+
+def count(project):
+    counts = Counter()
+    listed = project.git("log", "--merges", "--max-parents=2", f"-{MAX_MERGES}", "--format=%H %P", project.head)
+    for merge, first, second in map(str.split, listed.splitlines()):
+        counts["merges"] += 1
+        bases = project.git("merge-base", "--all", first, second).split()
+        if len(bases) != 1 or bases[0] in (first, second):
+            continue
+        counts["both change code"] += all(
+            any(map(parsers.family, project.changed(bases[0], tip))) for tip in (first, second)
+        )
+        verdicts = set()
+        for found in project.breaks(bases[0], first, second):
+            verdicts.add(said := verdict(project, merge, first, second, found))
+            print(f"{merge:.10} {said}: {found}", file=sys.stderr, flush=True)
+        if verdicts:  # a merge counts by its worst warning
+            counts.update(["warned of", max(verdicts, key=COLUMNS.index)])
+    return counts
+
+
+def main(repositories):
+    print("| repository |", " | ".join(COLUMNS), "|")
+    print("|---" * (len(COLUMNS) + 1) + "|")
+    for repository in repositories:
+        with replay.of(repository) as project:
+            counts = count(project)
+        print(f"| {repository} |", " | ".join(str(counts[name]) for name in COLUMNS), "|", flush=True)
+
+
+if __name__ == "__main__":
+    main([os.path.abspath(name) for name in sys.argv[1:]])

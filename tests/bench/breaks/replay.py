@@ -1,0 +1,66 @@
+"""A scratch repository that borrows a real project's objects, and the breaks between two of its commits."""
+
+import os
+import tempfile
+from contextlib import closing, contextmanager
+from pathlib import Path
+
+from synapse_git.merging.attributes import Attributes
+from synapse_git.merging.breaks.finder import Finder
+from synapse_git.merging.conflict import Party
+from synapse_git.merging.outlines.commit_graph import CommitGraph
+from synapse_git.merging.outlines.comparison import Comparison
+from synapse_git.merging.outlines.contents import Contents
+from synapse_git.merging.outlines.sides import LocalSide, Source
+from synapse_git.repo import bases
+from synapse_git.repo.git_objects import GitObjects
+from tests.box import Box
+
+
+class Replay:
+    def __init__(self, box, repository, objects):
+        self.box = box
+        self.head = box.done("git", "-C", repository, "rev-parse", "HEAD").strip()
+        self._common_dir = str(box.cwd / ".git")
+        self._graph = CommitGraph(self._common_dir, objects)
+        self._contents = Contents(objects, Attributes(self._common_dir))
+        self._finder = Finder(self._common_dir, self._graph, self._contents)
+        self._origins = bases.read(self._common_dir).origins
+
+    def git(self, *words):
+        return self.box.git(*words).out.strip()
+
+    def read(self, commit, path):
+        return self._contents.read(self._contents.in_commit(commit, path)) or b""
+
+    def changed(self, base, tip):
+        return self._graph.changes(base, tip)
+
+    def breaks(self, base, ours, theirs):
+        """Between two branches that began at ``base``."""
+        comparison = Comparison(self._graph, self._contents, self._origins, base, str(self.box.cwd))
+        sides = [LocalSide(self._graph, self._contents, _source(tip), base) for tip in (ours, theirs)]
+        return self._finder.between(comparison, *sides) if self._finder.may_break(comparison, *sides) else ()
+
+    def merge(self, ours, theirs):
+        """The tree of Git's merge, and the files that conflict in it."""
+        tree, *paths = self.git("merge-tree", "--write-tree", "--name-only", "--no-messages", ours, theirs).split("\n")
+        return tree, paths
+
+    def check_out(self, tree):
+        self.box.done("git", "read-tree", "--reset", "-u", tree)
+
+
+def _source(commit):
+    return Source(Party("branch", commit[:16], commit[:8]), f"refs/heads/{commit[:8]}", commit)
+
+
+@contextmanager
+def of(repository):
+    with tempfile.TemporaryDirectory(prefix="bench-") as place, Box(Path(place)) as box:
+        box.cwd = box.init("replay")
+        borrowed = box.done("git", "-C", repository, "rev-parse", "--path-format=absolute", "--git-path", "objects")
+        box.write(".git/objects/info/alternates", borrowed)
+        os.environ.update(box.env)
+        with closing(GitObjects(str(box.cwd / ".git"))) as objects:
+            yield Replay(box, repository, objects)
