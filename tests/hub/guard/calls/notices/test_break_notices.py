@@ -89,7 +89,8 @@ def test_the_live_view_shows_the_other_sides_lines(box, agents):
     ben.write("bill.py", BILL)
     with live_view(box, LINES="40") as type_until:
         type_until("", "Other side: ben")
-        type_until("\tjjj", "+print(total(1))")
+        type_until("", "Turn 1")  # the list of turns loads apart from the rest
+        type_until("\tj", "+print(total(1))")
         type_until("u", "These are the other side's lines")
 
 
