@@ -23,7 +23,7 @@ from synapse_hub.api.connection_limits import BoundedProtocol, configured
 from synapse_hub.api.requests import HUB, PEER, read_capped
 from synapse_hub.api.responses import problem
 from synapse_hub.core.refusals import Refusal, Rejected
-from synapse_hub.hub_config import Place
+from synapse_hub.hub_config import HubFileBroken, Place
 from synapse_hub.service.services import Services
 from synapse_hub.team import addresses
 from synapse_hub.team.rollback_check import HEARD, STAMP
@@ -206,7 +206,10 @@ class Listening:
             log.info("listening at %s (%s)", opened, name)
             if opened != place:
                 file = msgspec.structs.replace(self._team.settings, **{name: opened})
-                await asyncio.to_thread(self._team.change, file)
+                try:
+                    await asyncio.to_thread(self._team.change, file)
+                except HubFileBroken as error:
+                    raise ValueError(str(error)) from None
 
     async def _open_loopback(self, place: Place) -> tuple[Place, asyncio.Server]:
         secret = await asyncio.to_thread(token, hub_process.token_file(self._state))

@@ -33,6 +33,7 @@ from synapse_hub.waiting_claims import Patience
 from synapse_hub.writer import Answered, Hub
 
 _MAX_MENTIONED = 4096
+_AFTER_REPAIR = "Then restart the hub, and try again: synapse-git hub stop"
 
 
 class Services:
@@ -86,11 +87,20 @@ class Services:
         """Now, by both clocks."""
         return Moment(self.hub.now(), self._wall())
 
+    async def check_team_file(self) -> None:
+        """Refuse a change of the team before its first effect, if hub.toml is broken. Raises: Rejected."""
+        try:
+            await asyncio.to_thread(self.team.check_file)
+        except hub_config.HubFileBroken as error:
+            raise Rejected("INVALID_REQUEST", str(error), _AFTER_REPAIR) from None
+
     async def change_team(self, file: HubFile) -> None:
         """Write hub.toml and go by it. The caller holds ``team.lock``. Raises: Rejected."""
         try:
             hub_config.parse(hub_config.render(file))
             await asyncio.to_thread(self.team.change, file)
+        except hub_config.HubFileBroken as error:
+            raise Rejected("INVALID_REQUEST", str(error), _AFTER_REPAIR) from None
         except ValueError as error:
             raise Rejected("INVALID_REQUEST", str(error)) from None
         except (OSError, StoreError) as error:

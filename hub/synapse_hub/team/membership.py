@@ -189,9 +189,17 @@ class Membership:
         if self.hear_owners():
             self.file, self._unread = hub_config.read(self._directory), True
 
+    def check_file(self) -> None:
+        """Raises: HubFileBroken, if the file was broken when it was loaded, or is broken now."""
+        if self.problem:
+            raise hub_config.HubFileBroken(self.problem)
+        if self._directory:
+            hub_config.read(self._directory)
+
     def change(self, file: HubFile) -> None:
-        """Write the file anew and go by it. Raises: OSError, StoreError."""
+        """Write the file anew and go by it. Raises: HubFileBroken, OSError, StoreError."""
         with self.owners.lock if self.owners else nullcontext():
+            self.check_file()  # a broken file may hold teams that ``file`` lacks
             if self.owners and file.id:
                 self.load_identity()  # which the others need as well
                 self.owners.announce(file)
@@ -222,7 +230,7 @@ class Membership:
             file = msgspec.structs.replace(self.settings, peers={**self.peers, name: peer})
             try:
                 await asyncio.to_thread(self.change, file)
-            except (OSError, StoreError, ValueError) as error:
+            except (hub_config.HubFileBroken, OSError, StoreError, ValueError) as error:
                 log.warning("cannot write the address of %s to hub.toml: %s", name, error)
 
     async def hear_edits(self, peer: str, namespace: str, value: str) -> None:
@@ -240,7 +248,7 @@ class Membership:
             file = with_entry(self.settings, namespace, msgspec.structs.replace(entry, edits=edits))
             try:
                 await asyncio.to_thread(self.change, file)
-            except (OSError, StoreError, ValueError) as error:
+            except (hub_config.HubFileBroken, OSError, StoreError, ValueError) as error:
                 log.warning("cannot write edits = %r for %s to hub.toml: %s", edits, namespace, error)
 
     def hear_version(self, name: str, version: str) -> None:

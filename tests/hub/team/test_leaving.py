@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, heard
+import pytest
+
+from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, heard, invite, join
 from tests.waiting import until
 
 
@@ -49,3 +51,25 @@ def test_an_owner_that_is_away_is_left_all_the_same(team: tuple[Host, Host]) -> 
     assert left.code == 0 and f"team remove {NAMESPACE}" in left.text
     assert b.synapse("team", "status", "--json").json()["namespaces"] == []
     assert "in no team" in b.synapse("team", "leave").err
+
+
+@pytest.mark.parametrize("is_restarted", [False, True])
+def test_no_change_of_the_team_overwrites_a_broken_file(team: tuple[Host, Host], is_restarted: bool) -> None:
+    a, b = team
+    url, token = invite(a)
+    changes = {b: [("leave",)], a: [("leave",), ("remove", NAMESPACE, "b"), ("init", NAMESPACE, "--edits", "warn")]}
+    for host, commands in changes.items():
+        file = host.state / "hub.toml"
+        sound = file.read_text()
+        file.write_text(sound + "[[[")
+        if is_restarted:
+            host.stop_hub()
+        for words in commands:
+            refused = host.synapse("team", *words)
+            assert refused.code != 0 and "Fix the file" in refused.err and "hub stop" in refused.err, refused.text
+        assert join(b, url, token).code != 0
+        assert file.read_text() == sound + "[[["
+        file.write_text(sound)
+        host.stop_hub()
+    assert "Its members: b" in a.synapse("team", "status").out
+    assert join(b, url, token).code == 0

@@ -74,6 +74,7 @@ async def admit(services: Services, body: TeamAdmitBody) -> Admission:
         identity = await asyncio.to_thread(team.load_identity)
         file = _with_applicant(services, namespace, body)
         if not body.look:
+            await services.check_team_file()
             # Count the use first, so that a crash cannot admit more machines than were invited.
             with _storage_errors():
                 await asyncio.to_thread(team.invitations.use, secret, body.key)

@@ -22,6 +22,7 @@ from synapse_hub.team.peer_client import Unreachable
 
 async def join(services: Services, body: TeamJoinBody, open_for_peers: OpenForPeers) -> Joined:
     """Ask the hub at ``body.url`` for admission, and store it as the owner of its namespace."""
+    await services.check_team_file()
     team, url = services.team, body.url.rstrip("/")
     identity = await asyncio.to_thread(team.load_identity)
     fingerprint, secret = _read_token(body, identity.certificate)

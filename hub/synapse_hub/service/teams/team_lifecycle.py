@@ -30,6 +30,7 @@ async def init(services: Services, body: TeamInitBody, open_for_peers: OpenForPe
     """Start a team or change the named settings of one, and invite one machine."""
     team = services.team
     async with team.lock:
+        await services.check_team_file()
         before, governed = team.settings, services.hub.state.team.governed.get(body.namespace)
         if body.namespace not in before.namespaces:
             await team_admission.revoke(services, body.namespace)  # those of an earlier team of that name
@@ -112,8 +113,6 @@ def named(services: Services, name: str) -> HubFile:
 
 def possible_names(services: Services, chosen: str) -> list[str]:
     """The names that this hub may take, the preferred one first. A hub that is in a team keeps its name."""
-    if services.team.problem:
-        raise Rejected("INVALID_REQUEST", services.team.problem)
     if chosen and not hub_config.names_a_hub(chosen):
         raise Rejected(
             "INVALID_REQUEST", f"{chosen!r} cannot be the name of a hub", f"Use {hub_config.ID_FORM}: --name NAME"
@@ -147,6 +146,7 @@ def place_to_listen(file: HubFile, text: str) -> Place | None:
 
 async def leave(services: Services, namespace: str) -> Left:
     """Leave a team, and end this machine's claims in it."""
+    await services.check_team_file()
     me, state = services.team.id, services.hub.state
     entry, known = services.team.settings.namespaces.get(namespace), state.team.governed.get(namespace)
     if entry is None and known is None:
@@ -176,6 +176,7 @@ async def remove(services: Services, namespace: str, hub: str, *, leaves: bool) 
     """Remove a member and end its claims. ``leaves``: the member asked for it."""
     revoked = 0
     async with services.team.lock:
+        await services.check_team_file()
         former = namespace in services.team.moved_for(hub)
         if not (former or services.team.is_member(hub, namespace)):
             raise Rejected(
