@@ -159,10 +159,8 @@ class Checkout:
         found = [one for one in known if not urls.isdisjoint(map(canonical, one.remotes))]
         if len(found) > 1:
             names = " and ".join(one.namespace for one in found)
-            raise CheckoutError(
-                f"the remotes of {self.root} belong to {names}. Choose one: "
-                f"git config synapse.namespace {texts.shell(found[0].namespace)}"
-            )
+            choices = [f"git config synapse.namespace {texts.shell(one.namespace)}" for one in found]
+            raise CheckoutError(f"the remotes of {self.root} belong to {names}. Choose one: {' or '.join(choices)}")
         return found[0] if found else None
 
     def remotes(self) -> list[str]:

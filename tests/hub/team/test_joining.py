@@ -69,3 +69,4 @@ def test_who_cannot_tell_the_team_of_a_repository_hears_it_and_has_joined(
     assert joined.code == 0 and "Joined me/api as b" in joined.out and "git config" in joined.err, joined.text
     shown = b.synapse("status")
     assert shown.code == 0 and f"git config synapse.namespace {NAMESPACE}" in shown.err, shown.text
+    assert "git config synapse.namespace me/api" in shown.err

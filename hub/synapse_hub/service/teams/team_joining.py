@@ -10,7 +10,9 @@ from msgspec.structs import replace
 
 from synapse_git.base import texts
 from synapse_git.base.constants import OWNER_DEADLINE_SECONDS
+from synapse_git.repo.checkout import canonical
 from synapse_git.views.replies.teams import Joined
+from synapse_hub.core.namespace_owners import Governed
 from synapse_hub.core.refusals import Rejected
 from synapse_hub.hub_config import HubFile, Namespace
 from synapse_hub.service.services import Services
@@ -39,9 +41,10 @@ async def join(services: Services, body: TeamJoinBody, open_for_peers: OpenForPe
     )
     try:
         certificate = await joining.certificate_at(url, fingerprint)
-        if team.peers:
-            preview = await joining.apply_at(url, certificate, replace(application, look=True))
+        if team.peers or team.known():
+            _, preview = await joining.apply_under_a_free_name(url, certificate, replace(application, look=True), names)
             _check_owner_name(team.settings, preview)
+            _check_remotes(services, preview)
         name, admission = await joining.apply_under_a_free_name(url, certificate, application, names)
     except joining.CannotJoin as error:
         raise Rejected(error.reason, str(error)) from None
@@ -109,6 +112,29 @@ def _check_owner_name(file: HubFile, admission: Admission) -> None:
         f"the owner of {admission.namespace} is called {admission.id}, like another hub that this machine knows",
         "One of the two must leave its teams, and start or join them again with --name NAME",
     )
+
+
+def _check_remotes(services: Services, admission: Admission) -> None:
+    """Refuse a team that brings a repository of another one: no commit there could tell whom to ask."""
+    # Clients also go by the teams that only the journal remembers.
+    teams: dict[str, Governed | Namespace] = {**services.hub.state.team.governed, **services.team.settings.namespaces}
+    added = {*map(canonical, admission.remotes)}
+    if joined := teams.pop(admission.namespace, None):
+        added -= {*map(canonical, joined.remotes)}  # an earlier release may have let both in
+    for name, entry in teams.items():
+        taken = added.intersection(map(canonical, entry.remotes))
+        if not taken:
+            continue
+        remote, operand = min(taken), texts.shell_operand(name)
+        if name in services.team.owned():
+            keep = f"To keep {name}, take the repository out of it with `team init --remove-remote`"
+        else:
+            keep = f"If its owner has taken the repository out of {name}, join {name} again first"
+        raise Rejected(
+            "INVALID_REQUEST",
+            f"the repository {remote} of {admission.namespace} belongs to {name} on this machine",
+            f"The token was not used. {keep}. Otherwise leave that team first: synapse-git team leave {operand}",
+        )
 
 
 async def _store(services: Services, name: str, url: str, certificate: str, admission: Admission) -> None:

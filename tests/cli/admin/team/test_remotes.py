@@ -43,3 +43,29 @@ def test_the_advised_second_namespace_keeps_unrelated_repositories_apart(box, tm
 def test_a_team_that_is_started_outside_a_clone_is_told_to_name_its_repository(box):
     assert "--remote URL" in box.synapse("team", "init", NAMESPACE, "--listen", "127.0.0.1:0").err
     assert "It names no repository" in box.synapse("team", "status").out
+
+
+def test_a_successor_team_is_joined_only_after_the_old_one_is_left(box, tmp_path):
+    with pair(box, tmp_path) as (a, b):
+        a.done("synapse-git", "team", "leave")
+        a.done("synapse-git", "team", "init", "acme/new", "--listen", "127.0.0.1:0")
+        a.done("synapse-git", "claim", "docs", agent="ana")
+        url, token = invite(a)
+        refused = join(b, url, token)
+        assert refused.code != 0 and f"belongs to {NAMESPACE}" in refused.err
+        assert b.commit("src/a.py", "ben").code == 0
+
+        b.done("sh", "-c", re.search("leave that team first: (.*)", refused.err)[1])
+        assert join(b, url, token).code == 0
+        assert "SCOPE_CONFLICT" in b.commit("docs/guide.md", "ben").err
+
+
+def test_a_remote_that_has_moved_to_a_second_team_needs_the_first_joined_again(box, tmp_path):
+    web = "https://example.org/acme/web.git"
+    with pair(box, tmp_path, "--remote", web) as (a, b):
+        a.done("synapse-git", "team", "init", NAMESPACE, "--remove-remote", web)
+        a.done("synapse-git", "team", "init", "acme/web", "--remote", web)
+        url, token = invite(a, "acme/web")
+        assert f"join {NAMESPACE} again" in join(b, url, token).err
+        assert join(b, *invite(a, NAMESPACE)).code == 0
+        assert join(b, url, token).code == 0
