@@ -64,6 +64,7 @@ class Services:
             hub,
             self.team,
             self.leases,
+            self.claims,
             self.forwarder,
             self.reports,
             self.transfers,

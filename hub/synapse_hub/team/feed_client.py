@@ -12,6 +12,7 @@ import random
 from collections.abc import AsyncIterator, Callable
 from contextlib import aclosing, suppress
 from functools import partial
+from typing import Protocol
 
 import msgspec
 
@@ -115,6 +116,16 @@ class FeedReader:
         return batch
 
 
+class RecordedClaims(Protocol):
+    """The claims of this machine that were kept over a restart."""
+
+    def unconfirmed(self, owner: str) -> list[Claim]:
+        """Those about which ``owner`` has said nothing since."""
+
+    async def refresh(self) -> None:
+        """Drop those that have ended."""
+
+
 class Follower:
     """Follows one peer. ``heard_at``: when it last said anything, by the lease clock; None: never."""
 
@@ -123,6 +134,7 @@ class Follower:
         hub: Hub,
         team: Membership,
         leases: LeaseCache,
+        recorded: RecordedClaims,
         forwarder: Forwarder,
         reports: Reports,
         transfers: Transfers,
@@ -134,6 +146,7 @@ class Follower:
         self._hub = hub
         self._team = team
         self._leases = leases
+        self._recorded = recorded
         self._reports = reports
         self._forwarder = forwarder
         self._transact = partial(transact, hub)
@@ -195,12 +208,15 @@ class Follower:
                     self._team.hear_version(self._name, response.headers[VERSION])
                 if response.status_code != 200:
                     reply = read_reply(response.status_code, {}, await response.aread())
+                    unconfirmed = self._recorded.unconfirmed(self._name)
                     if reply.reason == "NOT_AUTHORISED":
                         # It has removed this hub from the team, and with it all claims of its agents.
                         await self._lost(self._leases.of(self._name).replace(ClaimIndex(self._team.id), 0, ""))
                         self._outlines.board.drop_relayed_by(self._name)
                     if dismissal.is_dismissal(reply):
                         self.dismissed = frozenset(self._its_teams())
+                        self._leases.of(self._name).note_dismissal()
+                        await self._drop_dismissed(unconfirmed)
                         raise Unreachable("it no longer counts this machine as a member")
                     raise Unreachable(f"{reply.reason}: {reply.document.get('detail')}")
                 await self.read(response.aiter_lines(), sent)
@@ -210,6 +226,7 @@ class Follower:
         """What the peer answers to a request that left at ``sent``. Raises: Unreachable."""
         reader = FeedReader(self._leases.of(self._name), self._team.id, sent)
         addresses = self._team.peers.get(self._name)
+        unconfirmed = self._recorded.unconfirmed(self._name)
         async for text in lines:
             try:
                 line = decode_line(text)
@@ -222,6 +239,8 @@ class Follower:
                 outline_relay.receive(self._outlines.board, self._team, self._name, line.update)
             if batch is not None and not self._hub.behind:
                 await self._follow(batch)
+                await self._drop_dismissed(unconfirmed)
+                unconfirmed = []
                 now = self._now()
                 if abs((now.wall - sent.wall) - (now.lease - sent.lease)) > _CLOCK_STEP_S:
                     raise TimeoutError("a clock of this machine was set")
@@ -274,6 +293,12 @@ class Follower:
         headers = JSON | {"idempotency-key": f"revoked-{claim.epoch}", "synapse-principal": "revoked"}
         # If this request is lost, the peer reports the revocation again.
         await self._forwarder.ask(self._name, "/v2/release", msgspec.json.encode(body), headers)
+
+    async def _drop_dismissed(self, unconfirmed: list[Claim]) -> None:
+        """End the recorded claims in teams that this hub was removed from while it was off, and tell their holders."""
+        if lost := [claim for claim in unconfirmed if claim.namespace in self.dismissed]:
+            await self._lost(lost)
+            await self._recorded.refresh()
 
     async def _lost(self, claims: list[Claim]) -> None:
         """Tell the holders of live claims that the owner does not know any more."""

@@ -159,6 +159,7 @@ class OwnerClaims:
         self._freed: set[TaskKey] = set()
         # Commands without an answer, by task: key → when they cannot reach the owner any more.
         self._open: dict[TaskKey, dict[str, Moment]] = {}
+        self._was_dismissed = False
         self.hub_id = ""
 
     def __len__(self) -> int:
@@ -232,6 +233,10 @@ class OwnerClaims:
                 self.settle(task, key)
         return [claim for claim in self._index.own.values() if claim.revoked]
 
+    def note_dismissal(self) -> None:
+        """The owner has said that this hub is no member. That answers for every task: no agent here holds it."""
+        self._was_dismissed = True
+
     def forget(self, namespace: str) -> None:
         """The namespace has another owner now."""
         for task in [task for task in self._index.by_task if task[0] == namespace]:
@@ -250,7 +255,7 @@ class OwnerClaims:
 
     def knows(self, task: TaskKey) -> bool:
         """Has the owner said, since this process started, whether the task is held?"""
-        return self._told_at is not None or task in self._index.by_task
+        return self._told_at is not None or self._was_dismissed or task in self._index.by_task
 
     def all(self, now: float) -> Iterator[CachedClaim]:
         """What anybody holds."""

@@ -73,3 +73,20 @@ def test_no_change_of_the_team_overwrites_a_broken_file(team: tuple[Host, Host],
         host.stop_hub()
     assert "Its members: b" in a.synapse("team", "status").out
     assert join(b, url, token).code == 0
+
+
+@pytest.mark.parametrize("has_second_team", [False, True])
+def test_who_is_removed_while_off_holds_nothing_and_is_told(team: tuple[Host, Host], has_second_team: bool) -> None:
+    a, b = team
+    if has_second_team:
+        a.done("synapse-git", "team", "init", "acme/web", "--remote", "https://example.org/web")
+        assert join(b, *invite(a, "acme/web")).code == 0
+    b.done("synapse-git", "claim", "src/a.py", "-t", "login", agent="ben")
+    b.stop_hub()
+    a.done("synapse-git", "team", "remove", NAMESPACE, "b")
+    lost = "task login (src/a.py) is no longer yours"
+    until(lambda: lost in b.synapse("inbox", agent="ben").out, PROMPTLY_S)
+    assert b.commit("src/a.py", "cy").code == 0
+    b.stop_hub()
+    assert b.synapse("status", "--json").json()["claims"] == []
+    assert b.synapse("inbox", agent="ben").out.count(lost) == 1

@@ -126,6 +126,14 @@ class MachineClaims:
         record, held = self._record_of(claim), covering(claim, [path])
         return [worktree for worktree in record.origins if held & record.paths_in(worktree)]
 
+    def unconfirmed(self, owner: str) -> list[Claim]:
+        """Those from before this process started, about which ``owner`` has said nothing since."""
+        cache, found = self._leases.of(owner), []
+        for key, record in self._records.items():
+            if record.granted_by == owner and not cache.knows(key) and (claim := record.remaining()):
+                found.append(claim)
+        return found
+
     def _is_own(self, claim: Claim) -> bool:
         return self._team.names.host(claim.owner) == self._team.id and not claim.revoked
 
