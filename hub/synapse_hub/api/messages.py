@@ -18,7 +18,7 @@ from synapse_hub.core.commands import SendMessage
 from synapse_hub.core.messages import offer_document
 from synapse_hub.core.refusals import Rejected
 from synapse_hub.service.fields import agent_name
-from synapse_hub.service.recipients import addressee, host_of, suggestions
+from synapse_hub.service.recipients import addressee, host_of, may_be_misdirected, suggestions
 from synapse_hub.service.services import Services
 from synapse_hub.team import dismissal
 
@@ -39,7 +39,14 @@ async def send(services: Services, request: Request) -> Response:
         return responses.of_reply(services.hub, reply)
     if peer(request) and command.to is None:
         raise Rejected("INVALID_REQUEST", "a hub passes on messages to one agent only", "Say to whom: to")
-    return responses.of(await services.transact(command), stranger(services, command.to) if command.to else None)
+    answered = await services.transact(command)
+    if not command.to:
+        return responses.of(answered)
+    unmet = stranger(services, command.to)
+    if may_be_misdirected(services, command.to, peer(request)):
+        # The sender may have meant a machine that has left. It may as well be an agent that has yet to start.
+        return responses.of(answered, unmet, kept_here=True)
+    return responses.of(answered, unmet)
 
 
 async def messages(services: Services, request: Request) -> Response:

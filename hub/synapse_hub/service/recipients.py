@@ -8,6 +8,7 @@ from itertools import chain
 
 from synapse_git.agents import agent_names
 from synapse_git.base import hub_process, texts
+from synapse_hub.core.claim import peer_of
 from synapse_hub.core.refusals import Rejected
 from synapse_hub.service.services import Services
 from synapse_hub.team.membership import PERSON
@@ -70,9 +71,31 @@ _NEAR = 3
 def suggestions(services: Services, name: str) -> list[str] | None:
     """Known names that resemble ``name``, or None if the name itself is known."""
     machine, _, plain = name.partition("/")
-    if name in _known(services) or (plain == PERSON and machine in services.team.peers):
+    if plain == PERSON and machine in services.team.peers:
         return None
-    return _near(name, set(_known(services)))
+    if name in _known(services) and not _has_left(services, name):
+        return None
+    return _near(name, {known for known in _known(services) if not _has_left(services, known)})
+
+
+def _has_left(services: Services, agent: str) -> bool:
+    """Is it an agent of a machine that is no longer in a team with this one?"""
+    machine = peer_of(services.hub.state.principal_of(agent) or "")
+    return bool(machine) and machine not in services.team.peers
+
+
+def may_be_misdirected(services: Services, to: str, peer: str) -> bool:
+    """Does a message stay on its sender's machine, although the sender may mean another machine of a team?
+
+    ``peer``: the sender's machine, '' for this one.
+    """
+    team, sender = services.team, peer or services.team.id
+    if not team.settings.namespaces or team.names.host(to) != sender:
+        return False
+    if "/" in to.removeprefix(f"{sender}/"):
+        # Old mail keeps the names of a removed machine's agents known, so it proves nothing.
+        return to not in _at_work(services) or _has_left(services, to)
+    return to not in _known(services)
 
 
 def _near(name: str, known: Iterable[str]) -> list[str]:
@@ -84,11 +107,18 @@ def _near(name: str, known: Iterable[str]) -> list[str]:
 def _known(services: Services) -> Iterator[str]:
     """Everyone; a name may come more than once."""
     state, now = services.hub.state, services.hub.now()
-    mail, names = state.mail, state.names
+    mail = state.mail
     yield agent_names.person()
-    yield from chain(state.principals.entries, mail.watermarks.entries, names.live, names.absent.entries)
+    yield from _at_work(services)
+    yield from mail.watermarks.entries
     yield from (message.sent.sender for message in chain(mail.chat, *mail.boxes.values()) if not message.notice)
-    yield from (place.agent for place in state.worktrees.values() if place.agent)
-    yield from services.checkouts.agents()
     yield from services.mentioned
     yield from (cached.claim.owner for cached in services.leases.all(now) if cached.claim)
+
+
+def _at_work(services: Services) -> Iterator[str]:
+    """Those that have had a claim, a session or a worktree here."""
+    state = services.hub.state
+    yield from chain(state.principals.entries, state.names.live, state.names.absent.entries)
+    yield from (place.agent for place in state.worktrees.values() if place.agent)
+    yield from services.checkouts.agents()

@@ -74,7 +74,12 @@ def send(
     if to:
         body["to"] = agent_names.checked(to, "--to", context.env)
     reply = context.command("/v2/messages", body)
-    context.answer(reply.body, f"sent to {to or 'everyone'}")
+    if to and reply.document.get("kept_here"):
+        machine = to.partition("/")[0]
+        summary = f"kept on this machine for an agent called {to}: no other machine of your team is known as {machine}"
+    else:
+        summary = f"sent to {to or 'everyone'}"
+    context.answer(reply.body, summary)
     if to and not context.json:
         output.warn_unknown(reply.headers, to)
 

@@ -1,6 +1,6 @@
 """`send --to MACHINE` reaches the person there."""
 
-from tests.hub.team.hosts import PROMPTLY_S, Host, found, join
+from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, found, join
 from tests.waiting import until
 
 
@@ -31,3 +31,20 @@ def test_a_message_waits_for_a_machine_that_is_off_and_leaves_its_namesake_agent
     a.done("synapse-git", "send", "--to", "b", "for the person")
     a.done("synapse-git", "send", "--to", "b/b", "for the agent")
     until(lambda: (bodies(b), bodies(b, "b")) == (["for the person"], ["for the agent"]), PROMPTLY_S)
+
+
+def test_a_message_for_a_removed_machine_is_not_called_sent_and_waits_for_an_agent_of_that_name(tmp_path):
+    with Host(tmp_path, "a") as a, Host(tmp_path, "b") as b, Host(tmp_path, "c") as c:
+        assert join(b, *found(a)).code == 0 and join(c, *found(a)).code == 0
+        assert b.synapse("send", "--to", "a", "hello", agent="ben").out == "sent to a\n"
+        claim = {"agent": "bo", "namespace": NAMESPACE, "task_id": "login", "paths": ["src"]}
+        assert b.ask("/v2/claim", claim, key="1")["owner"] == "bo"
+        assert c.synapse("send", "--to", "b/later", "hello").out == "sent to b/later\n"
+        a.done("synapse-git", "team", "remove", NAMESPACE, "b")
+        until(lambda: c.synapse("send", "--to", "b", "hello", "--json").json().get("kept_here"), PROMPTLY_S)
+        for sender in (a, c):
+            for name in ("b", "b/ben", "b/bo", "b/@person"):
+                kept = sender.synapse("send", "--to", name, "gone?")
+                assert kept.code == 0 and kept.out.startswith("kept on this machine"), kept.text
+                assert "b/bo" not in kept.err.partition("Did you mean")[2]
+        assert bodies(a, "b") == ["gone?"]
