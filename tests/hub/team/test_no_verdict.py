@@ -146,7 +146,11 @@ def test_a_removed_member_beside_release_0_6_4(box, tmp_path, older):
         until(lambda: "To see if it happened" in a.synapse("inbox", agent="ana").out, PROMPTLY_S)
         assert ("overrode" in a.synapse("log").out) is (a is old)
 
-        a.done("synapse-git", *ENDINGS["removed"])
+        if a is new:
+            until(lambda: "(version 0.6.4)" in a.synapse("team", "status").out, PROMPTLY_S)
+        removed = a.done("synapse-git", *ENDINGS["removed"])
+        if a is new:
+            assert f"0.6.4, so its commits are refused until it types: {LEAVE}" in removed
         assert "NOT_AUTHORISED" in b.synapse("claim", "docs").err
         if b is new:
             until(lambda: LEAVE in warnings(b), PROMPTLY_S)

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 import click
 
 from synapse_git.agents import agent_names
-from synapse_git.base import texts
+from synapse_git.base import hub_process, texts
 from synapse_git.base.errors import EXIT_REFUSED
 from synapse_git.cli.admin.team.common import TIMEOUT_S, only_team
 from synapse_git.cli.common import confirmation, other_hosts, output
@@ -17,6 +17,7 @@ from synapse_git.views.replies.decoding import decode
 from synapse_git.views.replies.teams import Left, Removed, TeamStatus, Transferred
 
 _TRANSFER_S = 120.0
+_WORKS_ALONE_SINCE = "0.6.6"
 
 
 @command()
@@ -49,10 +50,21 @@ def leave(context: Context, namespace: str | None) -> int:
             f"synapse-git team remove {texts.shell_operand(namespace)} {texts.shell(left.id)}"
         )
     if members and not context.json:
-        output.message(
-            f"note: the team has ended for {', '.join(members)}. Each works alone, with a warning, until it leaves too"
-        )
+        output.message(f"note: the team has ended for {', '.join(members)}.")
+        for member in members:
+            output.message(f"  {member}: {_describe_dismissed(status, namespace, member)}")
     return 0
+
+
+def _describe_dismissed(status: TeamStatus, namespace: str, member: str) -> str:
+    """Say how a machine goes on once it is out of the team. ``status``: from before, while its version was known."""
+    versions = {peer.id: peer.version for peer in status.peers}
+    version, leave = versions.get(member), f"synapse-git team leave {texts.shell_operand(namespace)}"
+    if not version:
+        return f"It works alone, unless it runs 0.6.5 or older. Then its commits are refused until it types: {leave}"
+    if hub_process.is_older(version, than=_WORKS_ALONE_SINCE):
+        return f"It runs synapse-git {version}, so its commits are refused until it types: {leave}"
+    return "It works alone from now on."
 
 
 def _confirm_end(status: TeamStatus, namespace: str, members: Sequence[str]) -> bool:
@@ -83,9 +95,10 @@ def remove(context: Context, namespace: str, hub: str) -> None:
     \b
       synapse-git team remove acme/api lost-laptop
     """
+    status = other_hosts.team_status(context)
     reply = context.command("/v2/team/remove", {"namespace": namespace, "hub": hub})
     removed = decode(reply.document, Removed)
-    lines = [f"Removed {hub} from {namespace}. It works alone from now on."]
+    lines = [f"Removed {hub} from {namespace}. {_describe_dismissed(status, namespace, hub)}"]
     if removed.released:
         lines.append(f"Its claims are free for others in a minute: {', '.join(removed.released)}")
     if removed.revoked:

@@ -3,7 +3,8 @@
 import re
 
 from tests.cli.admin.team.terminal import typed_into
-from tests.hub.team.hosts import invite, join, pair
+from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, invite, join, pair
+from tests.waiting import until
 
 
 def leave(host, answer):
@@ -35,3 +36,14 @@ def test_an_owner_is_asked_and_offered_a_transfer_that_works(box, tmp_path):
 def test_the_help_says_what_a_team_is_for_and_lists_transfer(box):
     shown = box.done("synapse-git", "team", "--help")
     assert "conflicts" in shown and re.search(r"^  transfer ", shown, re.MULTILINE)
+
+
+def test_a_removed_machine_is_only_said_to_work_alone_if_its_version_shows_it(box, tmp_path):
+    with pair(box, tmp_path) as (a, b):
+        until(lambda: "(version" in a.synapse("team", "status").out, PROMPTLY_S)
+        assert a.done("synapse-git", "team", "remove", NAMESPACE, "b").count("It works alone from now on.") == 1
+        assert join(b, *invite(a)).code == 0
+        b.stop_hub()
+        a.stop_hub()  # it forgets the versions
+        removed = a.done("synapse-git", "team", "remove", NAMESPACE, "b")
+        assert "unless it runs 0.6.5 or older" in removed and f"team leave {NAMESPACE}" in removed
