@@ -98,7 +98,8 @@ def _findings(context: Context, *, with_trial: bool = False) -> Iterator[Finding
     yield from _shared_journal(context.query("/v2/team").document)
     if not hub.ok:
         return
-    yield from team_findings.find(context)
+    about_teams = list(team_findings.find(context))
+    yield from about_teams
     yield from _surroundings(context)
     here = context.checkout_if_any
     known = context.query("/v2/worktrees").document["worktrees"]
@@ -126,7 +127,7 @@ def _findings(context: Context, *, with_trial: bool = False) -> Iterator[Finding
             install = f"synapse-git -C {texts.shell(root)} install"
             yield Finding(False, f"the hooks of {root} do not run: {hooks.wrong}", install)
     if with_trial:
-        yield _try(context)
+        yield _try(context, [finding.what for finding in about_teams if finding.ok is False])
 
 
 def _nothing_guarded(env: Mapping[str, str]) -> Finding:
@@ -361,7 +362,8 @@ def _shared_mounts(roots: Iterable[str]) -> Iterator[Finding]:
             yield Finding(None, f"{root}: {shared_mounts.warning(kind)}")
 
 
-def _try(context: Context) -> Finding:
+def _try(context: Context, reported: Sequence[str]) -> Finding:
+    """Try to commit a claimed file. ``reported``: the faults of teams, which are not to be counted again."""
     fit = context.checkout_if_any
     if fit:  # a worktree can only be added where there is a commit
         born = git.run(["-C", fit.root, "rev-parse", "-q", "--verify", "HEAD"], git.scrubbed(context.env), ok=(0, 1))
@@ -370,6 +372,8 @@ def _try(context: Context) -> Finding:
     try:
         wrong, fix = self_test.refused_commit(context, fit), "synapse-git install" if fit else ""
     except SynapseError as error:
+        if any(fault in texts.said(str(error), most=None) for fault in reported):
+            return Finding(None, "the test commit cannot run until the team's fault above is mended")
         elsewhere = error.reason in ("OWNER_UNREACHABLE", "UNGOVERNED", "CONTESTED", "NOT_AUTHORISED", "EXPIRED")
         wrong, fix = f"the test commit could not run: {error}", "synapse-git team status" if elsewhere else ""
     if wrong:

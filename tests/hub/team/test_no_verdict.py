@@ -84,6 +84,7 @@ def test_a_strict_machine_is_refused_with_the_cure_and_may_join_again(team):
     until(lambda: LEAVE in warnings(b), PROMPTLY_S)
     diagnosis = b.synapse("doctor")
     assert diagnosis.code == 1 and LEAVE in diagnosis.out
+    assert diagnosis.out.count("WRONG") == 1 and "\n1 wrong" in diagnosis.out
     assert LEAVE in b.synapse("send", "--to", "a", "why?").err
     b.done("git", "config", "synapse.guard.ownerDown", "refuse")
     refused = b.commit("src/a.py", "ben")
