@@ -168,6 +168,15 @@ class Follower:
         # Set once it has answered or failed to.
         self.tried = asyncio.Event()
 
+    @property
+    def outage(self) -> str:
+        """Why contact is lost, or ''. A request times out long before the feed of a sleeping peer does."""
+        return self.problem or self._forwarder.timeouts.get(self._name, "")
+
+    @property
+    def is_in_contact(self) -> bool:
+        return self.following and not self.outage
+
     async def run(self) -> None:
         """For ever. A connection that does not last is tried again, more and more slowly."""
         # It takes a tenth of a second, in which others want to be served.
@@ -251,6 +260,7 @@ class Follower:
         """What follows from a batch, beside what the lease cache knows now."""
         if self.problem:
             log.info("%s is followed again", self._name)
+        self._forwarder.note_heard(self._name)
         for namespace, edits in batch.end.edits.items():
             await self._team.hear_edits(self._name, namespace, edits)
         self.following, self.problem, self.heard_at = True, "", self._hub.now()
@@ -374,7 +384,7 @@ class PeerFeeds:
             return False
         with suppress(TimeoutError):
             await asyncio.wait_for(follower.tried.wait(), OWNER_VERDICT_DEADLINE_SECONDS)
-        return follower.following
+        return follower.is_in_contact
 
     def expect_news(self) -> None:
         """A server is about to run. What it is asked before the first `keep_up` waits for the peers as well."""

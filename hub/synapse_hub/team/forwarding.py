@@ -29,7 +29,7 @@ from synapse_hub.core.verdict import Question
 from synapse_hub.team import dismissal
 from synapse_hub.team.lease_cache import LeaseCache, Moment, OwnerClock, claim_of
 from synapse_hub.team.membership import Membership
-from synapse_hub.team.peer_client import JSON, Reply, Unreachable
+from synapse_hub.team.peer_client import JSON, Reply, TimedOut, Unreachable
 from synapse_hub.writer import Hub, Transact
 
 _PART_BYTES = MAX_BODY_BYTES - 65_536
@@ -78,6 +78,8 @@ class Forwarder:
         self._turns = WeakValueDictionary[TaskKey, asyncio.Lock]()
         self._last_order = 0
         self._heartbeats: dict[str, asyncio.Task[Any]] = {}
+        # The peers that have let a request time out and were not heard since, each with the error.
+        self.timeouts: dict[str, str] = {}
 
     async def forward(self, owner: str, request: ForwardedRequest) -> Reply | Refusal:
         """The owner's answer; a refusal of this hub where there is none."""
@@ -106,8 +108,7 @@ class Forwarder:
             headers = {**JSON, "idempotency-key": key, "synapse-principal": request.principal} | self._order()
             sent = self._now()
             try:
-                client = self._team.client(owner)
-                reply = await client.ask("POST", f"/v2/{request.verb}", headers, request.body, deadline_s=deadline_s)
+                reply = await self._post(owner, f"/v2/{request.verb}", headers, request.body, deadline_s)
             except Unreachable as error:
                 if first and not error.sent:
                     leases.settle(task, key)
@@ -153,9 +154,8 @@ class Forwarder:
         replies: list[Reply] = []
         sent = self._now()
         try:
-            client = self._team.client(owner)
             for part in _parts(paths):
-                reply = await client.ask("POST", "/v2/guard", headers, part, deadline_s=OWNER_VERDICT_DEADLINE_SECONDS)
+                reply = await self._post(owner, "/v2/guard", headers, part, OWNER_VERDICT_DEADLINE_SECONDS)
                 if successor := await self._successor(owner, question.namespace, reply):
                     return await self.verdict(successor, question, paths, principal, wishes)
                 if reply.reason or reply.document.get("verdict") not in ("allow", "warn"):
@@ -197,10 +197,23 @@ class Forwarder:
     async def ask(self, peer: str, target: str, body: bytes, headers: dict[str, str] = JSON) -> Reply | Refusal:
         """The peer's answer to any other request."""
         try:
-            client = self._team.client(peer)
-            return await client.ask("POST", target, headers, body, deadline_s=OWNER_DEADLINE_SECONDS)
+            return await self._post(peer, target, headers, body, OWNER_DEADLINE_SECONDS)
         except Unreachable as error:
             return error.refusal(peer)
+
+    async def _post(self, peer: str, target: str, headers: dict[str, str], body: bytes, deadline_s: float) -> Reply:
+        """Send a request, and note whether the peer answered in time. Raises: Unreachable."""
+        try:
+            reply = await self._team.client(peer).ask("POST", target, headers, body, deadline_s=deadline_s)
+        except TimedOut as error:
+            self.timeouts[peer] = str(error)
+            raise
+        self.note_heard(peer)
+        return reply
+
+    def note_heard(self, peer: str) -> None:
+        """The peer has answered, or its feed has brought something."""
+        self.timeouts.pop(peer, None)
 
 
 def _refused_change(owner: str, question: Question, reply: Reply) -> Reply | Refusal:

@@ -60,6 +60,10 @@ class Unreachable(Exception):
         )
 
 
+class TimedOut(Unreachable):
+    """No answer came before the deadline."""
+
+
 class Reply(msgspec.Struct, frozen=True):
     """An answer of a hub: a success, or its problem document.
 
@@ -125,7 +129,7 @@ class PeerClient:
             async with asyncio.timeout(deadline_s):
                 return await self._ask(SignedRequest(method, target, dict(headers), body), deadline_s)
         except TimeoutError:
-            raise Unreachable(f"it did not answer within {deadline_s:g} s", sent=True) from None
+            raise TimedOut(f"it did not answer within {deadline_s:g} s", sent=True) from None
 
     async def _ask(self, request: SignedRequest, deadline_s: float) -> Reply:
         """Where the peer has several addresses, one after the other is asked until the hub that leads has answered."""

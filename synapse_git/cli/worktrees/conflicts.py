@@ -78,6 +78,11 @@ def conflicts(context: Context, refs: str | None, only: str | None, into: str | 
     remote = _remote(context, worktrees, is_named, is_required=all_hosts) if all_hosts or not refs else Remote()
     if remote.warning:
         output.message(f"note: {remote.warning}")
+    if remote.is_outdated:
+        output.message(
+            "note: other machines were compared as they last reported: the team's owner cannot be reached. "
+            "See: synapse-git team status"
+        )
     remote = _limited(remote, is_wanted)
     if only and not (remote.conflicts or remote.breaks) and not any(map(is_wanted, (main, *given))):
         _check_exists(here.root, only)

@@ -100,7 +100,7 @@ class Report:
             return ""
         named = {party for found in self.local.conflicts for party in (found.ours, found.theirs) if not party.is_base}
         rest = self.looked_at - len(named | {gap.side for gap in self.local.gaps})
-        if self.local.gaps or self.remote.gaps or self.remote.warning:
+        if self.local.gaps or self.remote.gaps or self.remote.warning or self.remote.is_outdated:
             return "No conflict was found in what could be compared" if rest and not named else ""
         if is_alone:
             return _all_is_clean(rest)

@@ -7,6 +7,7 @@ from contextlib import closing
 from functools import partial
 from typing import NamedTuple
 
+from synapse_git.cli.common import other_hosts
 from synapse_git.cli.common.context import Context
 from synapse_git.merging.conflict import Conflict, Gap, Party
 from synapse_git.merging.outlines import from_hub
@@ -17,13 +18,17 @@ from synapse_git.merging.trials.sides import Side
 
 
 class Remote(NamedTuple):
-    """``warning``: why nothing at all was compared. ``gaps``: the sides and machines that were not."""
+    """``warning``: why nothing at all was compared. ``gaps``: the sides and machines that were not.
+
+    ``is_outdated``: the owner cannot be reached, so ``machines`` has only their last reports.
+    """
 
     conflicts: Sequence[Conflict] = ()
     machines: Sequence[Machine] = ()
     warning: str = ""
     gaps: Sequence[Gap] = ()
     breaks: Sequence[Conflict] = ()
+    is_outdated: bool = False
 
 
 def find(context: Context, worktrees: Sequence[Side], is_named: Callable[[Party], bool]) -> Remote:
@@ -39,7 +44,16 @@ def find(context: Context, worktrees: Sequence[Side], is_named: Callable[[Party]
             conflicts += [found for found in survey.conflicts(source) if found.theirs.is_remote]
             breaks += [found for found in survey.breaks(source) if found.theirs.is_remote]
             gaps |= {gap.side: gap for gap in survey.gaps(source) if gap.side.is_remote}
-    return Remote(conflicts, reported.machines, reported.warning, [*gaps.values(), *reported.gaps], breaks)
+    is_outdated = False
+    if project and reported.machines:
+        is_outdated = _is_out_of_reach(context, project.namespace)
+    return Remote(conflicts, reported.machines, reported.warning, [*gaps.values(), *reported.gaps], breaks, is_outdated)
+
+
+def _is_out_of_reach(context: Context, namespace: str) -> bool:
+    problems = {team.namespace: team.problem for team in other_hosts.team_status(context).namespaces}
+    problem = problems.get(namespace)
+    return problem is not None and problem.kind == "unreachable"
 
 
 def _uncommitted(side: Side) -> list[str]:

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 
 import pytest
 
-from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, free_port
+from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, free_port, pair
 from tests.waiting import until
 
 
@@ -76,3 +76,17 @@ def test_a_holder_hears_only_of_refusals_that_somebody_waited_for(team, action):
     assert b.commit("src/b.py", "cy").code == 1
     told = a.synapse("inbox", agent="ana").out
     assert "b/cy was refused" in told and "b/ben was refused" not in told
+
+
+def test_a_timeout_counts_as_lost_contact_until_the_owner_is_heard_again(box, tmp_path):
+    with pair(box, tmp_path, "--edits", "warn") as (a, b):
+        until(lambda: b.synapse("conflicts", "--all-hosts").code == 0, PROMPTLY_S)
+        with asleep(a):
+            assert "did not answer" in b.commit("src/a.py", "ben").err
+            assert "a cannot be reached (it did not answer" in b.synapse("team", "status").out
+            assert "cannot be reached" in b.synapse("status").out
+            compared = b.synapse("conflicts", "--all-hosts")
+            assert compared.code == 0 and "cleanly" not in compared.out and "cannot be reached" in compared.err
+        a.done("synapse-git", "claim", "docs", agent="ana")  # the feed brings it
+        until(lambda: "a can be reached" in b.synapse("team", "status").out, PROMPTLY_S)
+        assert "warning" not in b.synapse("status").out

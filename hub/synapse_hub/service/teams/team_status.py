@@ -49,16 +49,16 @@ def _peer(services: Services, name: str) -> PeerStatus:
         peer,
         standing=_standing(follower),
         heard_at=follower.heard_at,
-        detail=follower.problem,
+        detail=follower.outage,
         claims=len(services.leases.of(name)),
         standbys=entry.also if follower.standbys is None else follower.standbys,
     )
 
 
 def _standing(follower: Follower) -> Standing:
-    if follower.following:
+    if follower.is_in_contact:
         return "following"
-    return "unreachable" if follower.problem else "starting"
+    return "unreachable" if follower.outage else "starting"
 
 
 def _namespace(services: Services, name: str) -> NamespaceStatus:
@@ -91,7 +91,7 @@ def _problem(services: Services, name: str, found: Ownership) -> TeamProblem | N
         refusal = dismissal.refusal(found.owner, name)
         return TeamProblem("removed", refusal.detail, refusal.fix)
     is_overdue = services.hub.now() - follower.began_at >= OWNER_VERDICT_DEADLINE_SECONDS
-    if follower.following or not (follower.problem or is_overdue):
+    if follower.is_in_contact or not (follower.outage or is_overdue):
         return None
     detail = f"{found.owner}, the owner of {name}, cannot be reached, so you hear of no new claims or conflicts"
     return TeamProblem("unreachable", detail, SEE_STATUS)
