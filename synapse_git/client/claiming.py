@@ -56,7 +56,7 @@ def unconfirmed_note(verdict: Mapping[str, Any]) -> str:
 
 
 def _advice(verdict: Mapping[str, Any]) -> str:
-    return str(verdict.get("unconfirmed_fix", unchecked_changes.SEE_STATUS))  # a hub before 0.6.6 gives none
+    return str(verdict.get("unconfirmed_fix", unchecked_changes.SEE_STATUS))  # a hub before 0.7.0 gives none
 
 
 def take(caller: Caller, body: dict[str, object], wait: float, say: Say, *, typed_in: str = "") -> Answer:

@@ -13,7 +13,7 @@ from synapse_hub.core.refusals import Rejected
 from synapse_hub.service.services import Services
 from synapse_hub.team.membership import PERSON
 
-_PERSON_SINCE = "0.6.6"
+_PERSON_SINCE = "0.7.0"
 
 
 def addressee(services: Services, to: str) -> str:

@@ -78,7 +78,7 @@ class UpTo(Line, frozen=True, tag="up_to"):
     ``urls``: where it is found, if that may change; ``moved``: namespaces of the listener that it has transferred;
     ``edits``: that setting of each namespace in which the listener is a member. Releases before 0.6.0 send none.
     ``new_url``: where this hub has moved its listener. ``machines``: the members of the listener's teams, or None if
-    they have not changed. Releases before 0.6.6 send none.
+    they have not changed. Releases before 0.7.0 send none.
     """
 
     seq: int

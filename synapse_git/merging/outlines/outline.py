@@ -89,7 +89,7 @@ class Outline(msgspec.Struct, frozen=True, kw_only=True):
     ``commits``: the newest ones between ``base`` and ``tip``, by which a peer finds those that it shares.
     ``files_total`` also counts the files that did not fit. ``changed_at``: in Unix seconds.
     ``other_bases``: for peers that may lack ``base``, the files whose line numbers are different in their base.
-    ``leads_to``: the name of the branch's base, or of each that it may have. Hubs before 0.6.6 drop this and the rest.
+    ``leads_to``: the name of the branch's base, or of each that it may have. Hubs before 0.7.0 drop this and the rest.
     ``since``: for commits that peers may share, the changes after each. ``removed``: None if it is not known.
     """
 

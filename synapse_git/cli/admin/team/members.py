@@ -17,7 +17,7 @@ from synapse_git.views.replies.decoding import decode
 from synapse_git.views.replies.teams import Left, Removed, TeamStatus, Transferred
 
 _TRANSFER_S = 120.0
-_WORKS_ALONE_SINCE = "0.6.6"
+_WORKS_ALONE_SINCE = "0.7.0"
 
 
 @command()
