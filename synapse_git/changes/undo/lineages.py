@@ -99,7 +99,8 @@ class Lineages:
     def _changes(self, path: str, first_id: int) -> list[Change]:
         entries = self._work.store.entries_of(self._work.worktree, path)
         newest_first = list(takewhile(lambda stored: stored.id >= first_id, entries))
-        return self._without_stashing([self._versions.change(stored) for stored in reversed(newest_first)])
+        changes = [self._versions.change(stored) for stored in reversed(newest_first)]
+        return _without_repeated_deletions(self._without_stashing(changes))
 
     def _without_stashing(self, changes: Sequence[Change]) -> list[Change]:
         """A stash and its pop become one change, or none. Apart, they would look like a rename and its reversal."""
@@ -187,6 +188,21 @@ class Lineages:
         for stored in self._arrivals:
             by_blob[stored.entry.after.blob].append(stored)
         return by_blob
+
+
+def _without_repeated_deletions(changes: Sequence[Change]) -> list[Change]:
+    """When a reset takes back the commit of a deletion, the file is recorded as deleted again. Nobody has touched it."""
+    result: list[Change] = []
+    for change in changes:
+        is_repeated = bool(result) and not result[-1].after.mode and not change.after.mode
+        if not (is_repeated and change.stored and _may_be_reset(change.stored.entry)):
+            result.append(change)
+    return result
+
+
+def _may_be_reset(entry: Entry) -> bool:
+    is_typed_by_agent = bool(entry.writer.agents) and entry.author.how != "git"
+    return entry.is_from_head and not entry.undone and not is_typed_by_agent
 
 
 def _continued(pop: Stored, stash: Change) -> Stored:

@@ -530,3 +530,15 @@ def test_a_turn_leaves_the_persons_edit_that_its_pull_has_carried_to_a_new_name(
     repo.run("ana", "git merge -q --autostash moved")
     repo.undo("ana", last=True)
     assert repo.read("new") == numbered().replace("line 5\n", "by hand\n")
+
+
+@pytest.mark.parametrize("resetter", ["you", "ana"])
+@pytest.mark.parametrize("reset", ["--soft", "--mixed"])
+def test_a_rename_is_undone_whole_after_a_reset_has_taken_back_its_commit(box, reset, resetter):
+    repo = Recorded(box, {"a": numbered()})
+    repo.begin_turn("ana")
+    repo.run("ana", "mv a b")
+    repo.run("ana", "git add -A; git commit -qm move")
+    repo.run(resetter, f"git reset -q {reset} HEAD~")
+    repo.undo("ana", turn=1)
+    assert (repo.status(), repo.read("a")) == ([], numbered())
