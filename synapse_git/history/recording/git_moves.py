@@ -67,7 +67,21 @@ class GitMoves:
         is_aborted = entry.clean and entry.was_by_git
         if draft.before_credit or is_aborted or (entry.rebased and self._head_path.has_other_commits):
             return "head"
+        if entry.clean and not entry.lost and self._was_left_in_a_commit(draft, entry):
+            return "head"
         return ""
+
+    def _was_left_in_a_commit(self, draft: Draft, entry: Entry) -> bool:
+        """Was the earlier content committed, and then HEAD went back? No pass has seen HEAD at that commit."""
+        if entry.rebased or entry.before is None or not draft.undone:
+            return False
+        for commit in self._head_path.commits_since(entry.before.at):
+            version = self._objects.entry(commit, draft.path)
+            if version is None and not draft.old.mode:
+                return True
+            if version and draft.old.texts is not None and has_content(version, b"".join(draft.old.texts)):
+                return True
+        return False
 
     def _is_new_stash(self, entry: Entry) -> bool:
         """Lines that are discarded after ``git stash apply`` also survive in the stash, but in an older entry."""

@@ -47,10 +47,19 @@ class HeadPath:
         own = [*takewhile(_commits_the_files, self._moves or ())]
         return own[-1].commit if own else ""
 
+    def commits_since(self, at: float) -> list[str]:
+        """Those made of the checkout's files since that Unix time, also if HEAD has returned to ``old_head``."""
+        # The reflog counts whole seconds.
+        return [move.commit for move in self._log if move.at >= int(at) and _commits_the_files(move)]
+
+    @cached_property
+    def _log(self) -> list[refs.LogEntry]:
+        return refs.head_log(self._git_dir, _MAX_MOVES)
+
     @cached_property
     def _moves(self) -> list[refs.LogEntry] | None:
         """Oldest first. None if the reflog does not go back that far."""
-        log = refs.head_log(self._git_dir, _MAX_MOVES)
+        log = self._log
         moves = [*takewhile(lambda move: move.commit != self._old_head, log)]
         if len(moves) == len(log):
             return None

@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from synapse_git.history.lines.writers import Writer
 from synapse_git.history.storage import location
 from synapse_git.history.storage.store import Store
+from tests.changes.recorded import Recorded, numbered
 from tests.faults.scale import variants
 from tests.simulated_agent.agent import SimulatedAgent
 
@@ -286,3 +287,12 @@ def test_random_turns_of_stashes_switches_and_edits_have_exactly_their_own_marks
             expected = expected.replace(mark, mark.replace("AGENT", "line "))
         ended = box.synapse("undo", clone.agent.name, "--turn", str(number))
         assert (repo / "long").read_text() == expected, (number, written, ended.text)
+
+
+@pytest.mark.parametrize(("write", "expected"), [(put(60, "AGENT"), "+AGENT"), ("rm long", "-line 60")])
+def test_a_turn_keeps_what_one_call_commits_on_another_branch_before_it_switches_back(box, write, expected):
+    repo = Recorded(box, {"long": numbered(90)}, "-b", "main")
+    repo.begin_turn("ana")
+    repo.run("ana", f"git switch -qc fix; {write}")
+    repo.run("ana", "git commit -qam fix; git switch -q main")
+    assert expected in repo.synapse("diff", "--last").splitlines()
