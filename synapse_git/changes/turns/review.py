@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import os
 import time
-from collections import defaultdict
-from collections.abc import Callable, Iterator, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import closing, contextmanager
 from functools import cache
 from typing import Any, NamedTuple
@@ -14,8 +14,9 @@ from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.base.errors import UsageError
 from synapse_git.changes.plumbing import filters
-from synapse_git.changes.turns import file_versions
+from synapse_git.changes.turns import file_versions, stretches
 from synapse_git.changes.turns.file_versions import MISSING, Change, FileVersions, Version, Write
+from synapse_git.changes.turns.stretches import Stretch
 from synapse_git.changes.work import patches, separation
 from synapse_git.changes.work.checkout_work import Blob, is_called
 from synapse_git.changes.work.patches import FileStat, Sides
@@ -35,17 +36,23 @@ Wanted = Callable[[str, str], bool]
 class TurnPart(NamedTuple):
     """What a turn changed in the checkout at ``root``, which may have been removed since.
 
+    ``sides``: one for each patch, oldest first. There are several if a file lost the agent's work between two writes.
     ``not_kept``: files whose change cannot be shown, since a version is too large or has no copy.
     ``uncertain``: files with changes that either this agent or another one made. Those are not in ``sides``.
     ``ignored``: ignored files, whose content is never shown.
     """
 
     root: str
-    sides: Sides
+    sides: Sequence[Sides]
     files: Sequence[FileStat]
     not_kept: Sequence[str]
     uncertain: Sequence[str]
     ignored: Sequence[str]
+
+    @property
+    def patch_counts(self) -> Counter[str]:
+        """By path, in how many of the patches the file is."""
+        return Counter(path for sides in self.sides for path in sides)
 
 
 class TurnSummary(NamedTuple):
@@ -186,7 +193,7 @@ class TurnReview:
 
     def patch(self, part: TurnPart, options: Sequence[str] = patches.TO_READ) -> bytes:
         """``options``: those of `git diff-tree`."""
-        return patches.between(self._tree, part.sides, options)
+        return b"".join(patches.between(self._tree, sides, options) for sides in part.sides)
 
     def _parts(
         self, root: str, entries: dict[Turn, list[Stored]], writer: str, *, counted: bool
@@ -197,15 +204,16 @@ class TurnReview:
         every = [change for files in changes.values() for own in files.values() for change in own]
         versions.preload(change.before for change in every)
         _convert(tree, versions, every)
-        pairs = {turn: {path: _pair(versions, own) for path, own in changes[turn].items()} for turn in entries}
-        sides = [{path: pair for path, pair in pairs[turn].items() if pair and pair[0] != pair[1]} for turn in entries]
-        stats = patches.stats(self._tree, sides if counted else [{} for _ in sides])
+        found = {turn: {path: _stretches(versions, own) for path, own in changes[turn].items()} for turn in entries}
+        sides = [stretches.in_patches({path: some or () for path, some in found[turn].items()}) for turn in entries]
+        stats = iter(patches.stats(self._tree, [one if counted else {} for of_turn in sides for one in of_turn]))
         parts = {}
-        for turn, changed, files in zip(entries, sides, stats, strict=True):
+        for turn, changed in zip(entries, sides, strict=True):
+            files = _summed(file for _ in changed for file in next(stats))
             visible = [stored for stored in entries[turn] if not stored.entry.ignored and not _is_gits(stored)]
             uncertain = {stored.path for stored in visible if not is_by(writer or turn.agent, stored.entry)}
             ignored = {stored.path for stored in entries[turn] if _is_ignored_work(stored.entry)}
-            not_kept = [path for path, pair in pairs[turn].items() if pair is None]
+            not_kept = [path for path, some in found[turn].items() if some is None]
             parts[turn] = TurnPart(root, changed, files, sorted(not_kept), sorted(uncertain), sorted(ignored))
         return parts
 
@@ -259,6 +267,31 @@ def _convert(tree: WorkingTree, versions: FileVersions, changes: Sequence[Change
             converted.add(after.path)
     if converted:
         versions.check_out(version for change in mixed for version in change[:2] if version.path in converted)
+
+
+def _summed(files: Iterable[FileStat]) -> list[FileStat]:
+    """One for each path. It has the status in its first patch, unless the file ends up deleted."""
+    by_path: dict[str, FileStat] = {}
+    for file in files:
+        earlier = by_path.get(file.path, file._replace(added=0, removed=0))
+        status = file.status if "deleted" in (file.status, earlier.status) else earlier.status
+        by_path[file.path] = FileStat(file.path, status, earlier.added + file.added, earlier.removed + file.removed)
+    return list(by_path.values())
+
+
+def _stretches(versions: FileVersions, changes: Sequence[Change]) -> list[Stretch] | None:
+    """What shows the agent's ``changes`` to one file, without those that cancel out. None if that cannot be known."""
+    whole = _pair(versions, changes)
+    if whole is None:
+        return None
+    found = [Stretch(stretches.position(changes), *whole)]
+    if not stretches.shows_all(versions, changes, *whole):
+        found = []
+        for some in stretches.divided(versions, changes):
+            if (pair := _pair(versions, some)) is None:
+                return None
+            found.append(Stretch(stretches.position(some), *pair))
+    return [stretch for stretch in found if stretch.old != stretch.new]
 
 
 def _pair(versions: FileVersions, changes: Sequence[Change]) -> tuple[Blob, Blob] | None:

@@ -126,7 +126,7 @@ def _files(summary: TurnSummary, is_undone: bool) -> str:
     for part in summary.parts:
         names += map(repo_paths.show, part.not_kept)
         names += (f"{repo_paths.show(path)} (ignored)" for path in part.ignored)
-        names += (f"{repo_paths.show(path)} (uncertain)" for path in part.uncertain if path not in part.sides)
+        names += (f"{repo_paths.show(path)} (uncertain)" for path in part.uncertain if not part.patch_counts[path])
     if not names:
         return "no changes"
     shown = next(few for most in (3, 2, 1) if len(few := texts.few(names, most)) <= _FILES_WIDTH or most == 1)

@@ -1,0 +1,96 @@
+"""Divide an agent's changes to a file where one patch cannot show them all.
+
+Between two of its writes a file may lose the agent's earlier work: by a switch to another branch, or by somebody's edit.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from typing import NamedTuple
+
+from synapse_git.changes.turns.file_versions import Change, FileVersions
+from synapse_git.changes.work.checkout_work import Blob
+from synapse_git.changes.work.patches import Sides
+from synapse_git.history.lines.line_matching import fingerprint, is_significant
+
+Growth = Counter[bytes]
+"""By fingerprint, how many lines a change adds. The number is negative if it removes them."""
+
+
+class Stretch(NamedTuple):
+    """Changes to one file that one patch shows. ``position``: the id of the entry by which it is sorted."""
+
+    position: int
+    old: Blob
+    new: Blob
+
+
+def shows_all(versions: FileVersions, changes: Sequence[Change], old: Blob, new: Blob) -> bool:
+    """Does the patch from ``old`` to ``new`` have each line that the agent's ``changes`` add or remove in sum?"""
+    if all(map(_is_own, changes)) and len(versions.without_gaps(changes)) == len(changes):
+        return True
+    own = Growth()
+    for change in filter(_is_own, changes):
+        own.update(_growth(versions.load(change.before), versions.load(change.after)))
+    shown = _growth(old, new)
+    return all(count * shown[text] > 0 for text, count in own.items() if count)
+
+
+def divided(versions: FileVersions, changes: Sequence[Change]) -> list[list[Change]]:
+    """Begin a new list at each write before which the file has lost some of the agent's work.
+
+    ``changes``: the agent's and Git's, oldest first. The first one is the agent's.
+    """
+    lists: list[list[Change]] = [[]]
+    by_git: list[Change] = []
+    own = Growth()
+    for change in changes:
+        if not _is_own(change):
+            by_git.append(change)
+            continue
+        before = versions.load(change.before)
+        meanwhile = _growth(versions.load(lists[-1][-1].after), before) if lists[-1] else Growth()
+        if any(count * own[text] < 0 for text, count in meanwhile.items()):
+            lists.append([change])
+            own.clear()
+        else:
+            lists[-1] += [*by_git, change]
+        by_git = []
+        own.update(_growth(before, versions.load(change.after)))
+    lists[-1] += by_git
+    return lists
+
+
+def position(changes: Sequence[Change]) -> int:
+    """A deletion is sorted by its end, so that it comes into the same patch as the other half of a rename."""
+    stored = changes[0].stored if changes[-1].after.mode else changes[-1].stored
+    return stored.id if stored else 0
+
+
+def in_patches(by_path: Mapping[str, Iterable[Stretch]]) -> list[Sides]:
+    """Oldest first. A new patch begins where a file would occur twice."""
+    ordered = sorted((stretch, path) for path, stretches in by_path.items() for stretch in stretches)
+    patches: list[dict[str, tuple[Blob, Blob]]] = []
+    for stretch, path in ordered:
+        if not patches or path in patches[-1]:
+            patches.append({})
+        patches[-1][path] = stretch.old, stretch.new
+    return list(patches)
+
+
+def _is_own(change: Change) -> bool:
+    return change.stored is not None and change.stored.entry.author.how != "git"
+
+
+def _growth(old: Blob | None, new: Blob | None) -> Growth:
+    """Empty unless both are texts that were kept."""
+    if old is None or new is None or any(b"\0" in (blob.content or b"") for blob in (old, new)):
+        return Growth()
+    growth = _lines(new)
+    growth.subtract(_lines(old))
+    return growth
+
+
+def _lines(blob: Blob) -> Counter[bytes]:
+    return Counter(map(fingerprint, filter(is_significant, (blob.content or b"").splitlines())))
