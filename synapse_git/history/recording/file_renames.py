@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_owners import FRESH, Line
 from synapse_git.history.recording.drafts import Draft
+from synapse_git.history.recording.survival import divide
 from synapse_git.history.storage.file_owners import EXISTS
 
 # A file that was renamed and edited at once is compared with this many new ones.
@@ -71,6 +73,9 @@ def _follow_new_head(drafts: Sequence[Draft]) -> None:
             share = line_matching.kept_share(_in_head(lines), _in_head(target.owned.lines or ()))
             if share >= line_matching.RENAME_SHARE:
                 target.returned += removals
+                # What is still removed under the new name is not lost.
+                _, removed = line_owners.fresh_change(target.owned.lines or ())
+                source.undone = divide(source.undone, Counter(), removed).missing
 
 
 def _in_head(lines: Sequence[Line]) -> list[bytes]:

@@ -3,6 +3,7 @@
 Each line that somebody writes has a mark, so the test knows whose it is without any diff.
 """
 
+import json
 import random
 import re
 from contextlib import closing
@@ -296,3 +297,14 @@ def test_a_turn_keeps_what_one_call_commits_on_another_branch_before_it_switches
     repo.run("ana", f"git switch -qc fix; {write}")
     repo.run("ana", "git commit -qam fix; git switch -q main")
     assert expected in repo.synapse("diff", "--last").splitlines()
+
+
+def test_a_line_that_you_replaced_is_in_no_turn_when_a_pop_follows_an_older_rename(box):
+    repo = Recorded(box, {"long": numbered()}, "-b", "main")
+    rename = "git mv long moved; GIT_COMMITTER_DATE='2020-01-01 12:00' git commit -qm move"
+    repo.run("you", f"git switch -qc upstream; {rename}; git switch -q main")
+    repo.edit("you", "long", "line 6\n", "MINE\n")
+    repo.begin_turn("ana")
+    repo.run("ana", "git stash -q; git merge -q upstream; git stash pop -q")
+    assert "No changes in turn 1" in box.synapse("diff", "--last").text
+    assert json.loads(repo.synapse("recover", "--json"))["lost"] == []
