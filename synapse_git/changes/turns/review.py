@@ -20,6 +20,7 @@ from synapse_git.changes.turns.stretches import Stretch
 from synapse_git.changes.work import patches, separation
 from synapse_git.changes.work.checkout_work import Blob, is_called
 from synapse_git.changes.work.patches import FileStat, Sides
+from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.writers import PERSON, Writer
 from synapse_git.history.recording.working_tree import WorkingTree
 from synapse_git.history.storage import thinning, turns
@@ -284,14 +285,36 @@ def _stretches(versions: FileVersions, changes: Sequence[Change]) -> list[Stretc
     whole = _pair(versions, changes)
     if whole is None:
         return None
-    found = [Stretch(stretches.position(changes), *whole)]
+    found = [_stretch(versions, changes, *whole)]
     if not stretches.shows_all(versions, changes, *whole):
         found = []
         for some in stretches.divided(versions, changes):
             if (pair := _pair(versions, some)) is None:
                 return None
-            found.append(Stretch(stretches.position(some), *pair))
+            found.append(_stretch(versions, some, *pair))
     return [stretch for stretch in found if stretch.old != stretch.new]
+
+
+def _stretch(versions: FileVersions, changes: Sequence[Change], old: Blob, new: Blob) -> Stretch:
+    last = changes[-1].stored
+    if last and last.entry.discarded_by_move:
+        new = _without_unrestored(versions, old, new, versions.change(last).after)
+    return Stretch(stretches.position(changes), old, new)
+
+
+def _without_unrestored(versions: FileVersions, old: Blob, new: Blob, result: Version) -> Blob:
+    """``new`` without the committed lines that a reset did not bring back, since its ``result`` lacks them."""
+    lines = line_matching.split(new.content or b"")
+    restored = set(filter(line_matching.is_significant, lines)) - set(line_matching.split(old.content or b""))
+    if not restored or b"\0" in (new.content or b""):
+        return new
+    versions.check_out([result])
+    left = versions.load(result)
+    if left is None:
+        return new
+    present = set(map(line_matching.fingerprint, line_matching.split(left.content or b"")))
+    kept = [line for line in lines if line not in restored or line_matching.fingerprint(line) in present]
+    return Blob(new.mode, b"".join(kept))
 
 
 def _pair(versions: FileVersions, changes: Sequence[Change]) -> tuple[Blob, Blob] | None:

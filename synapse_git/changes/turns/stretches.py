@@ -1,6 +1,6 @@
 """Divide an agent's changes to a file where one patch cannot show them all.
 
-Between two of its writes a file may lose the agent's earlier work: by a switch to another branch, or by somebody's edit.
+Between two writes a file may lose the agent's earlier work: by a switch to another branch, or by somebody's edit.
 """
 
 from __future__ import annotations

@@ -191,7 +191,7 @@ class Lineages:
 
 
 def _without_repeated_deletions(changes: Sequence[Change]) -> list[Change]:
-    """When a reset takes back the commit of a deletion, the file is recorded as deleted again. Nobody has touched it."""
+    """When a reset takes back the commit of a deletion, the missing file is recorded as deleted again."""
     result: list[Change] = []
     for change in changes:
         is_repeated = bool(result) and not result[-1].after.mode and not change.after.mode

@@ -308,3 +308,12 @@ def test_a_line_that_you_replaced_is_in_no_turn_when_a_pop_follows_an_older_rena
     repo.run("ana", "git stash -q; git merge -q upstream; git stash pop -q")
     assert "No changes in turn 1" in box.synapse("diff", "--last").text
     assert json.loads(repo.synapse("recover", "--json"))["lost"] == []
+
+
+def test_a_reset_to_other_commits_does_not_show_a_line_that_never_came_back(box):
+    repo = Recorded(box, {"long": numbered()})
+    repo.run("you", "echo FEATURE >>long; git commit -qam feature")
+    repo.edit("you", "long", "FEATURE\n", "MINE\n")
+    repo.begin_turn("ana")
+    repo.run("ana", "git reset -q --hard HEAD~")
+    assert MARK.findall(repo.synapse("diff", "--last")) == [("-", "MINE")]
