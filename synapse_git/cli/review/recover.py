@@ -234,10 +234,7 @@ def _recovered_lines(recovered: Sequence[Recovered], earlier: int) -> Iterator[s
         if one.is_merged:
             back = "has its lost lines back, and keeps the later changes"
         yield f"{repo_paths.show(version.path)} {back}{whence(one.root, version)}"
-        if one.renamed_from:
-            yield f"  it was renamed from {repo_paths.show(one.renamed_from)}"
-        if one.similar:
-            yield f"  {repo_paths.show(one.similar)} is new and looks like it. If it was renamed, move the lines there"
+        yield from _other_names(one)
         for sidecar in one.sidecars:
             if sidecar.copy.size:
                 yield f"  with {repo_paths.show(sidecar.path)}"
@@ -250,6 +247,15 @@ def _recovered_lines(recovered: Sequence[Recovered], earlier: int) -> Iterator[s
         yield f"and {len(recovered) - _SHOWN} more files are back"
     if earlier:
         yield f"{earlier} more were lost there earlier. To list them: synapse-git recover"
+
+
+def _other_names(one: Recovered) -> Iterator[str]:
+    if one.renamed_from:
+        yield f"  it was renamed from {repo_paths.show(one.renamed_from)}"
+    if one.similar:
+        yield f"  {repo_paths.show(one.similar)} is new and looks like it. If it was renamed, move the lines there"
+    if one.moved_from and os.path.lexists(one.version._replace(path=one.moved_from).full):
+        yield f"  {repo_paths.show(one.moved_from)} came back with the loss. If that is its old name, delete it"
 
 
 def _restore_hint(place: Opened, deleted: Sequence[str]) -> str:

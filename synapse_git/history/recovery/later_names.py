@@ -1,4 +1,4 @@
-"""Find the name that a committed file has got since it lost work."""
+"""Find the name that a file has got since it lost work."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from itertools import islice
 from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.lines import line_matching
+from synapse_git.history.lines.line_matching import RENAME_SHARE, fingerprint
 from synapse_git.history.recording.drafts import recorded_content
 from synapse_git.history.storage.blobs import blob_id
 from synapse_git.history.storage.records import FileState
@@ -33,6 +34,7 @@ class LaterNames:
         self._objects = objects
         self._heads = cache(_heads)
         self._renames = cache(_renames)
+        self._removals = cache(store.removals)
         self._new_files = cache(self._read_new_files)
         self._lines = lru_cache(_MAX_NEW_FILES)(self._read_lines)
 
@@ -59,7 +61,25 @@ class LaterNames:
         committed = line_matching.split(self._committed(lost))
         shares = {path: line_matching.kept_share(committed, self._lines(state)) for path, state in candidates.items()}
         best = max(shares, key=shares.__getitem__)
-        return best if shares[best] >= line_matching.RENAME_SHARE else ""
+        return best if shares[best] >= RENAME_SHARE else ""
+
+    def before_move(self, lost: Version) -> str:
+        """A similar file that came back when this new one was lost, as when a reset undoes ``mv``. '' for none."""
+        if lost.base or lost.stored is None or os.path.lexists(lost.full):
+            return ""
+        restored = []
+        for one in self._removals():
+            is_same_moment = one.worktree == lost.stored.worktree and abs(one.entry.at - lost.until) < _SAME_COMMAND_S
+            if is_same_moment and one.entry.clean and one.entry.before and not one.entry.before.mode:
+                restored.append(one)
+        name = lost.path.rpartition("/")[2]
+        restored.sort(key=lambda one: one.path.rpartition("/")[2] != name)
+        lines = line_matching.split(lost.load() or b"") if restored else []
+        for one in restored[:_MAX_NEW_FILES]:
+            committed = line_matching.split(self._committed(lost._replace(base=one.entry.at_head or "")))
+            if line_matching.kept_share(map(fingerprint, committed), map(fingerprint, lines)) >= RENAME_SHARE:
+                return one.path
+        return ""
 
     def _in_head(self, lost: Version) -> str:
         """Follow Git's renames from the last HEAD that had the file to the present one."""

@@ -115,3 +115,12 @@ def test_an_agent_is_never_handed_force(box):
     agent.run(notice.rpartition("beside it: ")[2].strip())
     assert (box.cwd / "notes.txt.recovered-1").read_text() == "call the bank\nbuy milk\n"
     assert (box.cwd / "notes.txt").read_text() == "junk\n"
+
+
+def test_a_file_whose_move_a_reset_has_undone_comes_back_and_its_old_name_is_named(box):
+    repo = Recorded(box, {"old": numbered(), "unrelated": "other text\n"})
+    repo.run("you", "mv old new; rm unrelated; git add -A")
+    repo.run("ana", "git reset -q --hard")
+    said = repo.synapse("recover", "new")
+    assert "old came back with the loss" in said and "unrelated" not in said
+    assert repo.read("new") == repo.read("old")
