@@ -24,7 +24,10 @@ from synapse_git.history.recovery import databases
 from synapse_git.history.recovery.recover import Archive, Failure, Outcome, Progress, Recovered, UndoneAgain, Way
 from synapse_git.history.storage import activity, legacy_versions, upkeep
 
-_TIMES = ("%H:%M", "%H:%M:%S", "%Y-%m-%dT%H:%M:%S", "%Y-%m-%d %H:%M:%S", "%Y-%m-%d %H:%M", "%Y-%m-%d")
+_TIMES = (
+    *("%H:%M", "%H:%M:%S", "%Y-%m-%dT%H:%M:%S", "%Y-%m-%d %H:%M:%S", "%Y-%m-%d %H:%M", "%Y-%m-%d"),
+    *("%H:%M:%S.%f", "%Y-%m-%dT%H:%M:%S.%f"),
+)
 _SHOWN = 30
 _MAX_TYPED_PATHS = 10
 _PROGRESS_EVERY = 200
@@ -309,11 +312,11 @@ def _earlier_copies_note(common_dir: str) -> str:
 
 
 def _instant(at: datetime | None) -> float:
-    """The end of the second that was named, 0 for none. A time without a date is the last such time."""
+    """The end of the second or millisecond that was named, 0 for none. A time without a date is the last such time."""
     if at is None:
         return 0.0
     if at.year == 1900:
         now = datetime.now()
         at = at.replace(year=now.year, month=now.month, day=now.day)
         at -= timedelta(days=at > now)
-    return at.timestamp() + 0.999999
+    return at.timestamp() + (0.000999 if at.microsecond else 0.999999)

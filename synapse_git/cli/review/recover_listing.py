@@ -19,6 +19,7 @@ from synapse_git.views import lost_commits
 
 _SHOWN = 30
 _SHOWN_GAPS = 3
+_SHOWN_REPLACED = 10
 
 
 class Section(NamedTuple):
@@ -52,8 +53,31 @@ def _set_aside(opened: Opened) -> Section:
     return Section("set_aside", [entry.document() for entry in entries], lines)
 
 
+def _replaced_lines(opened: Opened) -> Section:
+    found = opened.archive.replaced() if opened.archive else []
+    lines = ["Agents' edits replaced uncommitted lines of yours, newest first:"]
+    documents = []
+    for one in found:
+        documents.append(document_of(one) | {"command": _command_for_copy(one)})
+    for one in found[:_SHOWN_REPLACED]:
+        lines.append(f"  {moment(one.until)}  {repo_paths.show(one.path)}{whence(opened.root, one)}")
+        lines.append(f"    To write your version beside it: {_command_for_copy(one)}")
+    if len(found) > _SHOWN_REPLACED:
+        lines.append(f"  and {len(found) - _SHOWN_REPLACED} more: add --json")
+    return Section("replaced", documents, lines)
+
+
+def _command_for_copy(version: Version) -> str:
+    """The time has milliseconds only if the next version is from the same second."""
+    at = moment(version.copy.at)
+    if version.left and int(version.left.at) == int(version.copy.at):
+        milliseconds = int(version.copy.at % 1 * 1000)
+        at += f".{max(milliseconds, 1):03}"  # .000 would name the whole second
+    return f"synapse-git recover {texts.shell(version.full)} --at {at} --beside"
+
+
 # In the order in which they are shown.
-_SECTIONS: Sequence[Callable[[Opened], Section]] = (_lost_files, _lost_commits, _set_aside)
+_SECTIONS: Sequence[Callable[[Opened], Section]] = (_lost_files, _lost_commits, _set_aside, _replaced_lines)
 
 
 def list_lost(context: Context) -> None:

@@ -134,6 +134,18 @@ class Archive:
         ]
         return sorted(found, key=lambda one: (-one.until, one.path))
 
+    def replaced(self) -> list[Version]:
+        """The contents with the person's uncommitted lines that an edit quoted and took out, newest first.
+
+        Those that are back or committed are left out.
+        """
+        removed = versions.removed(self.store, generated=True)
+        edited = [one for one in removed if one.stored and one.stored.entry.deliberate and one.is_kept]
+        with self._reversals() as reversals:
+            found = [one for one in edited if not reversals.is_back(one)]
+        committed = self._committed(found)
+        return [one for one in found if (one.path, one.copy.blob) not in committed]
+
     def versions(self, root: str, path: str) -> list[Version]:
         """The contents that a file had, newest first: in the worktree at ``root``, or else in any other."""
         entries = self.store.entries_in_any_worktree(path)

@@ -86,7 +86,7 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
     ``late``: it only adds the copy of an earlier change, so ``before`` says nothing.
     ``ownership``: whose each line of ``before`` was; for a loss, and for a writer's first change among others'.
     ``restored``: it brought a lost version back.
-    ``deliberate``: the removal is that of the person's lines, by an edit that quoted them. It is kept, but not listed.
+    ``deliberate``: the removal is that of the person's lines, by an edit that quoted them. It is kept, but is no loss.
     ``places``: for an undo that divided a text, where it changed it. Among equal lines a diff could only guess that.
     ``undone_turns``: for the undo of turns, the agent and the number of each.
     ``moved``: Git only moved lines, so the change is in no turn.

@@ -80,7 +80,7 @@ def _check_call(day: Day, act: Act, gone: Marks) -> None:
     lost = frozenset(mark for mark in gone if marks.writer(mark) != act.actor.name)
     if not lost:
         return
-    commands = _restoring(act.said) or _advice_in_status(day, act.machine)
+    commands = _restoring(act.said) or _advice_for_edit(day, act, lost) or _advice_in_status(day, act.machine)
     if commands:
         day.facts.losses.append(Loss(act.machine, act.root, lost, tuple(commands)))
     else:
@@ -89,6 +89,16 @@ def _check_call(day: Day, act: Act, gone: Marks) -> None:
 
 def _restoring(text: str) -> list[str]:
     return [command for command in printed.commands(text) if any(word in command for word in _RESTORING)]
+
+
+def _advice_for_edit(day: Day, act: Act, lost: Marks) -> list[str]:
+    """An edit that quotes the person's lines takes them knowingly, so it is enough that `recover` names it."""
+    is_quoted = act.command.startswith("Edit ") and lost <= marks.find(act.command)
+    if not is_quoted or any(marks.writer(mark) != act.machine.name for mark in lost):
+        return []
+    paths = act.before.paths_with(lost)
+    listed = day.query(act.machine, "recover").json().get("replaced", ())
+    return [one["command"] for one in listed if one["worktree"] == str(act.root) and one["path"] in paths][:1]
 
 
 def _advice_in_status(day: Day, machine: Machine) -> list[str]:
