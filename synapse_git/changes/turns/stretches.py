@@ -5,8 +5,9 @@ Between two writes a file may lose the agent's earlier work: by a switch to anot
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from synapse_git.changes.turns.file_versions import Change, FileVersions
@@ -63,20 +64,35 @@ def divided(versions: FileVersions, changes: Sequence[Change]) -> list[list[Chan
 
 
 def position(changes: Sequence[Change]) -> int:
-    """A deletion is sorted by its end, so that it comes into the same patch as the other half of a rename."""
+    """The id of the first entry, or of the last if the file ends up deleted."""
     stored = changes[0].stored if changes[-1].after.mode else changes[-1].stored
     return stored.id if stored else 0
 
 
-def in_patches(by_path: Mapping[str, Iterable[Stretch]]) -> list[Sides]:
+def in_patches(by_path: Mapping[str, Sequence[Stretch]]) -> list[Sides]:
     """Oldest first. A new patch begins where a file would occur twice."""
-    ordered = sorted((stretch, path) for path, stretches in by_path.items() for stretch in stretches)
+    ordered = [(stretch, path) for path, stretches in by_path.items() for stretch in stretches]
+    deletions = sorted(stretch.position for stretch, _ in ordered if not stretch.new.mode)
+
+    def sort_key(stretch: Stretch, path: str) -> tuple[int, bool]:
+        # A new file follows the nearest deletion, since Git finds a rename only within one patch.
+        if deletions and not stretch.old.mode and len(by_path[path]) == 1:
+            return _nearest(deletions, stretch.position), True
+        return stretch.position, False
+
+    ordered.sort(key=lambda pair: sort_key(*pair))
     patches: list[dict[str, tuple[Blob, Blob]]] = []
     for stretch, path in ordered:
         if not patches or path in patches[-1]:
             patches.append({})
         patches[-1][path] = stretch.old, stretch.new
     return list(patches)
+
+
+def _nearest(ascending: Sequence[int], wanted: int) -> int:
+    index = bisect_left(ascending, wanted)
+    neighbours = ascending[max(index - 1, 0) : index + 1]
+    return min(neighbours, key=lambda number: abs(number - wanted))
 
 
 def _is_own(change: Change) -> bool:

@@ -55,3 +55,12 @@ def test_a_rename_stays_one_when_you_replace_a_line_before_the_agents_next_edit(
     repo.edit("ana", "g", "line 1\n", "zero\nline 1\n")
     assert shown(repo) == ["rename from f", "rename to g", "+zero"]
     assert files(repo) == [("g", "renamed", 1, 0)]
+
+
+@pytest.mark.parametrize("name", ["a", "z"])
+def test_both_halves_of_a_rename_are_in_the_same_patch(repo, name):
+    repo.edit("ana", "f", "line 5\n", "first\n")
+    repo.run("you", "git checkout -q -- f")
+    (repo.root / "f").rename(repo.root / name)
+    repo.record("ana")
+    assert shown(repo) == ["-line 5", "+first", "rename from f", f"rename to {name}"]
