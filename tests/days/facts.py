@@ -105,6 +105,7 @@ class Facts:
     ``reverted``: the marks that a colleague's revert took out or put back.
     ``merged``: for each tip of a pull request that the colleague merged, the base's commit after that.
     ``looked_at``: the name and commit of each branch of somebody else that a person has checked out.
+    ``wanted_copies``: the files that a person has had written beside another, to merge by hand.
     """
 
     bases: dict[str, str] = field(default_factory=dict)
@@ -113,6 +114,7 @@ class Facts:
     merged: dict[str, str] = field(default_factory=dict)
     has_revert: bool = False
     looked_at: set[tuple[str, str]] = field(default_factory=set)
+    wanted_copies: set[str] = field(default_factory=set)
     written_in: dict[str, str] = field(default_factory=dict)
     open_turns: dict[Session, Turn] = field(default_factory=dict)
     ended_turns: list[Turn] = field(default_factory=list)

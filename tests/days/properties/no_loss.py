@@ -111,11 +111,13 @@ def _advice_in_status(day: Day, machine: Machine) -> list[str]:
 
 def _check_no_copies(day: Day, act: Act) -> None:
     """A file that was moved must not come back beside its new self, unless the person is told of that one."""
-    copied = act.after.worktrees[act.root].copies - act.before.worktrees[act.root].copies
-    if not copied or "--beside" in act.command:
+    before, after = act.before.worktrees[act.root], act.after.worktrees[act.root]
+    if "--beside" in act.command:
+        day.facts.wanted_copies |= after.files.keys() - before.files.keys()
         return
-    files = act.before.worktrees[act.root].files
-    unnamed = [path for path, found in files.items() if found & copied and path not in act.said]
+    copied = after.copies - before.copies
+    holders = [path for path, found in before.files.items() if found & copied]
+    unnamed = [path for path in holders if path not in act.said and path not in day.facts.wanted_copies]
     if unnamed:
         day.fail("recover copied a moved file", f"{marks.show(copied)} are also in {unnamed[0]}", act.said, unnamed)
 

@@ -117,10 +117,12 @@ def commit_all(day: Day, actor: Actor, root: Path) -> None:
 
 def end_conflict(day: Day, actor: Actor, root: Path) -> None:
     """Abort what has stopped, or keep both sides after a pop. The person does it if the agent may not."""
-    for who in dict.fromkeys((actor, day.worktree(root).machine)):
+    actors = dict.fromkeys((actor, day.worktree(root).machine))
+    for who in actors:
         for file, operation in _OPERATIONS.items():
             if (git_dir(day.worktree(root)) / file).exists():
                 day.run(who, root, f"git {operation} --abort", Kind.RESOLVE)
+    for who in actors:
         if unmerged := day.worktree(root).unmerged:
             day.run(who, root, f"{_KEEP_BOTH} {' '.join(unmerged)}; git reset -q", Kind.RESOLVE)
 
