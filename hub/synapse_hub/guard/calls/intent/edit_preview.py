@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import re
+import unicodedata
+from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from itertools import accumulate
 from typing import Any, NamedTuple
 
 from synapse_git.history.lines import conflict_markers, line_matching, line_owners, line_refactorings
@@ -20,6 +23,12 @@ _WHOLE = ("content", "contents", "file_text")
 _PATCHES = ("command", "patchText", "patch", "input")
 _MOVE = "*** Move to: "
 _PATCH_SECTION = re.compile(r"(?m)^\*\*\* (Add|Update|Delete) File: (.*)\n")
+_TYPOGRAPHY = str.maketrans(
+    dict.fromkeys("\u2018\u2019\u201a\u201b", "'")
+    | dict.fromkeys("\u201c\u201d\u201e\u201f", '"')
+    | dict.fromkeys("\u2010\u2011\u2012\u2013\u2014\u2015\u2212", "-")
+)
+_BLANKS = re.compile(r"[^\S\n]+")
 
 
 class Replace(NamedTuple):
@@ -137,9 +146,31 @@ def _applied(step: Step, content: bytes) -> bytes:
     old, new = encoded(step.old), encoded(step.new)
     if old in content:
         return content.replace(old, new)
-    # Some tools match loosely. Assume that the quoted lines go wherever they are.
-    gone = {*map(fingerprint, line_matching.split(old))} - {*map(fingerprint, line_matching.split(new))}
-    return b"".join(line for line in line_matching.split(content) if fingerprint(line) not in gone)
+    return _loosely_replaced(line_matching.split(content), old, new)
+
+
+def _loosely_replaced(lines: Sequence[bytes], old: bytes, new: bytes) -> bytes:
+    """Replace ``old``, which is not in ``lines`` as it is. Many tools then ignore typography and blanks."""
+    plain = [*map(_plain, lines)]
+    quote, text = _plain(old), b"".join(plain)
+    if quote.strip() and quote in text:
+        starts = [*accumulate(map(len, plain), initial=0)]
+        matched = list(lines)
+        for match in re.finditer(re.escape(quote), text):
+            first, end = bisect_right(starts, match.start()) - 1, bisect_left(starts, match.end())
+            matched[first:end] = plain[first:end]
+        return b"".join(matched).replace(quote, new)
+    # Some tools match more loosely still. Assume that the quoted lines go wherever they are.
+    kept = {*map(fingerprint, line_matching.split(new))}
+    gone = {fingerprint(_plain(line)) for line in line_matching.split(old) if fingerprint(line) not in kept}
+    return b"".join(line for line, form in zip(lines, plain, strict=True) if fingerprint(form) not in gone)
+
+
+def _plain(raw: bytes) -> bytes:
+    """``raw`` in NFKC, with ASCII quotes and dashes, one space for a run of blanks, and none at a line's end."""
+    text = unicodedata.normalize("NFKC", raw.decode("utf-8", "surrogateescape")).translate(_TYPOGRAPHY)
+    text = _BLANKS.sub(" ", text).replace(" \n", "\n").removesuffix(" ")
+    return text.encode("utf-8", "surrogateescape")
 
 
 def _step(given: Mapping[str, Any]) -> Step | None:

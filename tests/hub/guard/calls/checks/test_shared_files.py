@@ -118,6 +118,28 @@ def test_the_arguments_tell_which_lines_an_edit_would_change(arguments, touched,
     assert found == touched
 
 
+@pytest.mark.parametrize(
+    ("old", "is_touched"),
+    [
+        ('say("Don\'t save - file locked")', True),
+        ("Don't save -", True),
+        ('  say("Don\'t save - file locked")\nlast', True),
+        ('locked") \nla', True),
+        ("\u2014 \ufb01le  locked", True),
+        ("it's old", False),
+        ("Don't load", False),
+    ],
+)
+def test_a_quote_matches_whatever_its_typography(old, is_touched):
+    committed = "it\u2019s old\n".encode()
+    theirs = "say(\u201cDon\u2019t save \u2014\u00a0\ufb01le locked\u201d)\n".encode()
+    written = line_owners.write(line_owners.from_head([committed, b"last\n"]), ANA, [committed, theirs, b"last\n"])
+    lines = line_owners.settle(written.lines, frozenset({ANA}))
+    content = edit_preview.result(lines, [edit_preview.Replace(old, "other")])
+    touched = edit_preview.touched(lines, BEN, content, lambda *_: False)
+    assert [line.text for line in touched] == ([theirs] if is_touched else [])
+
+
 @pytest.fixture
 def pair(box, repo):
     box.write("CHANGELOG.md", "- old\n")
