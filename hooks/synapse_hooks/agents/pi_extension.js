@@ -33,28 +33,40 @@ function ask(event, ctx, more = {}) {
     .catch(() => ({})) // Pi blocks a tool whose handler throws
 }
 
+// Pi loads both the user's copy of this file and the project's, and gives their handlers of one event the same context.
+// This maps each context to the copy that got it first. Only that copy asks the hub.
+const firstCopies = (globalThis[Symbol.for("synapse-git.firstCopies")] ??= new WeakMap())
+
 export default function (pi) {
+  const thisCopy = Symbol()
   // What the hub has said at the session's start or at a prompt, until the model's next request can take it.
   const unread = []
   let lastAnswer = {}
+
+  function on(name, handler) {
+    pi.on(name, (event, ctx) => {
+      if (!firstCopies.has(ctx)) firstCopies.set(ctx, thisCopy)
+      if (firstCopies.get(ctx) === thisCopy) return handler(event, ctx)
+    })
+  }
 
   async function report(event, ctx, more) {
     const { context } = await ask(event, ctx, more)
     if (context) unread.push(context)
   }
 
-  pi.on("session_start", (event, ctx) => report("session_start", ctx, { source: event.reason }))
-  pi.on("input", (event, ctx) => report("input", ctx, { prompt: event.source === "extension" ? "" : event.text }))
-  pi.on("before_agent_start", () => {
+  on("session_start", (event, ctx) => report("session_start", ctx, { source: event.reason }))
+  on("input", (event, ctx) => report("input", ctx, { prompt: event.source === "extension" ? "" : event.text }))
+  on("before_agent_start", () => {
     if (!unread.length) return
     return { message: { customType: "synapse-git", content: unread.splice(0).join("\n"), display: false } }
   })
-  pi.on("tool_call", async (event, ctx) => {
+  on("tool_call", async (event, ctx) => {
     if (HARMLESS.includes(event.toolName)) return
     const { reason } = await ask("tool_call", ctx, describe(event))
     if (reason) return { block: true, reason }
   })
-  pi.on("tool_result", async (event, ctx) => {
+  on("tool_result", async (event, ctx) => {
     if (HARMLESS.includes(event.toolName)) return
     // The result of a nested call goes to a script, so the hub keeps its notices for the next one.
     const isNested = Boolean(event.parentToolCallId)
@@ -65,11 +77,11 @@ export default function (pi) {
     const note = { type: "text", text: unread.splice(0).join("\n") }
     return { content: [...event.content, note], structuredContent: event.structuredContent }
   })
-  pi.on("agent_end", (event) => {
+  on("agent_end", (event) => {
     const { content = [], stopReason, errorMessage } = event.messages.findLast((one) => one.role === "assistant") ?? {}
     const texts = content.filter((part) => part.type === "text").map((part) => part.text)
     lastAnswer = { last_assistant_message: texts.join(" "), status: stopReason, error: errorMessage }
   })
-  pi.on("agent_settled", (event, ctx) => report("agent_settled", ctx, { ...lastAnswer, aborted: event.aborted }))
-  pi.on("session_shutdown", (event, ctx) => report("session_shutdown", ctx, { reason: event.reason }))
+  on("agent_settled", (event, ctx) => report("agent_settled", ctx, { ...lastAnswer, aborted: event.aborted }))
+  on("session_shutdown", (event, ctx) => report("session_shutdown", ctx, { reason: event.reason }))
 }

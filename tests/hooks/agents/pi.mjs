@@ -1,13 +1,20 @@
-// Calls our extension as Pi does: node pi.mjs EXTENSION. Reads a list of events, and prints what each handler returns.
+// Calls our extension as Pi does: node pi.mjs EXTENSION... Reads a list of events, and prints the result of each.
 import { readFileSync } from "node:fs"
 
 const handlers = {}
-const install = (await import(process.argv[2])).default
-install({ on: (name, handler) => (handlers[name] = handler) })
+for (const path of process.argv.slice(2)) {
+  const install = (await import(path)).default
+  install({ on: (name, handler) => (handlers[name] ??= []).push(handler) })
+}
 
-const ctx = { cwd: process.cwd(), sessionManager: { getSessionId: () => "one" } }
 const results = []
 for (const event of JSON.parse(readFileSync(0, "utf8"))) {
-  results.push((await handlers[event.type](event, ctx)) ?? null)
+  const ctx = { cwd: process.cwd(), sessionManager: { getSessionId: () => "one" } }
+  let result = null
+  for (const handler of handlers[event.type]) {
+    result = (await handler({ ...event }, ctx)) ?? result
+    if (result?.block) break
+  }
+  results.push(result)
 }
 console.log(JSON.stringify(results))

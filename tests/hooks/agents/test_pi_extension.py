@@ -20,9 +20,9 @@ def extension(box):
     return box.home / ".pi/agent/extensions/synapse-git.js"
 
 
-def results(box, extension, *events):
-    module = shutil.copy(extension, box.home / "extension.mjs")
-    return json.loads(box.done(NODE, Path(__file__).with_name("pi.mjs"), module, stdin=json.dumps(events).encode()))
+def results(box, extension, *events, copies=1):
+    modules = [shutil.copy(extension, box.home / f"extension{number}.mjs") for number in range(copies)]
+    return json.loads(box.done(NODE, Path(__file__).with_name("pi.mjs"), *modules, stdin=json.dumps(events).encode()))
 
 
 def call(tool, **given):
@@ -50,6 +50,15 @@ def test_pi_is_greeted_and_kept_from_a_claimed_file(box, extension):
     assert all(result["block"] and "held by ana" in result["reason"] for result in refused)
     assert free is None
     assert 'pi-1 began turn 1: "Add a cart"' in box.done("synapse-git", "log")
+
+
+@needs_node
+def test_the_users_copy_and_the_projects_report_an_event_once(box, extension):
+    launcher = box.home / ".local/share/synapse-git/agent-hook"
+    launcher.write_text('#!/bin/sh\necho "$2" >>"$HOME/asked"\necho {}\n')
+    events = [{"type": "input", "text": "Tidy up"}, call("bash", command="make"), call("bash", command="make")]
+    results(box, extension, *events, copies=2)
+    assert (box.home / "asked").read_text().split() == ["input", "tool_call", "tool_call"]
 
 
 @needs_node
