@@ -217,8 +217,10 @@ def output(directory: str, *arguments: str, ok: Collection[int] = (0,)) -> str:
 
 def commit_id(directory: str, revision: str) -> str:
     """The commit that ``revision`` names, '' if there is none. Raises: GitFailed, GitTimeout."""
+    # A search in commit messages would take the suffix for a part of its pattern.
+    peeled = revision if revision.startswith(":/") else f"{revision}^{{commit}}"
     # Git exits with 128 instead of 1 for some names that do not exist, such as stash@{9}, but prints nothing.
-    arguments = ["-C", directory, "rev-parse", "--quiet", "--verify", "--end-of-options", f"{revision}^{{commit}}"]
+    arguments = ["-C", directory, "rev-parse", "--quiet", "--verify", "--end-of-options", peeled]
     status, printed, errors = ask(arguments, scrubbed(os.environ))
     if status not in (0, 1) and errors and "upstream" not in errors:
         raise GitFailed(f"git rev-parse failed: {errors.removeprefix('fatal: ')}")

@@ -41,6 +41,7 @@ from synapse_hub.guard.shell.effects import (
     PrunesWorktrees,
     Pushes,
     Removes,
+    Replays,
     Requires,
     Rewinds,
     Rewrites,
@@ -120,6 +121,8 @@ def _in_checkout(  # noqa: C901 - one case for each effect
             yield from ref_lookups.rewound(scene, here, effect)
         case Rewrites():
             yield from ref_lookups.rewritten(scene, here, effect)
+        case Replays():
+            yield from ref_lookups.replayed(scene, here, effect)
         case MovesBranch():
             yield from ref_lookups.branch_moved(scene, here, effect)
         case ForcePushes():

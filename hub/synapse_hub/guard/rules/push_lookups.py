@@ -21,6 +21,7 @@ from synapse_hub.guard.shell.effects import (
     MovesBranch,
     MovesHead,
     Pushes,
+    Replays,
     Rewinds,
     Rewrites,
     Step,
@@ -102,6 +103,8 @@ def _line_may_move(scene: Scene, here: Checkout, source: str, current: str) -> b
         match effect:
             case MovesBranch(moved) if moved == branch:
                 return True
-            case Commits() | Merges() | Rewinds() | Rewrites() | MovesHead("pull" | "rebase") if is_checked_out:
+            case Commits() | Merges() | Rewinds() | Rewrites() | Replays() | MovesHead("pull" | "rebase") if (
+                is_checked_out
+            ):
                 return True
     return is_checked_out and any(step.name == own_commands.COMMIT for step in scene.earlier)

@@ -39,6 +39,7 @@ from synapse_hub.guard.shell.effects import (
     Merges,
     MovesBranch,
     MovesHead,
+    Replays,
     Rewinds,
     Rewrites,
     Stages,
@@ -135,18 +136,44 @@ def rewritten(scene: Scene, here: Checkout, effect: Rewrites) -> Iterator[Fact]:
             return  # the command line makes that commit itself
         commit = f"{head.revision}~{steps - head.made}"
         effect = replace(effect, commit=commit, kept=f"{commit}^@")
-    elsewhere = {refs.branch(there.git_dir): there for there in scene.checkouts.worktrees(here) if there != here}
+    if effect.commit and (commit := git.commit_id(here.root, effect.commit)):
+        effect = replace(effect, commit=commit, kept=f"{commit}^@")  # not every spelling takes a suffix
     for branch, tip in _rewritten_tips(here, effect).items():
-        if branch and (there := elsewhere.get(branch)) and there.root != there.git_dir:
-            yield CheckedOutBranch(branch, "", there.root)
-        changed = _commits(here, "--ignore-missing", tip, "--not", effect.kept)
-        makers = {commit: scene.maker(here, "commit", commit) for commit in changed}
-        if not set(makers.values()) <= {OWN}:
-            yield Rewind(frozenset(makers.values()), scene.at_work(here), commits=named_commits.of_others(here, makers))
+        yield from _branch_rewritten(scene, here, branch, tip, [effect.kept])
         if effect.drops:
             unpushed = dropped_commits.listed(here.root, effect.commit, "--not", effect.kept, "--remotes", "--tags")
             reflog = branch_logs.reflog(here.root, branch) if branch and unpushed else []
             yield _dropped(here, branch, {one.id: _owners_of(scene, here, reflog, one) - {OWN} for one in unpushed})
+
+
+def replayed(scene: Scene, here: Checkout, effect: Replays) -> Iterator[Fact]:
+    """Each branch that moves is judged like an amend. Git reads the range, so that every spelling of it counts."""
+    listing = ("rev-list", "--boundary", "--ignore-missing", *effect.revisions, "--")
+    commits = set(git.output(here.root, *listing, ok=(0, 128, 129)).split())
+    kept = [commit.removeprefix("-") for commit in commits if commit.startswith("-")]
+    naming = ("--branches",) if effect.contained else ()
+    named: set[str] = set()
+    for word in (*effect.revisions, *naming):  # one by one, because Git stops at a name that is missing
+        if not word.startswith(("^", "--not")):
+            printed = git.output(here.root, "rev-parse", "--revs-only", "--symbolic-full-name", word, ok=(0, 128))
+            named.update(printed.split())
+    rows = git.output(here.root, "for-each-ref", "--format=%(refname) %(objectname)", "refs/heads").splitlines()
+    for ref, tip in map(str.split, rows):
+        if ref in named and tip in commits:
+            yield from _branch_rewritten(scene, here, ref.removeprefix("refs/heads/"), tip, kept)
+    if "HEAD" in named and (tip := refs.head(here.git_dir)) in commits:  # it is detached
+        yield from _branch_rewritten(scene, here, "", tip, kept)
+
+
+def _branch_rewritten(scene: Scene, here: Checkout, branch: str, tip: str, kept: Sequence[str]) -> Iterator[Fact]:
+    """The commits of ``tip`` that none of ``kept`` has are replaced. ``branch``: '' for a detached HEAD."""
+    elsewhere = {refs.branch(there.git_dir): there for there in scene.checkouts.worktrees(here) if there != here}
+    if branch and (there := elsewhere.get(branch)) and there.root != there.git_dir:
+        yield CheckedOutBranch(branch, "", there.root)
+    changed = _commits(here, "--ignore-missing", tip, "--not", *kept)
+    makers = {commit: scene.maker(here, "commit", commit) for commit in changed}
+    if not set(makers.values()) <= {OWN}:
+        yield Rewind(frozenset(makers.values()), scene.at_work(here), commits=named_commits.of_others(here, makers))
 
 
 def _rewritten_tips(here: Checkout, effect: Rewrites) -> dict[str, str]:

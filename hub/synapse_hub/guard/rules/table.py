@@ -31,6 +31,7 @@ from synapse_hub.guard.shell.effects import (
     Pushes,
     Removes,
     RemovesWorktree,
+    Replays,
     Requires,
     Rewinds,
     Rewrites,
@@ -91,7 +92,9 @@ def _endangered(effect: Effect, directory: str) -> list[str]:
             return [""]
         case Writes() | Unknown() | Stages() | Unstages() | Commits() | Requires() | Keeps() | Configures():
             return []
-        case MovesHead() | Rewinds() | Merges() | Pushes() | PrunesWorktrees() | IfConfigured() | RunsAlias():
+        case MovesHead() | Rewinds() | Replays() | Merges():
+            return []
+        case Pushes() | PrunesWorktrees() | IfConfigured() | RunsAlias():
             return []
         case Signals() | Administers() | Lands() | Tidies() | Prepares():
             return []

@@ -141,6 +141,17 @@ class Rewrites:
 
 
 @dataclass(frozen=True)
+class Replays:
+    """Each branch that ``revisions`` name is rewritten as by `Rewrites`, if its tip is among the commits they select.
+
+    ``revisions``: arguments for ``git rev-list``. ``contained``: branches that they do not name move too.
+    """
+
+    revisions: tuple[str, ...]
+    contained: bool = False
+
+
+@dataclass(frozen=True)
 class Merges:
     """It may stop at a conflict. ``mainline``: the parent against which a merge commit is picked."""
 
@@ -335,6 +346,7 @@ InCheckout: TypeAlias = (
     | MovesHead
     | Rewinds
     | Rewrites
+    | Replays
     | Merges
     | GivesUp
     | MovesBranch

@@ -28,6 +28,7 @@ from synapse_hub.guard.shell.effects import (
     Pushes,
     Removes,
     RemovesWorktree,
+    Replays,
     Requires,
     Rewinds,
     Rewrites,
@@ -429,10 +430,7 @@ def _replay(words: GitWords) -> Effects:
     if extended := words.value("ref", "advance", "revert"):
         yield Rewrites(extended.removeprefix("refs/heads/"), kept=words.value("onto") or extended)
     elif words.has("onto"):
-        for word in filter(None, words.operands):
-            base, dots, branch = word.partition("..")
-            if dots:
-                yield Rewrites(branch.removeprefix("refs/heads/") or "HEAD", kept=base or "HEAD")
+        yield Replays(words.revision_range(), words.has("contained"))
     yield Unknown()
 
 

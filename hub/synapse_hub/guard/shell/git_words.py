@@ -42,7 +42,7 @@ _OPTIONS = {
     "read-tree": "reset prefix= index-output= dry-run recurse-submodules",
     "rebase": f"s= x= C= onto= exec= autostash no-autostash edit-todo show-current-patch {_STRATEGY} {_PROGRESS}",
     "refs": "message= ref-format= no-reflog dry-run",
-    "replay": "onto= advance= revert= ref= ref-action= contained",
+    "replay": "onto= advance= revert= ref= ref-action= contained exclude= glob=",
     "reset": "hard soft mixed merge keep recurse-submodules pathspec-from-file=",
     "restore": "s= source= staged worktree ours theirs merge recurse-submodules conflict= pathspec-from-file=",
     "revert": _PICK,
@@ -57,6 +57,7 @@ _OPTIONS = {
     "update-ref": "m=",
     "worktree": "b= B= reason= force dry-run expire=",
 }
+_REF_SELECTORS = ("not", "all", "branches", "tags", "remotes", "glob", "exclude")
 _WITH_SUBCOMMANDS = ("stash", "submodule", "worktree", "bisect", "config", "history", "refs")
 
 
@@ -162,6 +163,28 @@ class GitWords:
         """That operand, '' if there are fewer."""
         return (self.operands[index] or UNKNOWN_REVISION) if index < len(self.operands) else ""
 
+    def revision_range(self) -> tuple[str, ...]:
+        """The operands and the options that select refs, in their order, as arguments for ``git rev-list``.
+
+        Words that only the shell knows are left out. ``A..B`` becomes ``^A B``, so that B counts even if A is missing.
+        """
+        known = _OPTIONS.get(self.verb, "").split()
+        found: list[str] = []
+        rest = iter(self.arguments)
+        for word in filter(None, rest):
+            if word == "--":
+                break
+            if word.startswith("--"):
+                typed, equals, value = word[2:].partition("=")
+                name = _expanded(typed, known)
+                if f"{name}=" in known and not equals:
+                    value = next(rest, "") or ""
+                if name in _REF_SELECTORS:
+                    found.append(f"--{name}={value}" if value else f"--{name}")
+            elif not word.startswith("-"):
+                found += _range_ends(word)
+        return tuple(found)
+
     def pathspecs(self, start: int = 0) -> tuple[str, ...]:
         """The operands from ``start`` on. `UNKNOWN_PATHSPEC` stands for what only the shell or a file knows."""
         prefix = ":(literal)" if self._literal else ""
@@ -204,6 +227,13 @@ def _split(
                     break
                 options.append((letter, ""))
     return options, operands, None
+
+
+def _range_ends(word: str) -> list[str]:
+    base, dots, tip = word.partition("..")
+    if not dots or tip.startswith((".", "-")):
+        return [word]
+    return [f"^{base or 'HEAD'}", tip or "HEAD"]
 
 
 def _expanded(typed: str, known: Sequence[str]) -> str:

@@ -128,6 +128,29 @@ def test_history_is_not_rewritten_under_another_worktree_or_without_the_users_co
     assert verdicts(agent, *moving) == ["deny"] * len(moving)
 
 
+def test_a_rewrite_is_judged_however_its_commits_are_spelled(box, repo):
+    one, two = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
+    assert one.run(ON_TASK).ok
+    ranges = [
+        "^main fix/task",
+        "fix/task --not main",
+        "--contained fix/task^!",
+        "--branches ^main",
+        "--glob 'heads/fix/*' ^main",
+        "main...heads/fix/task",
+        "unfetched..fix/task",
+        "--contained main..fix/task~0",
+    ]
+    harmful = [*(f"git replay --onto side {one}" for one in ranges), "git history drop :/task"]
+    assert verdicts(two, *harmful) == ["deny"] * len(harmful)
+    assert verdicts(one, harmful[0], harmful[-1]) == ["allow"] * 2
+    ranges = ["main --not fix/task", "main..fix/task~0", "--exclude 'fix/*' --branches ^main", "$range"]
+    harmless = [f"git replay --onto fix/task {one}" for one in ranges]
+    assert verdicts(two, *harmless) == ["allow"] * len(harmless)
+    sh(box, repo, f"git worktree add -q {repo}-w fix/task")
+    assert verdicts(one, harmful[0], harmful[-1]) == ["deny"] * 2
+
+
 def test_an_alias_named_like_a_command_of_newer_git_is_followed(box, repo):
     one, two = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     assert one.run(f"{ON_TASK}; git config alias.history 'branch -D'").ok

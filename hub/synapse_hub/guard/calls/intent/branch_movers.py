@@ -20,6 +20,7 @@ from synapse_hub.guard.shell.effects import (
     Commits,
     IfPath,
     MovesBranch,
+    Replays,
     Rewinds,
     Rewrites,
     RunsAlias,
@@ -121,7 +122,9 @@ def _moved_branches(command: Command, step: Step, *, discards: bool) -> list[str
         for effect in outer.otherwise if isinstance(outer, IfPath) else (outer,):
             if isinstance(effect, MovesBranch):
                 branches.append("" if effect.branch == UNKNOWN_REVISION else effect.branch)
-            elif isinstance(effect, Rewrites) or (isinstance(effect, Rewinds) and (effect.with_content or discards)):
+            elif isinstance(effect, Rewrites | Replays) or (
+                isinstance(effect, Rewinds) and (effect.with_content or discards)
+            ):
                 branches.append("")
     return branches
 
