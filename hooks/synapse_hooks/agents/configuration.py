@@ -139,7 +139,12 @@ class Configuration:
         """``text`` as it would be without us: to the byte as it was, if nobody wrote into it since."""
         if text is None or self._understood(self._content.state, text) == "missing":
             return text
-        return made["before"] if text == made.get("after") else self._understood(self._content.take, text) or None
+        before: str | None = made.get("before")
+        if text == made.get("after"):
+            return before
+        if before is not None:  # the file is the user's, however little is left in it
+            return self._understood(self._content.cut, text)
+        return self._understood(self._content.take, text) or None
 
     def _understood(self, read: Callable[..., str], *arguments: Any) -> str:
         """What ``read`` makes of the content. Raises: CheckoutError, naming the file."""
@@ -212,6 +217,9 @@ class Script:
 
     def put(self, _text: str) -> str:
         return self._wanted
+
+    def cut(self, _text: str) -> str:
+        return ""
 
     def take(self, _text: str) -> str:
         return ""

@@ -74,10 +74,15 @@ class JsonHooks:
                 text = _append(text, [HOOKS], event, entries)
         return text
 
-    def take(self, text: str) -> str:
-        """``text`` without what is ours; '' if that was all."""
+    def cut(self, text: str) -> str:
+        """``text`` without our entries."""
         while mine := self._first(self._listed(text)):
             text = _cut(text, mine)
+        return text
+
+    def take(self, text: str) -> str:
+        """As `cut`, but '' if no setting or comment is left."""
+        text = self.cut(text)
         has_settings = not _is_empty(text) and read(text).keys() - {*self._root_members, *self._stamps}
         return text if has_settings or _comments(text) else ""
 

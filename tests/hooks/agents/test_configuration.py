@@ -137,6 +137,16 @@ def test_an_empty_file_of_somebody_elses_stays(harness: str, tmp_path: Path) -> 
     assert file.read_bytes() == b""
 
 
+@pytest.mark.parametrize("before", ["", "{}", '{"$version": 3}'])
+def test_the_users_file_stays_although_only_its_version_is_left(before: str, tmp_path: Path) -> None:
+    made, file = configuration(tmp_path, "qwen")
+    put(file, before)
+    made.install()
+    put(file, json.dumps(json.loads(file.read_text()) | {"$version": 4}))
+    made.uninstall()
+    assert json.loads(file.read_text()) == {"$version": 4}
+
+
 def test_what_others_write_meanwhile_stays(harness: str, tmp_path: Path) -> None:
     """An entry added after ours, and one in the same list, survive the removal."""
     made, file = configuration(tmp_path, harness)
