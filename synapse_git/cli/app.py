@@ -85,14 +85,6 @@ class Program(click.Group):
         """The page for `man`."""
         return _manual(click.Context(self, info_name="synapse-git", **self.context_settings))
 
-    def completion_script(self, shell: str) -> str:
-        from click.shell_completion import BashComplete, FishComplete, ZshComplete
-
-        from synapse_git.cli.common.legacy import COMPLETE_OTHER_NAMES
-
-        found = {"bash": BashComplete, "zsh": ZshComplete, "fish": FishComplete}[shell]
-        return found(self, {}, "synapse-git", COMPLETE).source().strip() + "\n" + COMPLETE_OTHER_NAMES[shell]
-
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         known = (*self.list_commands(ctx), *HIDDEN)
         if cmd_name in known:
@@ -215,7 +207,9 @@ def completion(context: Context, shell: str) -> None:
       synapse-git completion zsh   # in ~/.zshrc: eval "$(synapse-git completion zsh)"
       synapse-git completion fish > ~/.config/fish/completions/synapse-git.fish  # once
     """
-    text = program.completion_script(shell)
+    from synapse_git.cli.admin import completion_scripts
+
+    text = completion_scripts.script(shell)
     context.answer({"shell": shell, "script": text}, text)
 
 

@@ -10,6 +10,7 @@ from contextlib import suppress
 from typing import Protocol
 
 from synapse_git.base import files, hub_process, texts
+from synapse_git.cli.admin import completion_scripts
 
 # By shell: its script below the data directory. install.sh writes the same files.
 _SCRIPTS = {
@@ -19,9 +20,8 @@ _SCRIPTS = {
 }
 # Git turns `git synapse --help` into `man git-synapse`.
 _PAGES = ("man1/synapse-git.1", "man1/git-synapse.1")
-# Each file of ours has one of these near its start.
-_MARKS = (b".TH SYNAPSE-GIT 1", b"_SYNAPSE_GIT_COMPLETE")
-_MARKED_BYTES = 4096
+_PAGE_START = ".TH SYNAPSE-GIT 1"
+_MAX_SCRIPT_BYTES = 1 << 16
 
 
 class Documented(Protocol):
@@ -29,16 +29,15 @@ class Documented(Protocol):
 
     def manual(self) -> str: ...
 
-    def completion_script(self, shell: str) -> str: ...
-
 
 def install(program: Documented, env: Mapping[str, str]) -> list[str]:
     """Write the files, and return their paths. A link or somebody else's file stays. Raises: OSError."""
     page = program.manual()
     contents = dict.fromkeys(_pages(env), page)
     for shell, path in _scripts(env).items():
-        contents[path] = program.completion_script(shell)
-    written = [path for path in contents if not os.path.lexists(path) or _is_ours(path)]
+        contents[path] = completion_scripts.script(shell)
+    ours = existing(env)
+    written = [path for path in contents if not os.path.lexists(path) or path in ours]
     for path in written:
         os.makedirs(os.path.dirname(path), exist_ok=True)
         files.write(path, f"{contents[path]}\n".encode(), 0o644)
@@ -46,8 +45,12 @@ def install(program: Documented, env: Mapping[str, str]) -> list[str]:
 
 
 def existing(env: Mapping[str, str]) -> list[str]:
-    """The paths of those that are installed."""
-    return [path for path in (*_pages(env), *_scripts(env).values()) if _is_ours(path)]
+    """The paths of those that are installed. A script that the user has edited is no longer ours."""
+    found = [path for path in _pages(env) if _start_of(path).startswith(_PAGE_START)]
+    for shell, path in _scripts(env).items():
+        if (text := _start_of(path)) and completion_scripts.is_unchanged(shell, text):
+            found.append(path)
+    return found
 
 
 def uninstall(env: Mapping[str, str]) -> list[str]:
@@ -98,11 +101,11 @@ def _scripts(env: Mapping[str, str]) -> dict[str, str]:
     return {shell: f"{data}/{script}" for shell, script in _SCRIPTS.items()}
 
 
-def _is_ours(path: str) -> bool:
-    if os.path.islink(path):  # a package manager's
-        return False
+def _start_of(path: str) -> str:
+    """The start of the file; '' if it cannot be read, or is a link, which a package manager may have made."""
+    if os.path.islink(path):
+        return ""
     try:
-        start = files.read(path, _MARKED_BYTES)
+        return files.read(path, _MAX_SCRIPT_BYTES).decode("utf-8", "replace")
     except OSError:
-        return False
-    return any(mark in start for mark in _MARKS)
+        return ""

@@ -8,6 +8,7 @@ import time
 import pytest
 
 from synapse_git.base import layout
+from synapse_git.cli.admin import completion_scripts
 from synapse_git.repo import setup_scope
 from synapse_git.repo.setup_scope import LeftAlone
 from tests.simulated_agent.agent import SimulatedAgent
@@ -51,13 +52,32 @@ def test_setup_adds_the_manual_and_completion_and_uninstall_all_removes_them(box
     script = share / "bash-completion/completions/synapse-git"
     assert script.read_text() == box.done("synapse-git", "completion", "bash")
 
-    script.write_text("_SYNAPSE_GIT_COMPLETE of an earlier release\n")
+    script.write_text(script.read_text().partition("# Written by")[0])  # as an earlier release wrote it
     box.done(sys.executable, "-m", "synapse_hooks.refresh")
     assert script.read_text() == box.done("synapse-git", "completion", "bash")
 
     box.done("synapse-git", "uninstall", "--all", cwd=box.home)
     assert not any((share / name).exists() for name in ("man", "bash-completion", "zsh"))
     assert own.read_text() == "# mine\n"
+
+
+def test_a_completion_script_that_the_user_wrote_or_edited_stays(box):
+    (box.home / ".claude").mkdir()
+    own = {
+        "bash-completion/completions/synapse-git": 'eval "$(_SYNAPSE_GIT_COMPLETE=bash_source synapse-git)"\n',
+        "zsh/site-functions/_synapse-git": box.done("synapse-git", "completion", "zsh").replace("\n", " sg\n", 1),
+    }
+    written = [box.write(path, text, cwd=box.home / ".local/share") for path, text in own.items()]
+    box.done("synapse-git", "setup", "--yes", cwd=box.home)
+    box.done("synapse-git", "uninstall", "--all", cwd=box.home)
+    assert [file.read_text() for file in written] == [*own.values()]
+
+
+def test_a_completion_script_of_another_version_of_click_is_still_ours(monkeypatch):
+    monkeypatch.setattr("click.shell_completion.FishComplete.source_template", "an older script")
+    older = completion_scripts.script("fish")
+    monkeypatch.undo()
+    assert older != completion_scripts.script("fish") and completion_scripts.is_unchanged("fish", f"{older}\n")
 
 
 def test_setup_protects_also_where_the_manual_cannot_be_written(box):
