@@ -25,7 +25,7 @@ from synapse_hub.guard.claims.after_commit import AfterCommit
 from synapse_hub.guard.claims.checks import Action
 from synapse_hub.guard.claims.guard_log import GuardLog
 from synapse_hub.guard.dialects import dialect_of
-from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect, Malformed, Moment, decode, encode
+from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect, Malformed, Moment, UnknownSender, decode, encode
 from synapse_hub.guard.objection import Objection
 from synapse_hub.guard.rules.scene import Guard
 from synapse_hub.guard.shell.parser import TooComplex
@@ -81,8 +81,10 @@ class AgentHooks:
             return ""
         except TimeoutError:
             why = unchecked.TOO_SLOW
-        except Malformed as error:
+        except UnknownSender as error:
             why = f"{unchecked_calls.UNREADABLE}: {error}"
+        except Malformed as error:
+            why = f"the call cannot be read: {error}"
         except (SynapseError, TooComplex, OSError) as error:
             why = str(error)
         except Exception as error:
@@ -101,8 +103,10 @@ class AgentHooks:
         if event_name != WAIT:
             event_name = dialect.own_event(payload, event_name)
         event = dialect.read(payload, event_name)
-        if event.unreadable:
+        if event.unreadable and event.is_bad_call:
             raise Malformed(event.unreadable)
+        if event.unreadable:
+            raise UnknownSender(event.unreadable)
         event = event._replace(
             directory=real_directories.of(event.directory or hook.directory),
             arguments=payload.get("toolArgs") or payload.get("tool_input"),

@@ -68,6 +68,10 @@ class Malformed(ValueError):
     """What came is not what this agent sends."""
 
 
+class UnknownSender(Malformed):
+    """The agent is unknown or has changed, so its next calls will be unreadable too."""
+
+
 class AgentEvent(NamedTuple):
     """``harness``: whose session it is; ``session``, ``subagent``: ids as it has them, '' where it gives none.
 
@@ -89,6 +93,7 @@ class AgentEvent(NamedTuple):
     At the end of a turn, ``answer`` is the agent's last message, and ``error`` what has cut the turn short.
     ``may_drop_answer``: the agent program may not pass this hook's answer on to the model.
     ``unreadable``: why we cannot tell what the tool changes; '' if we can, or it seems to change nothing.
+    ``is_bad_call``: only this call is unreadable. We know its tool, and a model may misspell an argument.
     """
 
     harness: str
@@ -119,6 +124,7 @@ class AgentEvent(NamedTuple):
     error: str = ""
     may_drop_answer: bool = False
     unreadable: str = ""
+    is_bad_call: bool = False
 
     @property
     def edited_paths(self) -> list[str]:
@@ -220,13 +226,13 @@ class Dialect:
         """``found`` with what the tool does. Raises: Malformed."""
         if tool in self.edits:
             edits = tuple(filter(None, [text(given, *self.edits[tool].split())]))
-            # A model may forget the path. A path under another name means another sender.
+            # A model may forget the path. A path under another name may be one that the tool accepts.
             if not edits and any("path" in name.lower() or "file" in name.lower() for name in given if given[name]):
-                return with_unknown_tool(found, tool, given)
+                return with_unknown_tool(found, tool, given)._replace(is_bad_call=True)
             return found._replace(edits=edits, exact=not given.keys().isdisjoint(_QUOTING))
         if tool in self.shells:
             if not given.get("command") and _has_changing_argument(given):
-                return with_unknown_tool(found, tool, given)
+                return with_unknown_tool(found, tool, given)._replace(is_bad_call=True)
             where = text(given, "workdir", "working_directory", "dir_path", "directory", "cwd")
             directory = os.path.normpath(os.path.join(found.directory, where)) if where else found.directory
             background = tool.lower() == "monitor" or any(given.get(name) is True for name in _IN_BACKGROUND)

@@ -151,3 +151,18 @@ def test_doctor_says_that_an_unreadable_sender_is_not_checked(box, repo, sender)
     sender({}, "claude").send("PreToolUse", action={"write": "src/a.py"})
     told = box.synapse("doctor", cwd=repo).out
     assert f"the calls of an agent in {repo} are not checked" in told and "all is well" not in told
+
+
+@pytest.mark.parametrize(
+    ("name", "tool", "given", "more"),
+    [
+        ("grok", "run_terminal_command", '{"command": "python3 - <<E', {"toolInputTruncated": True}),
+        ("claude", "Write", {"filepath": "src/a.py", "content": "x"}, {}),
+        ("claude", "Bash", {"cmd": "ls"}, {}),
+        ("claude", "Bash", {"command": 5}, {}),
+    ],
+)
+def test_one_unreadable_call_does_not_make_its_agent_unchecked(box, repo, sender, name, tool, given, more):
+    sender(MARKS.get(name, {}), name).before(tool, given, **more)
+    assert "not checked in" in box.synapse("status", cwd=repo).text
+    assert f"the calls of an agent in {repo} are" not in box.synapse("doctor", cwd=repo).out
