@@ -91,6 +91,11 @@ def test_a_single_process_is_only_its_own_agents_to_stop(two):
         f"lsof -i :{theirs.port} | awk 'NR>1 {{print $2}}' | uniq | xargs kill",
         f"lsof -ti4TCP@localhost:{int(theirs.port) - 1}-{theirs.port} | xargs kill",
         f"lsof -i -nP | grep ':{theirs.port} ' | tr -s ' ' | cut -d' ' -f2 | xargs kill",
+        f"lsof -i :{theirs.port} | grep IPv4 | awk '{{print $2}}' | xargs kill",
+        f"lsof -i -P | grep localhost:{theirs.port} | awk '{{print $2}}' | xargs kill",
+        f"lsof -i -nP | grep 127.0.0.1:{theirs.port} | awk '{{print $2}}' | xargs kill",
+        f"lsof -ti:{theirs.port} -sTCP:LISTEN,ESTABLISHED | xargs kill",
+        f"lsof -ti:{theirs.port} -sTCP:^ESTABLISHED | xargs kill",
         f"kill $(lsof -t {theirs.files}.log)",
         f"pkill -nf {theirs.script}",
     ):
@@ -108,6 +113,8 @@ def test_what_is_harmless_or_in_doubt_is_allowed(two):
         f"pgrep -f {theirs.script} | grep -vx {theirs.pid} | xargs kill",
         f"echo $$ >{theirs.files}.pid; kill $(cat {theirs.files}.pid)",
         f"kill $(lsof -ti udp:{theirs.port}) $(lsof -ti6:{theirs.port}) $(lsof -ti:{theirs.port} -a -c none)",
+        f"lsof -ti:{theirs.port} -sTCP:^LISTEN | xargs kill",
+        f"lsof -i :{theirs.port} | grep IPv6 | awk '{{print $2}}' | xargs kill",
         f"docker exec web pkill -f {theirs.script}",
         'kill $! %1 0 999999999; pkill "$name"; pkill "("; pkill; killall; kill -s; kill -1; fuser -k',
     ):
