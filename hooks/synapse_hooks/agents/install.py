@@ -26,6 +26,7 @@ from synapse_hooks.agents.configuration import (
     launcher_works,
     records,
 )
+from synapse_hooks.agents.hook_commands import LAUNCHER
 from synapse_hooks.agents.json_hooks import JsonHooks
 
 CHECKOUT, PROJECT, USER = "checkout", "project", "user"
@@ -68,7 +69,7 @@ def uninstall_everywhere(roots: Sequence[str], env: Mapping[str, str]) -> tuple[
             try:
                 (status,) = act("status", [name], scope, root, env)
                 is_ours = status["state"] != "missing" and (scope == USER or not _is_tracked(status["file"]))
-                if is_ours and (status["state"] != "broken" or _mentions_us(status["file"])):
+                if is_ours and (status["state"] != "broken" or _names_our_hook(status["file"])):
                     reports += act("uninstall", [name], scope, root, env)
             except CheckoutError as error:
                 errors.append(str(error))
@@ -91,7 +92,7 @@ def _uninstall_recorded(path: str, env: Mapping[str, str]) -> list[dict[str, Any
         # Any agent with a JSON file can tell whether the file is broken.
         reader = next(name for name, program in PROGRAMS.items() if not program.script)
         state, detail = states[reader]
-        if state == "broken" and os.path.exists(path) and _mentions_us(path):
+        if state == "broken" and os.path.exists(path) and _names_our_hook(path):
             raise CheckoutError(detail)
         configurations[reader].forget()
     reports = []
@@ -131,9 +132,10 @@ def _is_tracked(path: str) -> bool:
     return bool(git.output(directory, "ls-files", "--", f":(literal){name}", ok=(0, 128)))
 
 
-def _mentions_us(path: str) -> bool:
+def _names_our_hook(path: str) -> bool:
+    """May a file that we cannot understand hold a hook of ours? Each one starts the launcher."""
     try:
-        return b"synapse-git" in files.read(path, RECORD.max_bytes)
+        return f"synapse-git/{LAUNCHER}".encode() in files.read(path, RECORD.max_bytes)
     except OSError:
         return True
 

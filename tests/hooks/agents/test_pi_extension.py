@@ -71,3 +71,9 @@ def test_it_is_not_taken_for_an_outdated_plugin_of_opencode(box, extension):
     assert Configuration("opencode", str(extension), box.env).state()[0] == "broken"
     removed = box.synapse("uninstall", "--all", "--json").json()["agents"]
     assert [one["name"] for one in removed] == ["pi"] and not extension.exists()
+
+
+def test_the_users_own_extension_of_that_name_does_not_fail_uninstalling(box, extension):
+    extension.write_text("// my own helper for synapse-git\n")
+    assert "NOT removed" not in box.done("synapse-git", "uninstall", "--all")
+    assert extension.read_text() == "// my own helper for synapse-git\n"
