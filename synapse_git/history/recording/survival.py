@@ -98,8 +98,7 @@ class Survival:
         ``base``: the version that they changed, as `Content.parts`; ``since``: when the file began to differ from it.
         """
         rest, seen = list(hunks), set[object]()
-        for commit in self._commits():
-            entry = commit.entry(self._tree.objects, path)
+        for commit, entry in self._committed_versions(path):
             # An older commit lacks a line because it never had it, not because the removal was committed.
             recent = commit.at >= since - _DATE_STEP_S
             if (entry, recent) in seen:
@@ -111,14 +110,28 @@ class Survival:
             if there is not None:
                 removed = fingerprints(base - there) if recent else Counter()
                 rest = divide(rest, fingerprints(there - base), removed).missing
-            elif recent and entry != self._tree.objects.entry(self._old_head, path):  # too large to compare
+            elif recent and entry and self._is_large_and_new(path, entry):
                 return []
             if not any(hunk.size for hunk in rest):
                 return []
         return rest
 
+    def _committed_versions(self, path: str) -> Iterator[tuple[Commit, TreeEntry | None]]:
+        """Without those whose tree a partial clone lacks. They were fetched, so they have no work from here."""
+        for commit in self._commits():
+            try:
+                entry = commit.entry(self._tree.objects, path)
+            except git.GitFailed:
+                continue
+            yield commit, entry
+
+    def _is_large_and_new(self, path: str, unread: TreeEntry) -> bool:
+        """Then it may be the work that is looked for. One that a partial clone lacks was not written here."""
+        objects = self._tree.objects
+        return unread != objects.entry(self._old_head, path) and objects.has(unread.id)
+
     def _parts(self, entry: TreeEntry | None) -> Counter[bytes] | None:
-        """None if the file is too large."""
+        """None if the file is too large, or a partial clone lacks it."""
         if entry is None or entry.mode == GITLINK or stat.S_ISDIR(entry.mode):
             return Counter()
         raw = self._tree.objects.read(entry.id, HISTORY_MAX_FILE_BYTES)
