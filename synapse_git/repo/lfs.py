@@ -9,6 +9,7 @@ import re
 from synapse_git.base import files
 
 _UPLOAD = re.compile(rb"^[^#\n]*lfs pre-push", re.MULTILINE)
+_POINTER = re.compile(rb"version https://git-lfs\S+\n(?:ext-.*\n)*oid sha256:([0-9a-f]{64})\nsize (\d{1,20})\n")
 _MAX_HOOK_BYTES = 1 << 20
 
 
@@ -28,3 +29,20 @@ def uploads(hook: str) -> bool:
         return _UPLOAD.search(files.read(hook, _MAX_HOOK_BYTES)) is not None
     except OSError:
         return False
+
+
+def is_pointer(stored: bytes) -> bool:
+    """Is that what Git stores in place of a file's content?"""
+    return _POINTER.fullmatch(stored) is not None
+
+
+def content(common_dir: str, pointer: bytes, most: int) -> bytes | None:
+    """None if the usual storage lacks it, or it has more than ``most`` bytes."""
+    found = _POINTER.fullmatch(pointer)
+    if found is None or int(found[2]) > most:
+        return None
+    name = found[1].decode()
+    try:
+        return files.read(f"{common_dir}/lfs/objects/{name[:2]}/{name[2:4]}/{name}", most)
+    except OSError:
+        return None

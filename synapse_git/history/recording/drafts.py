@@ -13,6 +13,7 @@ from synapse_git.history.lines import conflict_markers, line_owners
 from synapse_git.history.lines.line_matching import fingerprint
 from synapse_git.history.lines.line_owners import FRESH, Line, Undone
 from synapse_git.history.lines.writers import NOBODY, PERSON, Cause, Writer
+from synapse_git.history.recording import lfs_edits
 from synapse_git.history.recording.reading import Reader, Reading
 from synapse_git.history.recording.renamed_files import Renames
 from synapse_git.history.recording.renamed_names import RenamedNames
@@ -74,7 +75,12 @@ def draft(
     old = recorded_content(one.old, blobs)
     owned = one.old.ownership.with_text(old.texts)
     changed = not _has_same_content(one) or one.mode != old.mode
-    step = _step(one, owned, old, new, cause, renames, names) if changed else Step(owned, [])
+    if not changed:
+        step = Step(owned, [])
+    elif reader and lfs_edits.undoes_nothing(one, blobs, reader):
+        step = file_owners.shared(owned)
+    else:
+        step = _step(one, owned, old, new, cause, renames, names)
     if one.clean and old.mode and not new.mode and one.old.base:
         # HEAD has lost the file too, perhaps by a rename. A stash still has the lines that were removed from it.
         step = step._replace(undone=[*step.undone, *line_owners.removed_hunks(owned.lines or ())])

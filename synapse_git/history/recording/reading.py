@@ -93,6 +93,7 @@ class Reader:
         self._selection = tree.selection()
         self._plain: dict[str, bool] = {"": True}
         self._private: dict[str, tuple[int, ...]] = {}
+        self.common_dir = tree.common_dir
 
     def read(
         self, states: Mapping[str, FileState | None], ignored: Collection[str] | None, amend: Callable[[Reading], None]

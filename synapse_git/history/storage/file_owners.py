@@ -15,6 +15,7 @@ from synapse_git.history.lines.line_owners import FRESH, Line, Undone
 from synapse_git.history.lines.line_touch_ups import JudgeSwap, TouchUp
 from synapse_git.history.lines.writers import NOBODY, Writer, Writers
 from synapse_git.history.storage.blobs import blob_id
+from synapse_git.repo import lfs
 
 # Fingerprints of whole files begin with a NUL, which no text has. A deletion removes this one.
 EXISTS = b"\0exists"
@@ -76,7 +77,7 @@ def content_of(raw: bytes | None, mode: int) -> Content:
     """Of a file that was read, or is too large to be."""
     if raw is None:
         return Content(mode)
-    is_text = mode >> 12 == 0o10 and b"\0" not in raw
+    is_text = mode >> 12 == 0o10 and b"\0" not in raw and not lfs.is_pointer(raw)
     return Content(mode, blob_id(raw), len(raw), line_matching.split(raw) if is_text else None)
 
 

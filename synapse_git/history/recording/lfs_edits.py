@@ -1,0 +1,34 @@
+"""Tell an edit of a text file in Git LFS from a write that undoes uncommitted changes.
+
+Git stores only a pointer to such a file, so the history has no owners for its lines, and takes it as one piece.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.history.recording.reading import Reader, Reading
+from synapse_git.history.storage.blobs import Blobs
+from synapse_git.repo import lfs
+
+
+def undoes_nothing(one: Reading, blobs: Blobs, reader: Reader) -> bool:
+    """Does the file still have all that its recorded version had changed? False unless it is a text file in LFS."""
+    if one.old is None or one.raw is None or b"\0" in one.raw or not lfs.is_pointer(one.stored or b""):
+        return False
+    recorded = blobs.get(one.old.copy.blob) if one.old.copy.blob and not one.old.pending else None
+    committed = _committed(one, reader)
+    if recorded is None or committed is None:
+        return False
+    base, old, new = (Counter(content.splitlines()) for content in (committed, recorded, one.raw))
+    return not (old - base) - (new - base) and not (base - old) - (base - new)
+
+
+def _committed(one: Reading, reader: Reader) -> bytes | None:
+    if one.base is None:
+        return b""
+    stored = reader.base_content(one)
+    if stored is None or not lfs.is_pointer(stored):
+        return stored
+    return lfs.content(reader.common_dir, stored, HISTORY_MAX_FILE_BYTES)
