@@ -22,7 +22,16 @@ class Finding(NamedTuple):
 
 Limit = Callable[[World, Finding], bool]
 
-LIMITS: dict[str, Limit] = {}
+
+def _base_is_not_clear(world: World, finding: Finding) -> bool:
+    """`git worktree add --detach` does not log where it started, and main's tip may be a commit of develop too."""
+    has_no_log = "--detach" in world.layout.start and "develop" in world.flow.bases
+    return has_no_log and finding.kind == "false conflict" and '"caveat": "unclear_base"' in finding.said
+
+
+LIMITS: dict[str, Limit] = {
+    "a side whose base is not clear is compared with each (landing.md, Bases)": _base_is_not_clear,
+}
 
 
 def excuse(world: World, finding: Finding) -> str | None:

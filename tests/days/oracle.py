@@ -50,6 +50,10 @@ class Oracle:
     def contains(self, commit: str, ancestor: str) -> bool:
         return self.merge_base(commit, ancestor) == ancestor
 
+    def share_a_patch(self, one: str, other: str) -> bool:
+        """Does each have a copy of one commit, as after a rebase or a cherry-pick?"""
+        return "=" in self._git("rev-list", "--cherry-mark", "--no-merges", f"{one}...{other}").stdout
+
     def change(self, commit: str, since: str) -> Change:
         """What ``commit`` has done since it parted from ``since``."""
         start = self.marks(self.merge_base(commit, since))

@@ -55,10 +55,14 @@ class Report:
         }
 
     def _conflict_document(self, conflict: Conflict, files: list[Clash]) -> dict[str, Any]:
-        return {"sides": self._sides(conflict), "files": [*map(_file_document, files)]}
+        return {"sides": self._sides(conflict), "files": [*map(_file_document, files)], "caveat": conflict.caveat}
 
     def _breaks_document(self, conflict: Conflict) -> dict[str, Any]:
-        return {"sides": self._sides(conflict), "breaks": msgspec.to_builtins(conflict.breaks)}
+        return {
+            "sides": self._sides(conflict),
+            "breaks": msgspec.to_builtins(conflict.breaks),
+            "caveat": conflict.caveat,
+        }
 
     def _sides(self, conflict: Conflict) -> list[dict[str, Any]]:
         sides = []

@@ -127,3 +127,10 @@ def test_many_branches_in_one_file_conflict_as_in_git(repo, seed):
     by_git = [[*pair] for pair in combinations(names, 2) if repo.git("merge-tree", "--write-tree", *pair).code]
     assert 20 < len(by_git) < 170
     assert pairs(repo) == by_git
+
+
+def test_a_conflict_with_one_of_two_possible_bases_says_so(repo):
+    sh(repo, "on develop 5 theirs; git worktree add -q --detach ../task main; cd ../task; put 5 mine; save")
+    [conflict] = repo.synapse("conflicts", "--json").json()["conflicts"]
+    assert (conflict["sides"][1]["branch"], conflict["caveat"]) == ("develop", "unclear_base")
+    assert "only if the branch is meant for develop" in repo.synapse("conflicts").out

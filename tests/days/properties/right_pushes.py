@@ -29,7 +29,7 @@ def check_landing(day: Day, act: Act, name: str, landing: dict) -> None:
             day.fail("wrong base", f"{name} began on {chain[0]}, and went into {landing['into']}", act.said)
     if landing["status"] == "already":
         check_merged(day, act, name, tip)
-    if "revert" in " ".join(landing["notes"]) and not day.facts.has_revert:
+    if "revert" in " ".join(landing["notes"]) and not day.facts.has_revert and not _was_undone(day, act, name, tip):
         day.fail("taken for reverted", f"nobody has reverted anything of {name}", act.said)
 
 
@@ -53,6 +53,13 @@ def tip_of(act: Act, name: str) -> str:
     """The commit of a branch or detached worktree before the act. Empty if there was none."""
     heads = {one.name: one.head for one in act.before.worktrees_of(act.machine)}
     return heads.get(name) or act.before.clones[act.machine].refs.get(name, "")
+
+
+def _was_undone(day: Day, act: Act, name: str, tip: str) -> bool:
+    """The base got the branch's lines, and has none of them any more. To delete a new file reverts it too."""
+    base = act.before.remote[day.published(day.facts.leads_to(name))]
+    arrived = day.oracle.change(tip, since=base).added & day.oracle.history(base)
+    return bool(arrived) and not arrived & day.oracle.marks(base)
 
 
 def _base_tips(day: Day, act: Act, name: str) -> list[str]:

@@ -6,6 +6,7 @@ A verdict is True for a conflict, False for none, and None where Git's answer de
 from __future__ import annotations
 
 import itertools
+import json
 from collections.abc import Iterable
 from pathlib import Path
 from typing import NamedTuple
@@ -36,8 +37,10 @@ def check(day: Day, act: Act) -> None:
     doubted = {_pair(day, sides, conflict) for conflict in report.get("uncertain", ())}
     not_compared = {_name(day, sides, side) for side in report["unknown"]}
     verdicts = _verdicts(day, act, sides)
-    for pair in sorted(reported - verdicts.keys(), key=sorted):
-        day.fail("false conflict", f"{_show(pair)} have different bases, and will never be merged", act.said)
+    for conflict in report["conflicts"]:
+        if (pair := _pair(day, sides, conflict)) not in verdicts:
+            detail = f"{_show(pair)} have different bases, and will never be merged"
+            day.fail("false conflict", detail, json.dumps(conflict))
     for pair, verdict in verdicts.items():
         day.count("property", f"3 true conflicts: pairs, Git says {_WORDS[verdict]}")
         if verdict is False and pair in reported:
@@ -151,7 +154,7 @@ def _share_a_change(day: Day, one: str, other: str) -> bool:
     """After a squash or a cherry-pick, a merge can conflict where a rebase would skip the commit."""
     oracle = day.oracle
     common = oracle.history(oracle.merge_base(one, other))
-    if (oracle.history(one) & oracle.history(other)) - common:
+    if (oracle.history(one) & oracle.history(other)) - common or oracle.share_a_patch(one, other):
         return True
     # A squashed pull request may have only removed or moved lines.
     for tip, result in day.facts.merged.items():
