@@ -86,7 +86,7 @@ class Turn:
     number: int = 0
 
 
-@dataclass(frozen=True)
+@dataclass
 class Loss:
     """Marks that are gone, and the commands that were printed to bring them back."""
 

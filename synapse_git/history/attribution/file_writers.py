@@ -181,7 +181,8 @@ class Inquiry:
         exact = is_named and all(call.exact for call in calls)
         quoted = finding.evidence is Evidence.QUOTE and not any(suspect.step.is_patch for suspect in finding.suspects)
         generates = finding.evidence is Evidence.TEST_OUTPUT
-        return Cause(writer, last.id, last.reason, exact, generates, quoted=quoted)
+        unnamed = finding.evidence < Evidence.MENTION
+        return Cause(writer, last.id, last.reason, exact, generates, quoted=quoted, unnamed=unnamed)
 
 
 def confirms(call: Call, writer: Writer) -> bool:

@@ -93,7 +93,7 @@ class Cause(NamedTuple):
     """Who changed a file. ``exact``: by an edit tool's exact replacement; ``generates``: by a run of tests.
 
     ``restores``: the hub put a lost version back, which is no loss in its turn.
-    ``quoted``: the writer's call spells the new lines out.
+    ``quoted``: the writer's call spells the new lines out. ``unnamed``: it does not name the file.
     ``divide``: set where the changed lines can tell more. From the old and the new lines, it gives each writer's share.
     """
 
@@ -104,4 +104,5 @@ class Cause(NamedTuple):
     generates: bool = False
     restores: bool = False
     quoted: bool = False
+    unnamed: bool = False
     divide: Callable[[Sequence[bytes], Sequence[bytes]], list[Share]] | None = None

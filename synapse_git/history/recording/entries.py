@@ -101,6 +101,8 @@ class Entries:
             lost = _without_formatting(lost, draft, reset=reset)
             removal = removal and (reset or _matters([*lost, *stashed]))
         entry = replace(entry, lost=tuple(lost), stashed=tuple(stashed), stash=stash, removal=removal)
+        if lost and reset and draft.cause.unnamed:
+            entry = replace(entry, unnamed=True)
         return replace(entry, ownership=old.ownership) if entry.victims and not stash and old.ownership.runs else entry
 
 

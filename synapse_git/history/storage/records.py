@@ -91,6 +91,7 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
     ``undone_turns``: for the undo of turns, the agent and the number of each.
     ``moved``: Git only moved lines, so the change is in no turn.
     ``discarded_by_move``: HEAD moved to other commits, and the writer's part is only that all of ``before`` is gone.
+    ``unnamed``: work was lost when an agent's command reset or deleted the file without naming it.
     """
 
     at: float
@@ -120,6 +121,7 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
     undone_turns: tuple[tuple[str, int], ...] = ()
     moved: Move = ""
     discarded_by_move: bool = False
+    unnamed: bool = False
 
     @property
     def author(self) -> Writer:

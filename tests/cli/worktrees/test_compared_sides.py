@@ -130,7 +130,7 @@ def test_many_branches_in_one_file_conflict_as_in_git(repo, seed):
 
 
 def test_a_conflict_with_one_of_two_possible_bases_says_so(repo):
-    sh(repo, "on develop 5 theirs; git worktree add -q --detach ../task main; cd ../task; put 5 mine; save")
+    sh(repo, "on develop 5 theirs; git worktree add -q --detach ../task main; cd ../task; put 5 mine")
     [conflict] = repo.synapse("conflicts", "--json").json()["conflicts"]
     assert (conflict["sides"][1]["branch"], conflict["caveat"]) == ("develop", "unclear_base")
     assert "only if the branch is meant for develop" in repo.synapse("conflicts").out

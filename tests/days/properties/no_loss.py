@@ -20,6 +20,7 @@ def watch(day: Day, act: Act) -> None:
     day.count("property", "1 no loss: acts")
     gone = act.before.all_marks(day.oracle) - act.after.all_marks(day.oracle) - day.facts.given_up
     _note_given_up(day, act)
+    _note_returned(day, act)
     if act.kind is Kind.PRODUCT:
         _check_command(day, act, gone)
     elif isinstance(act.actor, Session):
@@ -63,6 +64,12 @@ def _note_given_up(day: Day, act: Act) -> None:
         day.facts.given_up |= act.removed & committed
     has_yes = isinstance(act.actor, Machine) or act.call.asked
     day.facts.given_up |= {one for one in act.removed - committed if has_yes or marks.writer(one) == act.actor.name}
+
+
+def _note_returned(day: Day, act: Act) -> None:
+    """A lost mark may come back by another way, such as an undo. If it goes again, that act is checked for it."""
+    for loss in day.facts.losses:
+        loss.marks -= act.added
 
 
 def _check_command(day: Day, act: Act, gone: Marks) -> None:

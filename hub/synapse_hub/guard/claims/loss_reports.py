@@ -138,7 +138,12 @@ class LossReports:
         return [stored for stored in loss.entries if f"{loss.root}/{stored.path}" in paths]
 
     def _hurts_the_person(self, loss: Loss) -> bool:
-        """What an ended session has left, the person may throw away, and so may a session that began after it."""
+        """What an ended session has left, the person may throw away, and so may a session that began after it.
+
+        Such a session must name the files. A script that resets or deletes them may not have been meant to.
+        """
+        if any(one.entry.unnamed for one in loss.entries):
+            return True
         return any(not self._sessions.is_left_over(loss.victims, agent) for agent in loss.writer.agents)
 
     def _restore(self, history: RepositoryHistory, one: WatchedCheckout, loss: Loss) -> bool:

@@ -38,6 +38,12 @@ def test_it_is_discarded_by_name_but_not_wholesale(morning):
     assert "took away" not in morning.run("rm src/scratch.py && git restore src/a.py").text
 
 
+def test_a_script_that_discards_it_is_reported(box, morning):
+    told = morning.run("""perl -e 'system "git", "checkout", "-q", "--", "."'""").text
+    assert "took away" in told and "src/a.py" in told
+    assert "src/a.py" in box.synapse("status").out
+
+
 def test_it_is_not_discarded_by_way_of_the_stash(morning):
     for command in ("git stash -q && git stash drop", "git stash -q; git stash clear"):
         assert "src/a.py (left by an earlier session" in morning.dry_run(command).reason
