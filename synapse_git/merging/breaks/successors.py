@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+import re
 from difflib import SequenceMatcher
 from typing import NamedTuple
 
 from synapse_git.languages.symbols import Definition
-from synapse_git.merging.breaks.side_code import SideCode
+from synapse_git.merging import hunks
+from synapse_git.merging.breaks.side_code import FileChange, SideCode
 from synapse_git.merging.outlines.contents import Version
 
 _MIN_SIMILARITY = 0.75
 _MAX_CANDIDATES = 20
 _MAX_WORDS = 300
+# Shorter definitions often look alike by chance, such as two flags that are both `False`.
+_MIN_DISTINCTIVE_WORDS = 12
 
 
 class Successor(NamedTuple):
@@ -31,15 +35,48 @@ def find(changes: SideCode, path: str, definition: Definition | None) -> Success
         for new in changes.new_definitions(changes.change(other)):
             if (new.owner, new.name) == (definition.owner, definition.name) and not new.is_import and other != path:
                 return Successor(path=other)
-    old_words = _words(changes, change.old, definition)
-    similarities: dict[str, float] = {}
+    if definition.is_import:  # another import names another thing
+        return Successor()
+    similar = _most_similar(changes, change, definition)
+    if similar and _is_rename(changes, change, definition, similar):
+        return Successor(similar.name, new_path)
+    return Successor()
+
+
+def _most_similar(changes: SideCode, change: FileChange, old: Definition) -> Definition | None:
+    """None unless one new name is closer than all others, and close enough."""
+    old_words = _words(changes, change.old, old)
+    similarities: dict[Definition, float] = {}
     for new in changes.new_definitions(change)[:_MAX_CANDIDATES]:
-        if (new.owner, new.is_import) == (definition.owner, definition.is_import) and new.name != definition.name:
-            similarity = SequenceMatcher(None, old_words, _words(changes, change.new, new), autojunk=False).ratio()
-            similarities[new.name] = max(similarity, similarities.get(new.name, 0.0))
+        if new.owner == old.owner and not new.is_import and new.name != old.name:
+            new_words = _words(changes, change.new, new)
+            similarities[new] = SequenceMatcher(None, old_words, new_words, autojunk=False).ratio()
     best = max(similarities.values(), default=0.0)
-    names = [name for name, similarity in similarities.items() if similarity == best]
-    return Successor(names[0], new_path) if best >= _MIN_SIMILARITY and len(names) == 1 else Successor()
+    closest = {new.name: new for new, similarity in similarities.items() if similarity == best}
+    return closest.popitem()[1] if best >= _MIN_SIMILARITY and len(closest) == 1 else None
+
+
+def _is_rename(changes: SideCode, change: FileChange, old: Definition, new: Definition) -> bool:
+    """Is there more evidence than that two short definitions are similar?"""
+    if len(_words(changes, change.old, old)) >= _MIN_DISTINCTIVE_WORDS:
+        return True
+    if len(old.rows) > 1:
+        for hunk in hunks.between(changes.code.text(change.old), changes.code.text(change.new)):
+            if hunk.first <= old.row < hunk.after and hunk.starts <= new.row < hunk.starts + len(hunk.text):
+                return True
+    return _count_replacements(changes, old.name, new.name) > 1  # the definition itself is one
+
+
+def _count_replacements(changes: SideCode, old_name: str, new_name: str) -> int:
+    """The number of changed lines that differ only by the new name."""
+    word = re.compile(rb"(?<![\w$])%s(?![\w$])" % re.escape(old_name.encode()))
+    count = 0
+    for path in changes.gained.get(new_name, ())[:_MAX_CANDIDATES]:
+        change = changes.change(path)
+        before, after = (set(changes.code.text(version).splitlines()) for version in (change.old, change.new))
+        replaced = {new_name.encode().join(word.split(line)) for line in before - after}
+        count += len(replaced & (after - before))
+    return count
 
 
 def _words(changes: SideCode, version: Version, definition: Definition) -> list[bytes]:

@@ -268,3 +268,19 @@ def test_a_file_is_not_parsed_for_a_name_that_lives_on_and_that_it_cannot_import
     parsed, parse = [], parsers.source
     monkeypatch.setattr(parsers, "source", lambda path, content: parsed.append(path) or parse(path, content))
     assert pair.breaks() == [] and "new.py" not in parsed
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "new_name"),
+    [
+        ("import total\n", "import amount\n", ""),
+        ("from a import total\nx: total\n", "from a import amount\nx: amount\n", ""),
+        ("total = False\n", "amount = False\n", ""),
+        ("def total():\n    pass\n" + PY_CLASS, PY_CLASS + "def amount():\n    pass\n", ""),
+        ("total = False\nprint(total)\n", "amount = False\nprint(amount)\n", "amount"),
+        ("total = 1 + 2 + 3 + 4 + 5 + 6\n", "amount = 1 + 2 + 3 + 4 + 5 + 6\n", "amount"),
+    ],
+)
+def test_a_rename_needs_more_evidence_than_two_short_definitions(box, old, new, new_name):
+    pair = Pair(box, {"cart.py": old}, {"cart.py": new}, IMPORT)
+    assert [found.new_name for found in pair.breaks()] == [new_name]
