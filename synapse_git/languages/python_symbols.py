@@ -16,6 +16,7 @@ _Imports = ast.Import | ast.ImportFrom
 
 _BUILTINS = frozenset(dir(builtins))
 _SELF = ("self", "cls")
+_EMPTY_BASES = ("object", "ABC", "Generic", "Protocol")
 # Any other decorator may change the parameters.
 _PLAIN_DECORATORS = re.compile(r"(\w+\.)?(staticmethod|classmethod|cache|lru_cache|contextmanager|abstractmethod)\b.*")
 _REPEATING_DECORATORS = re.compile(r"overload|dispatch|\.(register|setter|getter|deleter)\b")
@@ -72,12 +73,19 @@ def _definitions(scope: ast.Module | ast.ClassDef, owner: str, lines: Sequence[b
         elif isinstance(node, _Function | ast.ClassDef):
             may_repeat = any(_REPEATING_DECORATORS.search(ast.unparse(one)) for one in node.decorator_list)
             is_single = not owner and node is statement and not may_repeat
-            found = _definition(node.name, node, node, owner, lines)
+            found = _definition(node.name, node, node, owner, lines)._replace(bases=_bases(node))
             yield found._replace(identity=node.name if is_single else "", signature=_signature(node, owner))
             if isinstance(node, ast.ClassDef):
                 yield from _definitions(node, node.name, lines)
             elif owner:
                 yield from _attributes(node, owner, lines)
+
+
+def _bases(node: _Function | ast.ClassDef) -> tuple[str, ...]:
+    if not isinstance(node, ast.ClassDef):
+        return ()
+    names = (ast.unparse(base).partition("[")[0] for base in node.bases)
+    return tuple(name for name in names if name.rpartition(".")[2] not in _EMPTY_BASES)
 
 
 def _attributes(method: _Function, owner: str, lines: Sequence[bytes]) -> Iterator[Definition]:

@@ -37,6 +37,7 @@ class Definition(NamedTuple):
 
     ``owner``: the class or type of a member. ``is_importable``: an import of Python or JavaScript can name it.
     ``identity``: equal for two definitions that cannot both stay; '' if it may be repeated.
+    ``bases``: what gives a type further members, such as base classes. For a member of Rust, the trait it implements.
     """
 
     name: str
@@ -48,6 +49,7 @@ class Definition(NamedTuple):
     is_import: bool = False
     identity: str = ""
     signature: Signature | None = None
+    bases: tuple[str, ...] = ()
 
 
 class Import(NamedTuple):
@@ -75,6 +77,17 @@ class Declarations(NamedTuple):
     def has_every_member(self) -> bool:
         """Can a class of Python in this file supply any attribute?"""
         return any(definition.name == "__getattr__" for definition in self.definitions)
+
+    def foreign_bases(self, name: str) -> set[str]:
+        """The direct and indirect bases of a type that this file does not define."""
+        bases = {one.name: one.bases for one in self.definitions if not one.is_import and not one.owner}
+        waiting = [base for one in self.definitions if one.name == name for base in one.bases]
+        found = set[str]()
+        while waiting:
+            if (base := waiting.pop()) not in found:
+                found.add(base)
+                waiting += bases.get(base, ())
+        return found - (bases.keys() - {name})
 
 
 class Form(Enum):

@@ -9,7 +9,7 @@ from tree_sitter import Node
 
 from synapse_git.languages import tree_imports
 from synapse_git.languages.symbols import Declarations, Definition
-from synapse_git.languages.tree_names import text_of
+from synapse_git.languages.tree_names import ancestors, text_of
 
 _TYPES = re.compile(
     r"((abstract_)?class|interface|enum|record|annotation_type|type_alias)_declaration|type_(spec|alias)|"
@@ -27,6 +27,9 @@ _CLOSED = re.compile(
     r"block|statement_block|constructor_body|.*parameters|parameter_list|token_tree|arrow_function|func_literal|"
     r".*_expression|expression_list|object|array|class|(for|for_in|switch)_statement"
 )
+_HERITAGE = frozenset({"class_heritage", "superclass", "super_interfaces", "extends_interfaces"})
+# Such a node only lists bases.
+_BASE_LISTS = frozenset({"extends_clause", "implements_clause", "type_list"})
 _MODULE_EXPORTS = ("exports", "module.exports")
 _BUILD_TAG = re.compile(rb"^//(go:build| \+build) ", re.MULTILINE)
 _EXPORTS_OTHERWISE = re.compile(rb"\bexports\s*[\[,)]|\bexport\s*=")
@@ -72,10 +75,43 @@ def _defined(node: Node, owner: str, family: str, *, is_top: bool) -> Iterator[D
     is_importable = not owner and _is_exported(node)
     for field in node.children_by_field_name("name") or node.children_by_field_name("property"):
         for name in _identifiers(field):
-            found = _definition(name, node, owner)
+            found = _definition(name, node, owner)._replace(bases=tuple(_bases(node)))
             identity = _identity(node, found, family) if is_top and not _has_cfg(node) else ""
             is_import = tree_imports.is_required(node)
             yield found._replace(is_importable=is_importable, is_import=is_import, identity=identity)
+
+
+def _bases(node: Node) -> Iterator[str]:
+    """See `Definition.bases`."""
+    if node.parent and node.parent.type == "declaration_list" and node.parent.parent:
+        yield from map(text_of, node.parent.parent.children_by_field_name("trait"))
+    if node.type in ("record_declaration", "enum_declaration"):  # the compiler adds members
+        yield node.type
+    if node.type == "class_declaration" and _uses_lombok(node):
+        yield "lombok"
+    waiting = [child for child in node.named_children if child.type in _HERITAGE]
+    if node.type == "type_spec":
+        waiting += _embedded(node)
+    while waiting:
+        base = waiting.pop()
+        if base.type in _HERITAGE | _BASE_LISTS:
+            waiting += base.named_children
+        elif base.type != "type_arguments":
+            yield re.split(r"[<\[]", text_of(base))[0]
+
+
+def _uses_lombok(declaration: Node) -> bool:
+    """It generates the members of a class of Java, such as getters."""
+    root = [*ancestors(declaration)][-1]
+    return b"lombok." in (root.text or b"")
+
+
+def _embedded(spec: Node) -> Iterator[Node]:
+    """The types that a struct of Go embeds."""
+    for struct in spec.children_by_field_name("type"):
+        for field in struct.named_children[0].named_children if struct.type == "struct_type" else ():
+            if not field.child_by_field_name("name"):
+                yield from field.children_by_field_name("type")
 
 
 def _identifiers(name: Node) -> Iterator[Node]:

@@ -151,7 +151,20 @@ class _Case:
             return False
         if self._family == "Go" and _package(self._change.path) != _package(self._removal.path):
             return False
+        if self._has_other_base(definition.owner):
+            return False
         return bool(self._user.code.mentions(self._change.path, self._change.new, definition.owner))
+
+    def _has_other_base(self, owner: str) -> bool:
+        """Could the class around the use inherit the member from another class than ``owner``?"""
+        after = self._user.after(self._change)
+        if after is None:
+            return True
+        around = [one.name for one in after.definitions if self._use.row in one.rows]
+        if owner in around:
+            return False
+        bases = {base for name in around for base in after.foreign_bases(name)} - after.foreign_bases(owner)
+        return any(base.rpartition(".")[2] != owner for base in bases)
 
 
 def _package(path: str) -> str:

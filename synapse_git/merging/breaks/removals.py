@@ -114,8 +114,17 @@ class LocalRemover:
                 stays = after.has_unknown_exports or any(one.is_importable for one in left)
             else:
                 stays = after.has_every_member or any(one.owner == definition.owner for one in left)
-            if not stays:
+            if not stays and not self._may_be_inherited(definition, path, after):
                 yield definition
+
+    def _may_be_inherited(self, member: Definition, path: str, after: Declarations) -> bool:
+        """Could its type still get it from a base, which may be outside of the repository?"""
+        if not member.owner:
+            return False
+        is_type_elsewhere = parsers.family(path) == "Go" and not _named(after, member.owner)
+        if not (member.bases or is_type_elsewhere or after.foreign_bases(member.owner)):
+            return False
+        return not successors.find(self._changes, path, member).name  # an override cannot be renamed
 
     def _is_submodule(self, name: str, path: str) -> bool:
         """A package of Python has its modules without importing them."""

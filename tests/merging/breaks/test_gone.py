@@ -284,3 +284,43 @@ def test_a_file_is_not_parsed_for_a_name_that_lives_on_and_that_it_cannot_import
 def test_a_rename_needs_more_evidence_than_two_short_definitions(box, old, new, new_name):
     pair = Pair(box, {"cart.py": old}, {"cart.py": new}, IMPORT)
     assert [found.new_name for found in pair.breaks()] == [new_name]
+
+
+PY_MEMBER = "    def total(self): ...\n"
+PY_USER = "class Big(Cart):\n    def f(self):\n        self.total()\n"
+GO_MEMBER = "func (c Cart) total() {}\n"
+GO_USER = "package a\nfunc (c Cart) f() { c.total() }\n"
+JAVA_USER = "class Big extends Cart { void f() { total(); } }\n"
+JS_USER = "class Big extends Cart { f() { this.total(); } }\n"
+
+
+@pytest.mark.parametrize(
+    ("ending", "frame", "member", "user", "breaks"),
+    [
+        ("py", "class Cart(lib.Base):\n@@    a = 1\n", PY_MEMBER, PY_USER, False),
+        ("py", "class A(lib.Base): ...\nclass Cart(A):\n@@    a = 1\n", PY_MEMBER, PY_USER, False),
+        ("py", "class A(abc.ABC): ...\nclass Cart(A):\n@@    a = 1\n", PY_MEMBER, PY_USER, True),
+        ("py", "class Cart:\n@@    a = 1\n", PY_MEMBER, PY_USER.replace("Cart", "lib.Base") + "Cart()\n", False),
+        ("js", "class Cart extends Base {\n@@}\n", "total() {}\n", JS_USER, False),
+        ("ts", "class Cart extends Base<A> {\n@@}\n", "total() {}\n", JS_USER, False),
+        ("ts", "class Cart {\n@@}\n", "total() {}\n", JS_USER.replace("Cart", "Cart<A>"), True),
+        ("go", "package a\ntype Cart struct{ lib.Base }\n@@", GO_MEMBER, GO_USER, False),
+        ("go", "package a\n@@", GO_MEMBER, GO_USER, False),
+        ("go", "package a\ntype Cart struct{ a lib.Base }\n@@", GO_MEMBER, GO_USER, True),
+        ("rs", "impl Sum for Cart {\n@@}\n", "fn total() {}\n", "fn f() { Cart::total(); }\n", False),
+        ("rs", "impl Cart {\n@@}\n", "fn total() {}\n", "fn f() { Cart::total(); }\n", True),
+        ("java", "class Cart extends Base {\n@@}\n", "void total() {}\n", JAVA_USER, False),
+        ("java", "@lombok.Getter class Cart {\n@@}\n", "void total() {}\n", JAVA_USER, False),
+        ("java", "@Service class Cart {\n@@}\n", "void total() {}\n", JAVA_USER, True),
+    ],
+)
+def test_a_removed_member_may_still_be_inherited(box, ending, frame, member, user, breaks):
+    base, one = ({f"cart.{ending}": frame.replace("@@", text)} for text in (member, ""))
+    pair = Pair(box, base, one, {f"new.{ending}": user})
+    assert len(pair.breaks()) == len(pair.breaks(machines=received(pair.send_one()))) == breaks
+
+
+def test_a_renamed_member_was_no_override(box):
+    old = PY_CLASS.replace("Cart", "Cart(lib.Base)")
+    pair = Pair(box, {"cart.py": old}, {"cart.py": old.replace("total", "amount")}, {"new.py": PY_USER})
+    assert [found.new_name for found in pair.breaks()] == ["amount"]
