@@ -70,12 +70,20 @@ def advice(conflict: Conflict, directory: str = "") -> str:
     if conflict.caveat == "unfetched":
         return wording.MAY_BE_MERGED
     if kinds == {"number"}:
-        return wording.RENUMBER
+        return _renumber(conflict)
     if conflict.theirs.is_base:
         return update_from_base(conflict, directory)
     if any(found.is_removal for found in conflict.breaks):
         return "Whoever merges second has to mend it, unless the old name stays as an alias."
     return "Whoever merges second has to mend it."
+
+
+def _renumber(conflict: Conflict) -> str:
+    """The later file gives way. It is named, since the reader may have written either of two on this machine."""
+    if conflict.theirs.machine and all(found.ours_first for found in conflict.breaks):
+        return "Your file came first. The other side is advised to give its own another number."
+    later = [_shown(found.other if found.ours_first else found.path) for found in conflict.breaks]
+    return f"Give {texts.few(later)} another number: Git will not notice the clash."
 
 
 def update_from_base(conflict: Conflict, directory: str = "") -> str:

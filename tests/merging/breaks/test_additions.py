@@ -2,6 +2,8 @@
 
 import pytest
 
+from synapse_git.merging import break_wording
+from synapse_git.merging.conflict import Break, Conflict, Party
 from tests.merging.breaks.pair import Pair, received
 
 FRAMES = {
@@ -107,3 +109,17 @@ def test_a_new_file_in_a_renamed_directory_conflicts_as_in_git(box, kept, added,
     with pair.survey() as survey:
         found = [clash.path for source in survey.own() for one in survey.conflicts(source) for clash in one.files]
     assert found == [added, added] * by_git
+
+
+@pytest.mark.parametrize(
+    ("machine", "ours_first", "advice"),
+    [
+        ("peer", True, "Your file came first."),
+        ("peer", False, "Give ADR-2-ours.md another number"),
+        ("", True, "Give ADR-2-theirs.md another number"),
+    ],
+)
+def test_only_the_later_file_is_to_get_another_number(machine, ours_first, advice):
+    theirs = Party("outline" if machine else "worktree", "2", "two", machine=machine)
+    found = Break("number", "ADR-2", "ADR-2-ours.md", (), "ADR-2-theirs.md", ours_first=ours_first)
+    assert break_wording.advice(Conflict(Party("worktree", "1", "one"), theirs, (), breaks=(found,))).startswith(advice)
