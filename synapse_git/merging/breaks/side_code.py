@@ -102,7 +102,15 @@ class SideCode:
             uses = self.code.uses(path, change.new, wanted)
             kinds = [*map(_kind, uses)]
             more = {kind for kind in set(kinds) if kinds.count(kind) > earlier.count(kind)}
-            yield from ((change, use) for use in uses if _kind(use) in more and use.row in change.lines.added_rows)
+            for use in uses:
+                is_added = _kind(use) in more and use.row in change.lines.added_rows
+                if is_added and (_kind(use) not in earlier or self._is_in_diff(change, use.row)):
+                    yield change, use
+
+    def _is_in_diff(self, change: FileChange, row: int) -> bool:
+        """`ChangedLines` goes by text, so it cannot tell an added line from an equal old one."""
+        diff = self.code.contents.diff(self.in_base(change.old_path), change.new)
+        return diff is not None and any(start <= row < end for start, end in diff.places)
 
     def defines_anew(self, name: str, paths: Collection[str]) -> bool:
         """Does a line that it adds to one of ``paths`` define the name? True in doubt."""

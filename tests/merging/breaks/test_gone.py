@@ -324,3 +324,10 @@ def test_a_renamed_member_was_no_override(box):
     old = PY_CLASS.replace("Cart", "Cart(lib.Base)")
     pair = Pair(box, {"cart.py": old}, {"cart.py": old.replace("total", "amount")}, {"new.py": PY_USER})
     assert [found.new_name for found in pair.breaks()] == ["amount"]
+
+
+def test_an_old_line_with_the_text_of_the_new_use_is_not_listed(box):
+    base = {"cart.py": PY, "bill.py": "import cart\n\ncart.total(1)\n\na = 1\n"}
+    one = {path: text.replace("total", "amount") for path, text in base.items()}
+    pair = Pair(box, base, one, {"bill.py": base["bill.py"] + "cart.total(1)\n"})
+    assert [found.lines for found in pair.breaks()] == [((6, 6),)]
