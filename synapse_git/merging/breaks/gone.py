@@ -112,7 +112,7 @@ class _Case:
         return bool(self._user.side.version(self._removal.path)) and not self._is_module_replaced()
 
     def _is_module_replaced(self) -> bool:
-        """Does a new file satisfy the import? The importing file may have moved along with the module."""
+        """Does another file satisfy the import? The importing file may have moved along with the module."""
         side, importer = self._remover.side, self._change.path
         if self._removal.path not in side.paths or side.letter(self._removal.path) != "D":
             return False
@@ -121,7 +121,7 @@ class _Case:
             importer = from_wire(file.renamed)
         elif directory := directory_renames.new_name(self._user.code.contents, side, posixpath.dirname(importer)):
             importer = posixpath.join(directory, posixpath.basename(importer))
-        return any(modules.may_name_file(importer, self._use.module, path) for path in side.added)
+        return modules.may_resolve(self._user.code.contents, side, importer, self._use.module)
 
     def _may_mean(self, definition: Definition) -> bool:
         use, change, path = self._use, self._change, self._removal.path

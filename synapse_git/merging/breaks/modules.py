@@ -9,8 +9,12 @@ import sys
 from synapse_git.base.repo_paths import upwards
 from synapse_git.languages import parsers
 from synapse_git.merging.breaks.side_code import SideCode
+from synapse_git.merging.outlines.contents import Contents
+from synapse_git.merging.outlines.sides import Side
 
 _SOURCE_ROOTS = ("src", "lib")
+# React Native's bundler takes Button.ios.tsx for ./Button.
+_PLATFORM = re.compile(r"\.(android|ios|macos|native|web|windows)(?=\.\w+$)")
 _CRATE_NAME = re.compile(rb'^\[(?:package|lib)\][^\[]*?^name\s*=\s*"([\w-]+)"', re.MULTILINE)
 _GO_MODULE = re.compile(rb"^module\s+(\S+)", re.MULTILINE)
 
@@ -29,10 +33,24 @@ def names_file(tree: SideCode, importer: str, module: str, path: str) -> bool:
     return _in_java(module, path)
 
 
-def may_name_file(importer: str, module: str, path: str) -> bool:
-    """The opposite doubt, for Python and JavaScript: could a new file at ``path`` satisfy the import?"""
-    if parsers.family(importer) == "JavaScript":
-        return _in_javascript(importer, module, path)
+def may_resolve(contents: Contents, side: Side, importer: str, module: str) -> bool:
+    """The opposite doubt, for Python and JavaScript: ``side`` has deleted the module. Could another file stand in?"""
+    if parsers.family(importer) == "Python":
+        return any(_may_be_python_module(importer, module, path) for path in side.added)
+    target = posixpath.normpath(posixpath.join(posixpath.dirname(importer), module))
+    nearby = [*contents.beside(side.base, target), *contents.beside(side.base, posixpath.normpath(f"{target}/index"))]
+    for path in (*side.added, *nearby):
+        names = path, _PLATFORM.sub("", path)
+        if any(_in_javascript(importer, module, name) for name in names) and _has_file(contents, side, path):
+            return True
+    return False
+
+
+def _has_file(contents: Contents, side: Side, path: str) -> bool:
+    return side.letter(path) != "D" if path in side.paths else bool(contents.in_commit(side.base, path))
+
+
+def _may_be_python_module(importer: str, module: str, path: str) -> bool:
     if module.startswith("."):
         return f"{_without_ending(path)}/".startswith(f"{_relative_target(importer, module)}/")
     return f"/{module.replace('.', '/')}/" in f"/{_without_ending(path)}/"

@@ -331,3 +331,19 @@ def test_an_old_line_with_the_text_of_the_new_use_is_not_listed(box):
     one = {path: text.replace("total", "amount") for path, text in base.items()}
     pair = Pair(box, base, one, {"bill.py": base["bill.py"] + "cart.total(1)\n"})
     assert [found.lines for found in pair.breaks()] == [((6, 6),)]
+
+
+@pytest.mark.parametrize(
+    ("deleted", "kept", "added", "breaks"),
+    [
+        ("cart.d.ts", "cart.js", "x", False),
+        ("cart.js", "cart.ts", "x", False),
+        ("cart.js", "cart/index.js", "x", False),
+        ("cart.tsx", "y", "cart.ios.tsx", False),
+        ("cart.js", "cart.test.js", "x", True),
+        ("cart.js", "cart/other.js", "x", True),
+    ],
+)
+def test_a_sibling_of_a_deleted_file_may_satisfy_the_import(box, deleted, kept, added, breaks):
+    pair = Pair(box, {deleted: JS, kept: JS}, {deleted: None, added: ""}, {"a.ts": "import { total } from './cart';\n"})
+    assert bool(pair.breaks()) == bool(pair.breaks(machines=received(pair.send_one()))) == breaks
