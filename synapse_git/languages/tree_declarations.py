@@ -128,6 +128,8 @@ def _identity(node: Node, definition: Definition, family: str) -> str:
     name = f"{definition.owner}.{definition.name}"
     match family:
         case "Java":  # every name is in a class, and methods differ by their parameters' types
+            scopes = [text_of(scope) for above in ancestors(node) for scope in above.children_by_field_name("name")]
+            name = ".".join([*reversed(scopes), definition.name])
             parameters = node.child_by_field_name("parameters")
             if parameters is None:
                 return name

@@ -11,6 +11,7 @@ FRAMES = {
     "a.ts": "a();\n{}b();\nc();\nd();\n{}e();\n",
     "a.go": "package a\n{}var b int\nvar c int\nvar d int\n{}var e int\n",
     "a.rs": "fn a() {{}}\n{}fn b() {{}}\nfn c() {{}}\nfn d() {{}}\n{}fn e() {{}}\n",
+    "E.java": "enum E {{\nA,\n{}B,\nC,\nD,\n{}F;\n}}\n",
     "A.java": "class A {{\n{}int b;\nint c;\nint d;\n{}}}\n",
 }
 
@@ -35,8 +36,10 @@ FRAMES = {
         ("a.go", "func (a A) clamp() {}", "func (b B) clamp() {}", False),
         ("a.rs", "fn clamp() {}", "", True),
         ("a.rs", "#[cfg(unix)]\nfn clamp() {}", "#[cfg(windows)]\nfn clamp() {}", False),
+        ("E.java", "X { void clamp() {} },", "Y { void clamp() {} },", False),
         ("A.java", "void clamp(int a) {}", "void clamp(int b) {}", True),
         ("A.java", "void clamp(int a) {}", "void clamp(long a) {}", False),
+        ("A.java", "class B { class C { int clamp; } }", "class D { class C { int clamp; } }", False),
     ],
 )
 def test_both_add_a_name_to_one_file(box, path, first, second, is_twice):
