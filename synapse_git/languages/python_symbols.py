@@ -69,7 +69,7 @@ def _definitions(scope: ast.Module | ast.ClassDef, owner: str, lines: Sequence[b
         elif isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store):
             is_single = not owner and isinstance(statement, ast.Assign | ast.AnnAssign)
             found = _definition(node.id, node, statement, owner, lines)
-            yield found._replace(identity=node.id if is_single else "")
+            yield found._replace(identity=node.id if is_single else "", may_be_copied=True)
         elif isinstance(node, _Function | ast.ClassDef):
             may_repeat = any(_REPEATING_DECORATORS.search(ast.unparse(one)) for one in node.decorator_list)
             is_single = not owner and node is statement and not may_repeat

@@ -37,6 +37,7 @@ class Definition(NamedTuple):
 
     ``owner``: the class or type of a member. ``is_importable``: an import of Python or JavaScript can name it.
     ``identity``: equal for two definitions that cannot both stay; '' if it may be repeated.
+    ``may_be_copied``: it does no harm if the very same statement is there twice.
     ``bases``: what gives a type further members, such as base classes. For a member of Rust, the trait it implements.
     """
 
@@ -50,6 +51,7 @@ class Definition(NamedTuple):
     identity: str = ""
     signature: Signature | None = None
     bases: tuple[str, ...] = ()
+    may_be_copied: bool = False
 
 
 class Import(NamedTuple):

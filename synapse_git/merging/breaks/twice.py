@@ -38,9 +38,18 @@ def find(ours: SideCode, theirs: SideCode) -> Iterator[Break]:
             continue
         others = _added(theirs, their_change)
         for identity, definition in _added(ours, our_change).items():
-            if identity in others and _both_stay(ours, our_change, theirs, their_change, identity):
+            if identity not in others:
+                continue
+            is_copy = _text(ours, our_change, definition) == _text(theirs, their_change, others[identity])
+            if is_copy and definition.may_be_copied:
+                continue
+            if _both_stay(ours, our_change, theirs, their_change, identity):
                 lines = lines_of([definition.row])
                 yield Break("twice", definition.name, to_wire(our_path), lines, to_wire(their_path))
+
+
+def _text(side: SideCode, change: FileChange, definition: Definition) -> list[bytes]:
+    return side.code.text(change.new).splitlines()[definition.rows.start : definition.rows.stop]
 
 
 def _written_at(change: FileChange) -> float:

@@ -21,6 +21,8 @@ FRAMES = {
     [
         ("a.py", "def clamp(): ...", "", True),
         ("a.py", "clamp = 1", "class clamp: ...", True),
+        ("a.py", "clamp = 1", "clamp = 2", True),
+        ("a.py", "clamp = logging.getLogger(__name__)", "", False),
         ("a.py", "def _(clamp): ...", "", False),
         ("a.py", "import clamp", "", False),
         ("a.py", "@overload\ndef clamp(): ...", "", False),
