@@ -28,6 +28,10 @@ def find(contents: Contents, ours: Side, theirs: Side) -> Iterator[Break]:
             found for one in existing for before, found in numbered_files.after_prefixes(one) if before == prefix
         }
         # Where the base has this very number, several files share one on purpose.
-        if numbers and min(numbers) < number and number not in numbers:
+        if not numbers or number <= min(numbers) or number in numbers:
+            continue
+        # A size or a status code does not follow the number before it.
+        previous = prefix, number - 1
+        if number - 1 in numbers or previous in ours.prefixed_numbers or previous in theirs.prefixed_numbers:
             reported.add(path)
             yield Break("number", f"{posixpath.basename(prefix)}{number}", to_wire(path), (), to_wire(min(their_paths)))

@@ -85,6 +85,8 @@ def test_both_add_a_name_to_one_package_of_go(box, path, start, is_twice):
         ("ADR-008-a.md", "ADR-007-b.md", "ADR-007-c.md", False),
         ("2031-01-04-a.md", "2031-01-05-b.md", "2031-01-05-c.md", False),
         ("notes-2031-01-04-a.md", "notes-2031-01-05-b.md", "notes-2031-01-05-c.md", False),
+        ("icon-16.png", "icon-32-dark.png", "icon-32-light.png", False),
+        ("test_http_200.py", "test_http_404_page.py", "test_http_404_api.py", False),
         ("sha1_a.txt", "sha256_b.txt", "sha256_c.txt", False),
     ],
 )
