@@ -11,7 +11,7 @@ from typing import NamedTuple, Protocol
 from synapse_git.base.repo_paths import from_wire, to_wire
 from synapse_git.languages import parsers
 from synapse_git.languages.symbols import Declarations, Definition, Import
-from synapse_git.merging.breaks import successors
+from synapse_git.merging.breaks import ignored_files, successors
 from synapse_git.merging.breaks.code_cache import CodeCache
 from synapse_git.merging.breaks.side_code import SideCode, module_word
 from synapse_git.merging.breaks.successors import Successor
@@ -59,6 +59,7 @@ class LocalRemover:
         self._code = changes.code
         self._removals = cache(self._find)
         self._has_name = cache(self._search)
+        self._is_generated = cache(self._is_deleted_and_ignored)
 
     @property
     def words(self) -> Collection[str]:
@@ -95,10 +96,16 @@ class LocalRemover:
     def _find(self, name: str) -> list[Removal]:
         found = []
         for path in self._changes.lost.get(name, ()):
+            if self._is_generated(path):
+                continue
             if name == module_word(path) and self._is_module_gone(path):
                 found.append(Removal(name, path))
             found += [Removal(name, path, definition) for definition in self._lost_definitions(name, path)]
         return found
+
+    def _is_deleted_and_ignored(self, path: str) -> bool:
+        """Such a file has only left Git, and the build makes it again."""
+        return not self.side.version(path) and ignored_files.is_ignored(self._changes, path)
 
     def _lost_definitions(self, name: str, path: str) -> Iterator[Definition]:
         # The base's version is parsed first: it is the same at the next edit, and mostly settles the question.

@@ -347,3 +347,19 @@ def test_an_old_line_with_the_text_of_the_new_use_is_not_listed(box):
 def test_a_sibling_of_a_deleted_file_may_satisfy_the_import(box, deleted, kept, added, breaks):
     pair = Pair(box, {deleted: JS, kept: JS}, {deleted: None, added: ""}, {"a.ts": "import { total } from './cart';\n"})
     assert bool(pair.breaks()) == bool(pair.breaks(machines=received(pair.send_one()))) == breaks
+
+
+@pytest.mark.parametrize(
+    ("directory", "patterns", "breaks"),
+    [
+        ("", "cart.py", False),
+        ("", "/p/", False),
+        ("p/", "**/c*.py", False),
+        ("", "/cart.py", True),
+        ("p/", "*\n!*.py", True),
+    ],
+)
+def test_a_file_that_is_now_ignored_is_taken_to_be_generated(box, directory, patterns, breaks):
+    one = {"p/cart.py": None, f"{directory}.gitignore": patterns}
+    pair = Pair(box, {"p/cart.py": PY, "p/a.py": ""}, one, {"new.py": "from p.cart import total\n"})
+    assert bool(pair.breaks()) == breaks
