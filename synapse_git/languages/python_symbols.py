@@ -20,6 +20,7 @@ _EMPTY_BASES = ("object", "ABC", "Generic", "Protocol")
 # Any other decorator may change the parameters.
 _PLAIN_DECORATORS = re.compile(r"(\w+\.)?(staticmethod|classmethod|cache|lru_cache|contextmanager|abstractmethod)\b.*")
 _REPEATING_DECORATORS = re.compile(r"overload|dispatch|\.(register|setter|getter|deleter)\b")
+_FIRST_PARAMETER = re.compile(r"^\w+(: [^,\[]+)?(, /)?(, |$)")
 _CATCHES_MISSING_NAME = re.compile(r"\b(Import|ModuleNotFound|Attribute|Name)Error\b")
 _DYNAMIC_NAMES = re.compile(rb"\bglobals\(\)(\[|\.update)|\bsys\.modules\[__name__\]")
 
@@ -115,7 +116,8 @@ def _signature(node: _Function | ast.ClassDef, owner: str) -> Signature | None:
         return None
     if isinstance(node, ast.ClassDef):
         makers = [one for one in node.body if isinstance(one, _Function) and one.name in ("__init__", "__new__")]
-        return _signature(makers[0], node.name) if len(makers) == 1 and not node.keywords else None
+        found = _signature(makers[0], node.name) if len(makers) == 1 and not node.keywords else None
+        return found._replace(text=_FIRST_PARAMETER.sub("", found.text)) if found else None
     given = node.args
     positional = [parameter.arg for parameter in (*given.posonlyargs, *given.args)]
     required = set(positional[: len(positional) - len(given.defaults)])

@@ -52,3 +52,8 @@ def test_a_method_is_called_through_self(box):
     frame = "class Cart:\n    def total(self, {}):\n        return 1\n\n    other = 1\n"
     two = {"shop/cart.py": frame.format("net") + "\n    def f(self):\n        self.total(1)\n"}
     assert [one.parameters for one in with_parameters(box, "net", "a, b", two, frame).breaks()] == ["self, a, b"]
+
+
+def test_a_constructor_is_shown_as_it_is_called(box):
+    frame, two = "class A:\n    def __init__({}): ...\n", {"new.py": "from shop.cart import A\nA(1)\n"}
+    assert [one.parameters for one in with_parameters(box, "self, x", "self, x, y", two, frame).breaks()] == ["x, y"]
