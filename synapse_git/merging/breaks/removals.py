@@ -198,8 +198,9 @@ class PeerRemover:
         return path not in self.side.paths
 
     def successor(self, removal: Removal) -> Successor:
-        file = self.side.file(removal.path)
-        return Successor(path=from_wire(file.renamed)) if file and not removal.definition else Successor()
+        if removal.definition:
+            return Successor()
+        return successors.of_module(self._code.contents, self.side, removal.path)
 
     @cached_property
     def _by_name(self) -> dict[str, list[Removal]]:

@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+import posixpath
 import re
 from difflib import SequenceMatcher
 from typing import NamedTuple
 
+from synapse_git.base.repo_paths import from_wire
 from synapse_git.languages.symbols import Definition
 from synapse_git.merging import hunks
 from synapse_git.merging.breaks.side_code import FileChange, SideCode
-from synapse_git.merging.outlines.contents import Version
+from synapse_git.merging.outlines import directory_renames
+from synapse_git.merging.outlines.contents import Contents, Version
+from synapse_git.merging.outlines.sides import Side
 
 _MIN_SIMILARITY = 0.75
 _MAX_CANDIDATES = 20
@@ -25,12 +29,24 @@ class Successor(NamedTuple):
     path: str = ""
 
 
+def of_module(contents: Contents, side: Side, path: str) -> Successor:
+    """``path``: a file that ``side`` no longer has. Raises: CheckoutError."""
+    file = side.file(path)
+    if file and file.renamed:
+        return Successor(path=from_wire(file.renamed))
+    # An empty file is similar to none, but moves with its directory.
+    directory, name = posixpath.split(path)
+    new_directory = directory_renames.new_name(contents, side, directory)
+    new_path = posixpath.join(new_directory or "", name)
+    return Successor(path=new_path) if new_directory and new_path in side.added else Successor()
+
+
 def find(changes: SideCode, path: str, definition: Definition | None) -> Successor:
     """``definition``: one in the base's ``path``, or None for the module. Raises: CheckoutError."""
+    if definition is None:
+        return of_module(changes.code.contents, changes.side, path)
     change = changes.change(path)
     new_path = change.path if change.path != path else ""
-    if definition is None:
-        return Successor(path=new_path)
     for other in changes.gained.get(definition.name, ()):
         for new in changes.new_definitions(changes.change(other)):
             if (new.owner, new.name) == (definition.owner, definition.name) and not new.is_import and other != path:

@@ -363,3 +363,11 @@ def test_a_file_that_is_now_ignored_is_taken_to_be_generated(box, directory, pat
     one = {"p/cart.py": None, f"{directory}.gitignore": patterns}
     pair = Pair(box, {"p/cart.py": PY, "p/a.py": ""}, one, {"new.py": "from p.cart import total\n"})
     assert bool(pair.breaks()) == breaks
+
+
+def test_an_empty_file_moves_with_its_package(box):
+    base = {"shop/__init__.py": "", "shop/cart.py": PY}
+    one = {**dict.fromkeys(base), "store/__init__.py": "", "store/cart.py": PY}
+    pair = Pair(box, base, one, {"new.py": "import shop\n"})
+    found = [*pair.breaks(), *pair.breaks(machines=received(pair.send_one()))]
+    assert [one.new_path for one in found] == ["store/__init__.py"] * 2
