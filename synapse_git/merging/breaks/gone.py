@@ -121,7 +121,7 @@ class _Case:
             importer = from_wire(file.renamed)
         elif directory := directory_renames.new_name(self._user.code.contents, side, posixpath.dirname(importer)):
             importer = posixpath.join(directory, posixpath.basename(importer))
-        return modules.may_resolve(self._user.code.contents, side, importer, self._use.module)
+        return modules.may_resolve(self._user.code.contents, side, importer, self._use.module, self._removal.path)
 
     def _may_mean(self, definition: Definition) -> bool:
         use, change, path = self._use, self._change, self._removal.path

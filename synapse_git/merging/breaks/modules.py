@@ -33,10 +33,10 @@ def names_file(tree: SideCode, importer: str, module: str, path: str) -> bool:
     return _in_java(module, path)
 
 
-def may_resolve(contents: Contents, side: Side, importer: str, module: str) -> bool:
-    """The opposite doubt, for Python and JavaScript: ``side`` has deleted the module. Could another file stand in?"""
+def may_resolve(contents: Contents, side: Side, importer: str, module: str, deleted: str) -> bool:
+    """The opposite doubt, for Python and JavaScript: could another file of ``side`` stand in for ``deleted``?"""
     if parsers.family(importer) == "Python":
-        return any(_may_be_python_module(importer, module, path) for path in side.added)
+        return _may_resolve_in_python(contents, side, importer, module, deleted)
     target = posixpath.normpath(posixpath.join(posixpath.dirname(importer), module))
     nearby = [*contents.beside(side.base, target), *contents.beside(side.base, posixpath.normpath(f"{target}/index"))]
     for path in (*side.added, *nearby):
@@ -50,10 +50,20 @@ def _has_file(contents: Contents, side: Side, path: str) -> bool:
     return side.letter(path) != "D" if path in side.paths else bool(contents.in_commit(side.base, path))
 
 
-def _may_be_python_module(importer: str, module: str, path: str) -> bool:
+def _may_resolve_in_python(contents: Contents, side: Side, importer: str, module: str, deleted: str) -> bool:
+    added = [f"{_without_ending(path)}/" for path in side.added]
     if module.startswith("."):
-        return f"{_without_ending(path)}/".startswith(f"{_relative_target(importer, module)}/")
-    return f"/{module.replace('.', '/')}/" in f"/{_without_ending(path)}/"
+        return any(path.startswith(f"{_relative_target(importer, module)}/") for path in added)
+    wanted = f"{module.replace('.', '/')}/"
+    roots = {root for path in added for root in _directories(path) if path.startswith(posixpath.join(root, wanted))}
+    # A script finds the module beside it by itself. Any other importer has a search path, which may have changed too.
+    was_beside = posixpath.dirname(importer) == posixpath.dirname(deleted)
+    for root in roots:
+        if root in _directories(importer) or posixpath.basename(root) in _SOURCE_ROOTS:
+            return True
+        if not was_beside and not _has_file(contents, side, f"{root}/__init__.py"):
+            return True
+    return False
 
 
 def _without_ending(path: str) -> str:

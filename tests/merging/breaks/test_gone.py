@@ -170,6 +170,14 @@ PLAIN_CALL = {"cart.py": PY + "\n\ntotal(1)\n"}
         ({}, {"cart.py": None}, {"new.py": "import cart\n"}, [("module", "cart", "new.py")]),
         ({}, {"cart.py": None, "cart/__init__.py": PY}, IMPORT, []),
         ({}, {"cart.py": None, "src/cart.py": PY}, IMPORT, []),
+        ({}, {"cart.py": None, "core/cart.py": PY}, IMPORT, [("module", "cart", "new.py")]),
+        ({}, {"cart.py": None, "backend/cart.py": PY}, {"tests/new.py": "import cart\n"}, []),
+        (
+            {"app/__init__.py": ""},
+            {"cart.py": None, "app/cart.py": PY},
+            {"tests/new.py": "import cart\n"},
+            [("module", "cart", "tests/new.py")],
+        ),
         ({"app/cart.py": PY}, {"cart.py": None}, {"app/new.py": "import cart\n"}, []),
         ({"p/__init__.py": "", "p/json.py": ""}, {"p/json.py": None}, {"p/new.py": "import json\n"}, []),
         (
