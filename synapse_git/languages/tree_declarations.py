@@ -56,7 +56,8 @@ def read(root: Node, family: str) -> Declarations:
             is_top = is_top and node.type not in ("mod_item", "ambient_declaration") and not _has_cfg(node)
             waiting += [(child, _owner_below(node) or owner, is_top) for child in node.named_children]
     if family == "JavaScript":
-        definitions += [_definition(name, name)._replace(is_import=True) for name in imports.aliases]
+        for alias in imports.aliases:
+            definitions.append(_definition(alias, alias)._replace(is_import=True, identity=f".{text_of(alias)}"))
     is_conditional = family == "Go" and bool(_BUILD_TAG.search(content))
     found = frozenset(imports.found)
     return Declarations(tuple(definitions), found, imports.has_wildcard, has_unknown_exports, package, is_conditional)
@@ -70,6 +71,8 @@ def _definition(name: Node, statement: Node, owner: str = "") -> Definition:
 def _defined(node: Node, owner: str, family: str, *, is_top: bool) -> Iterator[Definition]:
     if node.type in ("export_specifier", "namespace_export"):
         yield _definition(node.named_children[-1], node)._replace(is_importable=True)
+    if node.type == "use_declaration" and is_top and not _has_cfg(node):
+        yield from _used(node)
     if not (_TYPES.fullmatch(node.type) or _VALUES.fullmatch(node.type)):
         return
     is_importable = not owner and _is_exported(node)
@@ -79,6 +82,15 @@ def _defined(node: Node, owner: str, family: str, *, is_top: bool) -> Iterator[D
             identity = _identity(node, found, family) if is_top and not _has_cfg(node) else ""
             is_import = tree_imports.is_required(node)
             yield found._replace(is_importable=is_importable, is_import=is_import, identity=identity)
+
+
+def _used(declaration: Node) -> Iterator[Definition]:
+    """The names that a ``use`` of Rust binds. Different paths may end in one name, such as a trait and a macro."""
+    for path, alias in tree_imports.paths(declaration):
+        name = alias or text_of(path[-1])
+        if name != "*":
+            identity = f"use {'::'.join(map(text_of, path))} as {name}"
+            yield _definition(path[-1], declaration)._replace(name=name, is_import=True, identity=identity)
 
 
 def _bases(node: Node) -> Iterator[str]:
@@ -147,7 +159,7 @@ def _identity(node: Node, definition: Definition, family: str) -> str:
 
 def _has_cfg(node: Node) -> bool:
     """Is it an item of Rust that is compiled only under a condition?"""
-    above = node.prev_named_sibling if node.type.endswith("_item") else None
+    above = node.prev_named_sibling if node.type.endswith(("_item", "use_declaration")) else None
     while above and above.type in ("attribute_item", "line_comment", "block_comment"):
         if text_of(above).startswith("#[cfg"):
             return True

@@ -112,6 +112,8 @@ class LocalRemover:
         change = self._changes.change(path)
         before = self._changes.before(change)
         touched = [one for one in _named(before, name) if one.row in change.lines.removed_rows]
+        if parsers.family(path) == "Rust":  # a prelude or a wildcard may replace a `use`
+            touched = [one for one in touched if not one.is_import]
         after = self._changes.after(change) if touched else None
         if after is None or after.has_every_name or self._is_submodule(name, path):
             return
