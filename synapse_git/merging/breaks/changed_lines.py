@@ -77,8 +77,9 @@ def _rarer(removed: Iterable[str], added: Iterable[str], balance: Counter[str]) 
 
 
 def _reshaped(old: str, new: str) -> frozenset[str]:
-    headers = {header[0] for header in _PYTHON_HEADER.finditer(new)}
-    names = {header[1] for header in _PYTHON_HEADER.finditer(old) if header[0] not in headers}
+    # Several classes may have the same header.
+    before, after = (Counter(header.group(0, 1) for header in _PYTHON_HEADER.finditer(text)) for text in (old, new))
+    names = {name for _, name in before - after}
     if "__init__" in names:
         names.update(_PYTHON_CLASS.findall(old))
     return frozenset(names)

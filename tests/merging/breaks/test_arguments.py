@@ -57,3 +57,9 @@ def test_a_method_is_called_through_self(box):
 def test_a_constructor_is_shown_as_it_is_called(box):
     frame, two = "class A:\n    def __init__({}): ...\n", {"new.py": "from shop.cart import A\nA(1)\n"}
     assert [one.parameters for one in with_parameters(box, "self, x", "self, x, y", two, frame).breaks()] == ["x, y"]
+
+
+def test_another_class_may_keep_the_old_header_of_a_constructor(box):
+    frame = "class A:\n    def __init__({}): ...\nclass B:\n    def __init__(self): ...\n"
+    pair = with_parameters(box, "self", "self, db", {"new.py": "from shop.cart import A\nA()\nB()\n"}, frame)
+    assert [one.name for one in pair.breaks()] == ["A"]
