@@ -40,7 +40,7 @@ class ChangedLines(NamedTuple):
 
 def between(old: bytes, new: bytes, family: str) -> ChangedLines:
     """A line that has only moved within the file is no change."""
-    old_text, new_text = (content.decode(errors="replace").replace("\r\n", "\n") for content in (old, new))
+    old_text, new_text = (content.decode("utf-8-sig", "replace").replace("\r\n", "\n") for content in (old, new))
     old_lines, new_lines = old_text.split("\n"), new_text.split("\n")
     balance = Counter(new_lines)
     balance.subtract(Counter(old_lines))

@@ -145,6 +145,7 @@ PLAIN_CALL = {"cart.py": PY + "\n\ntotal(1)\n"}
         ({}, {"cart.py": WITHOUT + "def __getattr__(name): ...\n"}, IMPORT, []),
         ({}, {"cart.py": WITHOUT + "total = other\n"}, IMPORT, []),
         ({}, {"cart.py": "def other(:\n"}, IMPORT, []),
+        ({"cart.py": "\ufeff" + PY}, {"cart.py": "\ufeff" + WITHOUT}, IMPORT, [("gone", "total", "new.py")]),
         # Any other use needs the name to be gone from all code.
         ({"a.py": "x.total\n"}, {"cart.py": WITHOUT}, PLAIN_CALL, []),
         ({"a.py": "total(:\n"}, {"cart.py": WITHOUT}, PLAIN_CALL, []),
