@@ -50,8 +50,7 @@ def _calls(changer: SideCode, user: SideCode, caller: FileChange, use: Use, path
     if before is None or after is None:
         return False
     if function.owner:
-        classes = [one for one in after.definitions if one.name == function.owner]
-        return use.form is Form.OWN and caller.old_path == path and any(use.row in one.rows for one in classes)
+        return use.form is Form.OWN and _is_in_class(user, caller, after, use, path, function.owner)
     if not use.module:
         return use.form is Form.PLAIN and caller.old_path == path and not after.has_every_name
     if use.through in before.imports:
@@ -59,6 +58,22 @@ def _calls(changer: SideCode, user: SideCode, caller: FileChange, use: Use, path
         if theirs is None or use.through not in theirs.imports:
             return False
     return _leads_to(user, caller.path, use, path)
+
+
+def _is_in_class(user: SideCode, caller: FileChange, after: Declarations, use: Use, path: str, owner: str) -> bool:
+    """Is the call in the class ``owner`` of ``path``, or in a direct subclass that inherits the method?"""
+    around = [one for one in after.definitions if use.row in one.rows]
+    if caller.old_path == path and any(one.name == owner for one in around):
+        return True
+    subclass = max((one for one in around if one.bases), key=lambda one: one.row, default=None)
+    if subclass is None or subclass.bases[0] != owner:
+        return False
+    if any((one.owner, one.name) == (subclass.name, use.name) for one in after.definitions):
+        return False
+    if caller.old_path == path:
+        return True
+    sources = [one for one in after.imports if one.alias == one.name == owner]
+    return len(sources) == 1 and modules.names_file(user, caller.path, sources[0].module, path)
 
 
 def _leads_to(user: SideCode, importer: str, use: Use, path: str) -> bool:

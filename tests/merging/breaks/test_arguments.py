@@ -63,3 +63,20 @@ def test_another_class_may_keep_the_old_header_of_a_constructor(box):
     frame = "class A:\n    def __init__({}): ...\nclass B:\n    def __init__(self): ...\n"
     pair = with_parameters(box, "self", "self, db", {"new.py": "from shop.cart import A\nA()\nB()\n"}, frame)
     assert [one.name for one in pair.breaks()] == ["A"]
+
+
+@pytest.mark.parametrize(
+    ("start", "breaks"),
+    [
+        ("from shop.cart import Cart\nclass Big(Cart):\n", True),
+        ("from shop.cart import Cart\nclass Big(Cart):\n    def total(self, net): ...\n", False),
+        ("from shop.cart import Cart\nclass Big(Mixin, Cart):\n", False),
+        ("from other import Cart\nclass Big(Cart):\n", False),
+    ],
+)
+def test_a_subclass_calls_the_method_that_it_inherits(box, start, breaks):
+    frame, two = (
+        "class Cart:\n    def total(self, {}): ...\n",
+        {"new.py": start + "    def f(self):\n        self.total(1)\n"},
+    )
+    assert [one.kind for one in with_parameters(box, "net", "a, b", two, frame).breaks()] == ["arguments"] * breaks
