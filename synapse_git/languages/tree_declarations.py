@@ -16,7 +16,7 @@ _TYPES = re.compile(
     r"(struct|enum|union|trait|type)_item"
 )
 _VALUES = re.compile(
-    r"((generator_)?function|method|field)_declaration|variable_declarator|(const|var)_spec|"
+    r"((generator_)?function|method|constructor|field)_declaration|variable_declarator|(const|var)_spec|"
     r"(function|function_signature|const|static|mod)_item|(macro|method|(public_)?field)_definition|"
     r"enum_(variant|constant)|function_signature|internal_module"
 )

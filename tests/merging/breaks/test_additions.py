@@ -136,3 +136,10 @@ def test_only_the_later_file_is_to_get_another_number(machine, ours_first, advic
     theirs = Party("outline" if machine else "worktree", "2", "two", machine=machine)
     found = Break("number", "ADR-2", "ADR-2-ours.md", (), "ADR-2-theirs.md", ours_first=ours_first)
     assert break_wording.advice(Conflict(Party("worktree", "1", "one"), theirs, (), breaks=(found,))).startswith(advice)
+
+
+@pytest.mark.parametrize(("second", "is_twice"), [("int y", True), ("long y", False)])
+def test_both_add_a_constructor_in_java(box, second, is_twice):
+    added = ("", ""), ("A(int x) {}\n", ""), ("", f"A({second}) {{}}\n")
+    found = Pair(box, *({"A.java": FRAMES["A.java"].format(*lines)} for lines in added)).breaks()
+    assert [(one.kind, one.name) for one in found] == [("twice", "A")] * is_twice
