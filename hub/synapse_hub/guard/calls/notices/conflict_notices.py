@@ -94,7 +94,7 @@ class ConflictNotices:
             if own := [item for item in untold if self._is_own(agent, here, item)]:
                 files = tuple(item for item in own if isinstance(item, Clash))
                 breaks = tuple(item for item in own if isinstance(item, Break))
-                news.append(msgspec.structs.replace(found, files=files, breaks=breaks))
+                news.append(_narrowed(found, files, breaks))
                 keys += [prefix + _key(found, item) for item in own]
         if news:
             self._notices.say(agent, self._text(agent, directory, news), keys[:_MAX_KEYS])
@@ -167,6 +167,18 @@ def _describe_breaks(subject: str, other: str, found: Conflict) -> list[str]:
     if len(found.breaks) > _MAX_BREAKS:
         lines.append(f"  and {len(found.breaks) - _MAX_BREAKS} more:  synapse-git conflicts")
     return lines
+
+
+def _narrowed(found: Conflict, files: tuple[Clash, ...], breaks: tuple[Break, ...]) -> Conflict:
+    """Only the news. Its diff leaves out the files of the breaks that were told before."""
+    change = found.change
+    if change and breaks:
+        earlier = {path for one in found.breaks for path in (one.their_path, one.new_path)}
+        earlier -= {path for one in breaks for path in (one.their_path, one.new_path)}
+        paths = tuple(path for path in change.paths if path not in earlier)
+        untracked = tuple(path for path in change.untracked if path not in earlier)
+        change = msgspec.structs.replace(change, paths=paths, untracked=untracked)
+    return msgspec.structs.replace(found, files=files, breaks=breaks, change=change)
 
 
 def _items(found: Conflict) -> Sequence[Clash | Break]:

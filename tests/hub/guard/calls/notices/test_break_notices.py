@@ -17,6 +17,7 @@ BILL = "from cart import total\n\nprint(total(1))\n"
 def agents(box, repo):
     """Ana has renamed a function."""
     box.write("cart.py", "def total(net):\n    return net * 2\n")
+    box.write("tax.py", "RATE = 1\n")
     script = """git add .; git commit -qm cart; git clone -q --bare . ../remote; git remote add origin ../remote
     git fetch -q; git config synapse.land.by pr; git worktree add -q ../ana; git worktree add -q ../ben"""
     box.done("sh", "-ec", script)
@@ -109,3 +110,11 @@ def test_the_page_serves_the_other_sides_lines(box, agents):
         browser.get(url)
         query = {"worktree": row["worktree"], "part": row["other_sides"][0]["part"]}
         assert "+def amount(net):" in browser.get(f"{url.partition('?')[0]}diff", params=query).json()["patch"]
+
+
+def test_a_notice_offers_no_diff_of_an_earlier_break(agents):
+    ana, ben = agents
+    ana.edit("tax.py", "RATE", "SHARE")
+    assert ":/cart.py" in ben.write("bill.py", BILL).told
+    told = ben.write("vat.py", "from tax import RATE\n").told
+    assert ":/tax.py" in told and ":/cart.py" not in told
