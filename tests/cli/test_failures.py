@@ -31,7 +31,7 @@ def test_help_starts_with_the_setup_and_lists_the_daily_commands(box: Box) -> No
     listed = re.findall(r"^  ([a-z]+)  ", out.partition("Set up:")[2], re.MULTILINE)
     daily = "setup install agents doctor uninstall claim release team"
     daily += " status diff turns seen log web comment commit undo recover adopt allow"
-    daily += " alone split prepare port land tidy conflicts"
+    daily += " new alone split prepare port land tidy conflicts"
     assert listed == daily.split()
     assert box.synapse("-h").out == out
     everything = box.synapse("help", "--all").out

@@ -117,7 +117,7 @@ def test_any_other_landing_of_an_agent_needs_a_yes(project):
         for options, reason in [("two", "not checked out where"), ("--all", "--all"), ("--into release", "--into")]:
             refusal = agent.run(f"synapse-git land {options}", check=False).refusal
             assert reason in refusal
-            assert "None of this call ran" in refusal
+            assert project.at("main") == before
         assert "not checked out where" in agent.run(f"cd {two} && synapse-git land", check=False).refusal
         assert "not checked out where" in agent.run("sh ship.sh two", check=False).result.text
         other.append("theirs.py", "new")

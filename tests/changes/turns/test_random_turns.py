@@ -79,7 +79,7 @@ def test_since_gives_the_lines_from_before_that_turn_and_keeps_the_others_in_ord
     session.check(range(first, TURNS + 1), since=first)
 
 
-@pytest.mark.parametrize("seed", SEEDS[: len(SEEDS) // 2])
+@pytest.mark.parametrize("seed", SEEDS[::2])
 def test_one_turn_is_shown_and_undone_alone(box, seed):
     session = Session(box, seed)
     turn = session.random.randint(1, TURNS - 1)

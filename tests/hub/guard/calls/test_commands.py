@@ -920,7 +920,7 @@ def test_an_agent_formats_what_a_persons_merge_brings(box: Box, repo: Path) -> N
 def test_a_persons_edit_of_what_a_merge_brings_outlives_its_abort(box: Box, repo: Path) -> None:
     agent = _edit_what_is_brought(box, repo, "merge")
     assert agent.run("git add -A").ok
-    why, way, _ = agent.dry_run("git merge --abort").reason.splitlines()
+    why, way = agent.dry_run("git merge --abort").reason.splitlines()
     assert why.endswith("git merge --abort would discard the user's uncommitted edits in src/b.py.")
     assert agent.run(way.rpartition(":  ")[2]).ok and agent.run("git merge --abort").ok
     assert (repo / "src/b.py").read_text() == "brought\nunfinished\n"

@@ -14,7 +14,7 @@ def test_a_rebase_over_the_persons_edit_is_left_to_git_unless_the_edit_may_get_o
     assert agent.write("src/b.py").ok
     refused = ["git fetch && git rebase side", "git commit -m x src/b.py; git rebase side || git rebase --abort"]
     assert verdicts(agent, *refused) == ["allow"] * len(refused)
-    cleared = ["git -c rebase.autoStash=true rebase -i side", "git config rebase.autostash 1; git rebase side"]
+    cleared = ["git -c rebase.autoStash=true rebase -i side", "git config rebase.autostash 1; git rebase -i side"]
     cleared += ["./prepare.sh && git rebase side", "git update-index --assume-unchanged src/a.py; git rebase side"]
     assert verdicts(agent, *cleared) == ["ask"] * len(cleared)
     assert agent.run("! git rebase side").ok

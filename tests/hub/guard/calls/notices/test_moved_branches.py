@@ -36,16 +36,16 @@ def test_a_typed_reset_over_unpushed_commits_asks(agent):
     for line in (
         RESET,
         "git reset --keep @{u}",
-        "git reset --merge HEAD~1",
+        "git reset --merge HEAD~2",
         "git fetch origin main && git reset --hard FETCH_HEAD",
         "git checkout -B main origin/main",
         "git switch -C main origin/main",
         "git update-ref refs/heads/main origin/main",
         "git switch side && git branch -f main origin/main",
     ):
-        assert (
-            'would drop 2 commits from main that no other branch has: "two" (Tester)' in agent.dry_run(line).question
-        ), line
+        question = agent.dry_run(line).question
+        assert 'would drop 2 commits from main that no other branch has: "two" (Tester)' in question, line
+    assert "would drop 1 commit from main" in agent.dry_run("git reset --merge HEAD~1").question
     for line in (
         "git reset --soft side",
         "git reset side",
