@@ -139,7 +139,7 @@ class Returns:
         if state:
             draft.owned = state.ownership.with_text(draft.new.texts)
         if old is None or old.copy.blob == undo.entry.after.blob:  # only what the undo had put there goes
-            draft.undone = []
+            draft.undone = _taken_again(draft)
         self.reduced[undo.id] = undo._replace(status=Status.CLOSED)
 
     def _follow(self, draft: Draft, stored: Stored, added: Counter[bytes], removed: Counter[bytes]) -> None:
@@ -230,6 +230,14 @@ def is_typed_over_stash(tree: WorkingTree, draft: Draft, change: Sequence[Undone
     if not _may_be_typed(draft) or not draft.reading.base:  # Git restores untracked files without the index
         return False
     return _is_one_line(change) and not tree.index_was_written(since=min(since, draft.reading.changed_at))
+
+
+def _taken_again(draft: Draft) -> list[Undone]:
+    """An undo may have brought back others' work. If an agent discards that again, it is lost again."""
+    writer = draft.cause.writer
+    if not writer.agents or draft.cause.restores:
+        return []
+    return [hunk for hunk in draft.undone if not all(owner.overlaps(writer) for owner in hunk.owners)]
 
 
 def _is_typed_over_undo(draft: Draft, added: Counter[bytes], removed: Counter[bytes]) -> bool:
