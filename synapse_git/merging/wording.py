@@ -110,6 +110,8 @@ def advice(conflict: Conflict, directory: str = "") -> str:
         return RENUMBER
     if conflict.theirs.is_base:
         return update_from_base(conflict, directory)
+    if conflict.caveat == "unclear_base":
+        return "This matters only if both are meant for the same branch, which their history does not show."
     if kinds == {"inserted"}:
         if conflict.theirs.machine and all(clash.ours_first for clash in conflict.certain):
             return "Your lines came first. The other side is advised to move its own."

@@ -57,14 +57,18 @@ def find(
     for base, members in groups:
         found = search.find(here, base, members, concerns, by_forge=by_forge)
         for conflict in (*found.conflicts, *breaks.find(here, known, base, members, concerns)):
-            ours = by_party[conflict.ours]
-            is_guess = conflict.theirs.is_base and not into and not known.of(ours.ref, ours.commit).is_clear
+            is_guess = not into and _may_never_meet(known, by_party[conflict.ours], by_party[conflict.theirs])
             marked = msgspec.structs.replace(conflict, caveat="unclear_base") if is_guess else conflict
             conflicts.setdefault((conflict.ours, conflict.theirs, bool(conflict.breaks)), marked)
         gaps |= {gap.side: gap for gap in found.gaps}
     with_files = [conflict for conflict in conflicts.values() if conflict.files]
     with_breaks = [conflict for conflict in conflicts.values() if conflict.breaks]
     return Result(with_files, [*gaps.values()], by_party, with_breaks)
+
+
+def _may_never_meet(known: Bases, ours: Side, theirs: Side) -> bool:
+    """Were the two compared only because one of them may have several bases?"""
+    return any(not known.of(side.ref, side.commit).is_clear for side in (ours, theirs) if not side.is_base)
 
 
 def _grouped(here: Checkout, known: Bases, given: Sequence[Side]) -> list[tuple[Side, list[Side]]]:

@@ -134,3 +134,5 @@ def test_a_conflict_with_one_of_two_possible_bases_says_so(repo):
     [conflict] = repo.synapse("conflicts", "--json").json()["conflicts"]
     assert (conflict["sides"][1]["branch"], conflict["caveat"]) == ("develop", "unclear_base")
     assert "only if the branch is meant for develop" in repo.synapse("conflicts").out
+    sh(repo, "git switch -qc feature develop; put 20 a; save; cd ../task; git checkout -q .; put 20 b")
+    assert "only if both are meant for the same branch" in repo.synapse("conflicts").out
