@@ -232,6 +232,8 @@ def _recovered_lines(recovered: Sequence[Recovered], earlier: int) -> Iterator[s
             copy = f"{repo_paths.show(one.beside)} is {repo_paths.show(version.path)} as it was"
             yield f"{copy} at {moment(version.copy.at)}{whence(one.root, version)}"
             yield "  Git ignores it. Copy what you need, then delete it"
+            if one.has_earlier:
+                yield "  the file lost other work before. To write that version too, keep this copy and run this again"
             continue
         back = f"is back as it was at {moment(version.copy.at)}" if version.copy.mode else "is deleted again"
         if one.is_merged:

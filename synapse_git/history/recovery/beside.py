@@ -26,8 +26,7 @@ def write(store: Store, version: Version, sidecars: Sequence[Version]) -> str:
     if not (stat.S_ISREG(version.copy.mode) or stat.S_ISLNK(version.copy.mode)):
         raise CheckoutError("what was lost is its deletion, so there is no content to write")
     _ignore_copies(version.root)
-    copies = (version._replace(path=f"{version.path}.recovered-{number}", replaces="") for number in count(1))
-    copy = next(one for one in copies if not os.path.lexists(one.full) or (one.stands_at(one.full) and not sidecars))
+    copy = _copy_of(version, may_exist=not sidecars)
     if not os.path.lexists(copy.full):
         write_back(store, copy.root, copy)
     for sidecar in sidecars:
@@ -35,6 +34,16 @@ def write(store: Store, version: Version, sidecars: Sequence[Version]) -> str:
             path = copy.path + sidecar.path.removeprefix(version.path)
             write_back(store, copy.root, sidecar._replace(path=path, replaces=""))
     return copy.path
+
+
+def is_written(version: Version) -> bool:
+    return os.path.lexists(_copy_of(version, may_exist=True).full)
+
+
+def _copy_of(version: Version, *, may_exist: bool) -> Version:
+    """Under the first name that is free, or that has this version already."""
+    copies = (version._replace(path=f"{version.path}.recovered-{number}", replaces="") for number in count(1))
+    return next(one for one in copies if not os.path.lexists(one.full) or (may_exist and one.stands_at(one.full)))
 
 
 def _ignore_copies(root: str) -> None:

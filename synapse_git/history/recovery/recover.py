@@ -66,6 +66,7 @@ class Recovered(NamedTuple):
     ``renamed_from``: the path at which it was lost, if that is another. ``beside``: the copy's path, for `Way.BESIDE`.
     ``similar``: a new file that may be this one under another name.
     ``moved_from``: a committed file that came back with the loss, and may be this one under its old name.
+    ``has_earlier``: for `Way.BESIDE`, an earlier loss of the file has no copy beside it yet.
     """
 
     version: Version
@@ -77,6 +78,7 @@ class Recovered(NamedTuple):
     beside: str = ""
     similar: str = ""
     moved_from: str = ""
+    has_earlier: bool = False
 
 
 class Outcome(NamedTuple):
@@ -176,6 +178,10 @@ class Archive:
         one_file = [one for one in beneath if one.full == target][:1]
         if _swaps_file_and_directory(target, beneath):
             one_file = []
+        if way is Way.BESIDE and one_file:
+            outcome = self._write_beside(self._not_yet_beside(target) or one_file)
+            has_earlier = bool(self._not_yet_beside(target))
+            return outcome._replace(recovered=[one._replace(has_earlier=has_earlier) for one in outcome.recovered])
         last = one_file or _last_loss_with_content(beneath)
         outcome = self._reverse(last, progress, way)
         return outcome._replace(earlier=0 if one_file else len(beneath) - len(last))
@@ -306,6 +312,16 @@ class Archive:
         database = database._replace(sidecars=[*map(self._guarded, database.sidecars)])
         kept_at = databases.write(self.store, database, replacer)
         return Recovered(database.main, version.root, kept_at, sidecars=database.sidecars)
+
+    def _not_yet_beside(self, target: str) -> list[Version]:
+        """The file's last loss without a copy beside it. One that cannot be merged must not hide the earlier ones."""
+        with self._reversals() as reversals:
+
+            def is_waiting(one: Version) -> bool:
+                has_content = one.full == target and bool(one.copy.mode) and one.is_kept
+                return has_content and not beside.is_written(reversals.at_present_path(one))
+
+            return self.lost(is_waiting)
 
     def _write_beside(self, chosen: Sequence[Version], at: float = 0.0) -> Outcome:
         outcome = Outcome([], [])

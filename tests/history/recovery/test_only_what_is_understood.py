@@ -124,3 +124,16 @@ def test_a_file_whose_move_a_reset_has_undone_comes_back_and_its_old_name_is_nam
     said = repo.synapse("recover", "new")
     assert "old came back with the loss" in said and "unrelated" not in said
     assert repo.read("new") == repo.read("old")
+
+
+def test_a_loss_that_cannot_be_merged_does_not_hide_an_earlier_one(box):
+    repo = Recorded(box, {"f": "committed\n"})
+    for work in ("first = try(1)\n", "second(attempt)\n"):
+        repo.write("you", "f", work)
+        repo.run("ana", "git checkout -q .")
+    repo.write("you", "f", "something else\n")
+    assert "run this again" in repo.synapse("recover", "f", "--beside")
+    for _ in range(2):
+        assert "run this again" not in repo.synapse("recover", "f", "--beside")
+    copies = {file.name: file.read_text() for file in repo.root.glob("f.*")}
+    assert copies == {"f.recovered-1": "second(attempt)\n", "f.recovered-2": "first = try(1)\n"}
