@@ -15,12 +15,15 @@ _REJECTED = re.compile(
     r"|invalid (upstream|reference)|bad revision|cannot change to|did not match any|unknown option",
     re.MULTILINE,
 )
+_UNCHECKED = re.compile(r"could not be checked|was not checked")
 
 
 def watch(day: Day, act: Act) -> None:
     day.count("property", "5 commands run: acts")
     if "Traceback" in act.said or (act.kind is Kind.PRODUCT and act.call.result.code == _BUG):
         day.fail("a command crashed", act.command, act.said)
+    if _UNCHECKED.search(act.call.told):
+        day.fail("the guard failed on a call", act.command, act.said)
 
 
 def check_printed(day: Day, act: Act) -> None:

@@ -75,7 +75,8 @@ class WorkOwners:
             asked = ["for-each-ref", f"--count={_MAX_BRANCHES}", "--sort=-committerdate", "--format=%(objectname)"]
             for tip in set(git.output(here.root, *asked, "refs/heads", "refs/remotes").split()):
                 entries = ((path, recorder.tree.objects.entry(tip, path)) for path in left)
-                found.update(path for path, entry in entries if entry and entry.id == left[path])
+                with suppress(git.GitFailed):  # a partial clone lacks the trees of a branch that was only fetched
+                    found.update(path for path, entry in entries if entry and entry.id == left[path])
         return found
 
     def was_begun_by_an_agent(self, here: Checkout, path: str) -> bool:

@@ -228,3 +228,17 @@ def test_a_repository_that_the_agent_made_inside_the_checkout_is_its_own(box, re
     assert agent.run("cd scratch/repro && echo x >x && git add x && git commit -qm x").ok
     sh(box, repo, "git init -q theirs && git -C theirs commit -q --allow-empty -m x")
     assert verdicts(agent, "rm -rf scratch", "rm -rf theirs") == ["allow", "ask"]
+
+
+def test_a_fetched_branch_without_its_trees_does_not_keep_a_discard_from_being_judged(box, repo):
+    sh(
+        box,
+        repo,
+        f"""
+        git clone -q . {box.home}/remote && git remote add treeless file://{box.home}/remote
+        (cd {box.home}/remote && git config uploadpack.allowFilter true
+         echo theirs >new && git add . && git commit -qm new)
+        git fetch -q --filter=tree:0 treeless; echo mine >>src/a.py
+    """,
+    )
+    assert "the user's uncommitted edits in src/a.py" in SimulatedAgent(box, repo).dry_run("git restore .").question
