@@ -124,8 +124,9 @@ def _without_placeholder(copy: Copy) -> Copy:
 def _edits_persons_lines_away(draft: Draft) -> bool:
     if not draft.cause.exact or draft.cause.restores:
         return False
-    lines = draft.owned.lines or ()
-    return any(line.removed_by == FRESH and PERSON in line.added_by and is_significant(line.text) for line in lines)
+    removed = (line for line in draft.owned.lines or () if line.removed_by == FRESH and is_significant(line.text))
+    # A guess during a call that still waits for permission becomes the person's if the call is declined.
+    return any(owner == PERSON or (owner.is_guess and owner.seen) for line in removed for owner in line.added_by)
 
 
 def _matters(hunks: list[Undone]) -> bool:

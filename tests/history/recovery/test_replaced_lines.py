@@ -2,7 +2,9 @@
 
 import json
 import re
+import time
 
+from synapse_git.history.lines.writers import Cause, Writer
 from tests.changes.recorded import Recorded, numbered
 
 
@@ -29,3 +31,12 @@ def test_neither_a_committed_line_nor_one_that_is_back_is_listed(box):
     repo.edit("ana", "f", "line 9\n", "other(stuff)\n")
     repo.synapse("recover", "f")
     assert json.loads(repo.synapse("recover", "--json"))["replaced"] == []
+
+
+def test_a_line_that_was_saved_while_another_agents_call_waited_for_permission_is_listed(box):
+    repo = Recorded(box, {"f": numbered()})
+    box.write("f", f"{numbered()}mine = by_hand(1)\n")
+    waiting = Cause(Writer(("ben",), "probably", seen=time.time()))
+    repo.with_recorder(lambda recorder: recorder.record(None, lambda _: waiting))
+    repo.edit("ana", "f", "mine = by_hand(1)\n", "")
+    assert [one["path"] for one in json.loads(repo.synapse("recover", "--json"))["replaced"]] == ["f"]
