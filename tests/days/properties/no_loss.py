@@ -87,7 +87,7 @@ def _check_call(day: Day, act: Act, gone: Marks) -> None:
     lost = frozenset(mark for mark in gone if marks.writer(mark) != act.actor.name)
     if not lost:
         return
-    commands = _restoring(act.said) or _advice_for_edit(day, act, lost) or _advice_in_status(day, act.machine)
+    commands = _advice_for_edit(day, act, lost) or _restoring(act.said) or _advice_in_status(day, act.machine)
     if commands:
         day.facts.losses.append(Loss(act.machine, act.root, lost, tuple(commands)))
     else:
