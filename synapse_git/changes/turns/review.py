@@ -248,7 +248,28 @@ def _by_path(versions: FileVersions, agent: str, entries: Sequence[Stored]) -> d
     for of_file in changes.values():
         while (last := of_file[-1].stored) and _is_gits(last) and last.entry.moved != "pop":
             of_file.pop()
-    return changes
+    return _under_last_names(changes)
+
+
+def _under_last_names(changes: dict[str, list[Change]]) -> dict[str, list[Change]]:
+    """A file that the agent created and then moved keeps its changes. As one new file it would show others' lines too.
+
+    ``changes``: by path, in the order of their first ones.
+    """
+    joined: dict[str, list[Change]] = {}
+    for path, own in changes.items():
+        moved = (old for old, earlier in joined.items() if _is_moved_to(earlier, own[0]))
+        if old_path := next(moved, None):
+            own = [*joined.pop(old_path)[:-1], *own[1:]]
+        joined[path] = own
+    return joined
+
+
+def _is_moved_to(changes: Sequence[Change], creation: Change) -> bool:
+    """Do ``changes`` create a file, and end by deleting the content with which ``creation`` begins?"""
+    if len(changes) < 2 or changes[0].before.mode or changes[-1].after.mode or creation.before.mode:
+        return False
+    return bool(creation.after.blob) and creation.after.blob == changes[-1].before.blob
 
 
 def _own_part(change: Change, entry: Entry) -> Change:

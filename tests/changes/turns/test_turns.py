@@ -542,3 +542,16 @@ def test_a_rename_is_undone_whole_after_a_reset_has_taken_back_its_commit(box, r
     repo.run(resetter, f"git reset -q {reset} HEAD~")
     repo.undo("ana", turn=1)
     assert (repo.status(), repo.read("a")) == ([], numbered())
+
+
+def test_a_new_file_that_its_agent_moves_does_not_show_your_lines(box):
+    repo = Recorded(box, {"f": numbered()})
+    repo.begin_turn("ana")
+    repo.write("ana", "new", "first = by(ana)\nlast = by(ana)\n")
+    repo.edit("you", "new", "last", "mine = typed_by_hand()\nlast")
+    repo.run("ana", "mv new newer")
+    repo.run("ana", "mv newer newest")
+    repo.edit("ana", "newest", "first", "later = too(ana)\nfirst")
+    patch = repo.synapse("diff", "ana", "--turn", "1")
+    added = [line for line in patch.splitlines() if line.startswith("+")]
+    assert added == ["+++ b/newest", "+later = too(ana)", "+first = by(ana)", "+last = by(ana)"]
