@@ -141,10 +141,10 @@ class Lineages:
         equal = self._arrivals_by_blob.get(old.blob, ())
         exact = [stored for stored in equal if (is_committed or _is_creation(stored.entry)) and may_follow(stored)]
         if exact:
-            return min(exact, key=lambda stored: abs(stored.id - deletion.id))
+            return min(exact, key=lambda stored: _distance(stored, deletion))
         candidates = [stored for stored in self._arrivals if _is_creation(stored.entry) and may_follow(stored)]
         name = deletion.path.rpartition("/")[2]
-        candidates.sort(key=lambda stored: (stored.path.rpartition("/")[2] != name, abs(stored.id - deletion.id)))
+        candidates.sort(key=lambda stored: (stored.path.rpartition("/")[2] != name, _distance(stored, deletion)))
         old_texts = self._texts(old)
         for stored in candidates[:_MAX_CANDIDATES]:
             new_texts = self._texts(self._versions.change(stored).after)
@@ -188,6 +188,11 @@ class Lineages:
         for stored in self._arrivals:
             by_blob[stored.entry.after.blob].append(stored)
         return by_blob
+
+
+def _distance(creation: Stored, deletion: Stored) -> tuple[bool, int]:
+    """A reset records both halves of a rename again, and its creation may be as near to the first deletion."""
+    return creation.entry.moved != deletion.entry.moved, abs(creation.id - deletion.id)
 
 
 def _without_repeated_deletions(changes: Sequence[Change]) -> list[Change]:
