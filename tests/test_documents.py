@@ -460,5 +460,6 @@ def test_invariants_name_the_constants_of_the_code() -> None:
 
 def test_the_list_of_slow_tests_names_tests_that_exist() -> None:
     for line in kinds.listed_as_slow():
-        path, *_, name = line.split("::")
+        # The test of a state machine is its class. Hypothesis adds the method.
+        path, *_, name = line.removesuffix("::runTest").split("::")
         assert re.search(rf"\b{name}\b", (ROOT / path).read_text()), line
