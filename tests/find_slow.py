@@ -1,6 +1,8 @@
 """Rewrite ``slow_tests.txt`` from the times of a whole run, so that the others take a given share of it.
 
 ./install.sh --test --all --junitxml times.xml && python -m tests.find_slow times.xml 0.35
+
+A test that reuses what a slow one computed looks quick. Find it with ``--durations`` in the next run, and add it by hand.
 """
 
 import sys
