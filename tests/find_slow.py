@@ -2,7 +2,7 @@
 
 ./install.sh --test --all --junitxml times.xml && python -m tests.find_slow times.xml 0.35
 
-A test that reuses what a slow one computed looks quick. Find it with ``--durations`` in the next run, and add it by hand.
+A test that reuses what a slow one computed looks quick. Find it with ``--durations``, and add it by hand.
 """
 
 import sys

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from synapse_git.base.repo_paths import to_wire
 from synapse_git.merging import hunks
-from synapse_git.merging.attributes import FileRules
+from synapse_git.merging.attributes import Attributes
 from synapse_git.merging.conflict import Clash, Kind, Lines
 from synapse_git.merging.hunks import Hunk
 from synapse_git.merging.trial_merge import Merger, Stages
@@ -33,25 +33,34 @@ def kind_of(stages: Collection[int]) -> Kind:
     return _KINDS.get(tuple(sorted(stages)), "moved")
 
 
-def describe(merger: Merger, merges: Sequence[Stopped], rules: Mapping[str, FileRules]) -> list[list[Clash]]:
-    """The clashes of each merge. ``rules``: for all their paths. Raises: CheckoutError."""
+def describe(merger: Merger, merges: Sequence[Stopped], attributes: Attributes, root: str) -> list[list[Clash]]:
+    """The clashes of each merge. ``root``: a checkout. Raises: CheckoutError."""
     diffs = _read_diffs(merger, merges)
+    rules = attributes.of_all(root, {path for merge in merges for path in merge.files})
+
+    def is_in_doubt(side: Side, path: str, kind: Kind) -> bool:
+        """May the clash come from content that is not filtered yet? That may lie under the file's other name."""
+        written = {change.path for change in side.changes if change.mode != 0}
+        if path in written:
+            return kind != "deleted"
+        has_filtered = any(one.has_filter for one in attributes.of_all(root, written).values())
+        return has_filtered and merger.read_one(f"{side.commit}:{path}") is None
+
     described = []
     for merge in merges:
         clashes = []
         for path, stages in sorted(merge.files.items()):
-            is_uncommitted = rules[path].has_filter and _is_uncommitted(merge, path)
-            # Git has applied `union` already, so what is left is a conflict.
-            kind = rules[path].kind_of(kind_of(stages), is_uncommitted=is_uncommitted) or kind_of(stages)
-            has_lines = kind != "unknown" and kind_of(stages) == "changed"
+            by_git = kind_of(stages)
+            may_vanish = rules[path].has_filter and by_git != "moved"
+            if may_vanish and any(is_in_doubt(side, path, by_git) for side in (merge.ours, merge.theirs)):
+                kind: Kind = "unknown"
+            else:  # Git has applied `union` already, so what is left is a conflict
+                kind = rules[path].kind_of(by_git, is_uncommitted=False) or by_git
+            has_lines = kind != "unknown" and by_git == "changed"
             ours, theirs = _lines(diffs, merge, path) if has_lines else ((), ())
             clashes.append(Clash(to_wire(path), kind, ours, their_lines=theirs))
         described.append(clashes)
     return described
-
-
-def _is_uncommitted(merge: Stopped, path: str) -> bool:
-    return any(change.path == path for side in (merge.ours, merge.theirs) for change in side.changes)
 
 
 def _versions(merge: Stopped, path: str) -> list[tuple[str, str]]:

@@ -103,15 +103,15 @@ class _Search:
         ahead = self._merge_with_base(self._with_changes_committed(sides))
         self._merge_pairs(ahead)
         stopped = [merge for merge in self._stopped if merge.files]
-        rules = self._attributes.of_all(self._here.root, {path for merge in stopped for path in merge.files})
+        described = clashes.describe(self._merger, stopped, self._attributes, self._here.root)
         parties = {(side.root, side.branch, side.is_base): side.party for side in (self._base, *sides)}
 
         def party(side: Side) -> Party:
             return parties[side.root, side.branch, side.is_base]
 
         files: dict[tuple[Party, Party], list[Clash]] = {}
-        for merge, described in zip(stopped, clashes.describe(self._merger, stopped, rules), strict=True):
-            files[party(merge.ours), party(merge.theirs)] = described
+        for merge, found in zip(stopped, described, strict=True):
+            files[party(merge.ours), party(merge.theirs)] = found
         for ours, theirs, clash in self._numbers_taken_twice(ahead):
             files.setdefault((party(ours), party(theirs)), []).append(clash)
         return Found([Conflict(*pair, tuple(found)) for pair, found in files.items()], self._gaps)

@@ -104,6 +104,22 @@ def test_uncommitted_content_with_a_clean_filter_only_also_changes(repo):
     assert ended.code == 0 and "also changes" in ended.out and "cleanly" not in ended.out
 
 
+def test_uncommitted_content_with_a_clean_filter_only_also_changes_after_the_base_has_renamed_its_file(repo):
+    repo.write(".git/info/attributes", "text filter=strip\nmoved filter=strip\n")
+    sh(repo, "git config filter.strip.clean 'sed s/#.*//'; on one 6 a; git worktree add -q ../two -b two")
+    sh(repo, "git mv text moved; save; cd ../two; put 5 'line 5#output'; put 30 b")
+    assert pairs(repo) == []
+    assert pairs(repo, key="uncertain") == [["two", "one"]]
+
+
+@pytest.mark.parametrize(("change", "key"), [("mv text moved", "uncertain"), ("rm text", "conflicts")])
+def test_an_uncommitted_rename_that_only_the_clean_filter_would_show_is_no_deletion(repo, change, key):
+    repo.write(".git/info/attributes", "text filter=case\nmoved filter=case\n")
+    sh(repo, "git config filter.case.clean 'tr A-Z a-z'; git config filter.case.smudge 'tr a-z A-Z'; on one 5 a")
+    sh(repo, change)
+    assert pairs(repo, key=key) == [["main", "one"]]
+
+
 def test_sides_that_share_a_commit_conflict_if_one_takes_back_what_the_other_changes(repo):
     sh(repo, "on lower 5 'line 50'; on one 50 'line 5' lower; on two 50 b lower; git branch -qD lower")
     assert pairs(repo) == [["one", "two"]]
