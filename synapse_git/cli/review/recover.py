@@ -257,10 +257,13 @@ def _recovered_lines(recovered: Sequence[Recovered], earlier: int) -> Iterator[s
 def _other_names(one: Recovered) -> Iterator[str]:
     if one.renamed_from:
         yield f"  it was renamed from {repo_paths.show(one.renamed_from)}"
-    if one.similar:
-        yield f"  {repo_paths.show(one.similar)} is new and looks like it. If it was renamed, move the lines there"
-    if one.moved_from and os.path.lexists(one.version._replace(path=one.moved_from).full):
-        yield f"  {repo_paths.show(one.moved_from)} came back with the loss. If that is its old name, delete it"
+    if not one.similar or not os.path.lexists(one.version._replace(path=one.similar).full):
+        return
+    similar = repo_paths.show(one.similar)
+    if one.version.base:
+        yield f"  {similar} is new and looks like it. If it was renamed, move the lines there"
+    else:
+        yield f"  {similar} appeared since and looks like it. If that is its old name, keep only one"
 
 
 def _restore_hint(place: Opened, deleted: Sequence[str]) -> str:

@@ -3,18 +3,16 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
 from contextlib import suppress
 from functools import cache, lru_cache
 from itertools import islice
 
-from synapse_git.base import repo_paths
+from synapse_git.base import files, repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.lines import line_matching
-from synapse_git.history.lines.line_matching import RENAME_SHARE, fingerprint
-from synapse_git.history.recording.drafts import recorded_content
+from synapse_git.history.lines.line_matching import RENAME_SHARE, fingerprint, kept_share
 from synapse_git.history.storage.blobs import blob_id
-from synapse_git.history.storage.records import FileState
+from synapse_git.history.storage.records import Entry, FileState
 from synapse_git.history.storage.store import FileSet, Store
 from synapse_git.history.storage.versions import Version
 from synapse_git.repo import checkout, git, refs, uncommitted
@@ -22,6 +20,7 @@ from synapse_git.repo.git_objects import GitObjects
 
 _MAX_HEAD_MOVES = 200
 _MAX_NEW_FILES = 20
+_MAX_ENTRIES = 10_000
 # A rename that came with the loss may be recorded this much earlier.
 _SAME_COMMAND_S = 2.0
 
@@ -34,9 +33,9 @@ class LaterNames:
         self._objects = objects
         self._heads = cache(_heads)
         self._renames = cache(_renames)
-        self._removals = cache(store.removals)
+        self._arrivals = cache(self._read_arrivals)
         self._new_files = cache(self._read_new_files)
-        self._lines = lru_cache(_MAX_NEW_FILES)(self._read_lines)
+        self._lines = lru_cache(_MAX_NEW_FILES)(_read_lines)
 
     def of(self, lost: Version) -> str:
         """The path at which the file is now, '' if it is still at its own or nowhere.
@@ -54,32 +53,26 @@ class LaterNames:
         return ""
 
     def similar(self, lost: Version) -> str:
-        """A file that is new since the loss, and has most of the committed lines. It may also be other work."""
-        candidates = self._new_since(lost) if _is_gone(lost) else {}
-        if not candidates:
-            return ""
-        committed = line_matching.split(self._committed(lost))
-        shares = {path: line_matching.kept_share(committed, self._lines(state)) for path, state in candidates.items()}
-        best = max(shares, key=shares.__getitem__)
-        return best if shares[best] >= RENAME_SHARE else ""
+        """A file that has appeared with or since the loss, and may be the missing one under another name. '' for none.
 
-    def before_move(self, lost: Version) -> str:
-        """A similar file that came back when this new one was lost, as when a reset undoes ``mv``. '' for none."""
-        if lost.base or lost.stored is None or os.path.lexists(lost.full):
+        That is its new name after a rename, or its old one after a reset has undone the rename.
+        """
+        if lost.stored is None or not lost.copy.mode or os.path.lexists(lost.full):
             return ""
-        restored = []
-        for one in self._removals():
-            is_same_moment = one.worktree == lost.stored.worktree and abs(one.entry.at - lost.until) < _SAME_COMMAND_S
-            if is_same_moment and one.entry.clean and one.entry.before and not one.entry.before.mode:
-                restored.append(one)
+        arrivals = self._arrivals(lost.stored.worktree, lost.until - _SAME_COMMAND_S)
         name = lost.path.rpartition("/")[2]
-        restored.sort(key=lambda one: one.path.rpartition("/")[2] != name)
-        lines = line_matching.split(lost.load() or b"") if restored else []
-        for one in restored[:_MAX_NEW_FILES]:
-            committed = line_matching.split(self._committed(lost._replace(base=one.entry.at_head or "")))
-            if line_matching.kept_share(map(fingerprint, committed), map(fingerprint, lines)) >= RENAME_SHARE:
-                return one.path
-        return ""
+        paths = sorted(arrivals, key=lambda path: path.rpartition("/")[2] != name)
+        others = [*islice((path for path in paths if _is_file(lost, path)), _MAX_NEW_FILES)]
+        if not others:
+            return ""
+        own, committed = _fingerprints(lost.load() or b""), _fingerprints(self._committed(lost))
+
+        def likeness(path: str) -> float:
+            other = self._lines(lost._replace(path=path).full)
+            return max(kept_share(own, other), kept_share(committed, other) if lost.base else kept_share(other, own))
+
+        best = max(others, key=likeness)
+        return best if likeness(best) >= RENAME_SHARE else ""
 
     def _in_head(self, lost: Version) -> str:
         """Follow Git's renames from the last HEAD that had the file to the present one."""
@@ -133,8 +126,25 @@ class LaterNames:
         states = self._store.files(worktree.id, FileSet.NOT_IGNORED) if worktree else {}
         return {path: state for path, state in states.items() if not state.base}
 
-    def _read_lines(self, state: FileState) -> Sequence[bytes]:
-        return recorded_content(state, self._store.blobs).texts or ()
+    def _read_arrivals(self, worktree: int, after: float) -> list[str]:
+        """The paths at which there was no file before a change."""
+        recent = self._store.recent_entries(worktree, after=after, among_last=_MAX_ENTRIES)
+        return [*{one.path: None for one in recent if _was_missing(one.entry)}]
+
+
+def _was_missing(entry: Entry) -> bool:
+    return not entry.before.mode if entry.before else entry.is_from_head and not entry.at_head
+
+
+def _fingerprints(content: bytes) -> set[bytes]:
+    return {*map(fingerprint, line_matching.split(content))}
+
+
+def _read_lines(full: str) -> set[bytes]:
+    """As on disk, since what Git stores of a file in LFS says nothing about its lines."""
+    with suppress(OSError):
+        return _fingerprints(files.read(full, HISTORY_MAX_FILE_BYTES))
+    return set()
 
 
 def _is_gone(lost: Version) -> bool:

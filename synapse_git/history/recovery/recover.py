@@ -64,8 +64,7 @@ class Recovered(NamedTuple):
 
     ``is_merged``: the file also has what came with the loss, or after it. ``sidecars``: those of a database.
     ``renamed_from``: the path at which it was lost, if that is another. ``beside``: the copy's path, for `Way.BESIDE`.
-    ``similar``: a new file that may be this one under another name.
-    ``moved_from``: a committed file that came back with the loss, and may be this one under its old name.
+    ``similar``: a file that has appeared since the loss, and may be this one under another name.
     ``has_earlier``: for `Way.BESIDE`, an earlier loss of the file has no copy beside it yet.
     """
 
@@ -77,7 +76,6 @@ class Recovered(NamedTuple):
     renamed_from: str = ""
     beside: str = ""
     similar: str = ""
-    moved_from: str = ""
     has_earlier: bool = False
 
 
@@ -209,14 +207,13 @@ class Archive:
             return self._write_beside(lost)
         force = way is Way.REPLACE
         placed, replaced, failed = [], [], []
-        merged, earlier_paths, similar, moved_from = set(), {}, {}, {}
+        merged, earlier_paths, similar = set(), {}, {}
         with self._reversals() as reversals:
             for version in _without_sidecars(lost):
                 try:
                     present = reversals.at_present_path(version)
                     result = reversals.of(present)
                     similar[present.full] = reversals.similar_file(present)
-                    moved_from[present.full] = reversals.name_before_move(present)
                 except CheckoutError as error:
                     failed.append(Failure(version, str(error)))
                     continue
@@ -240,8 +237,7 @@ class Archive:
         for one in outcome.recovered:
             full = one.version.full
             renamed_from = earlier_paths.get(full, "")
-            other_names = one._replace(renamed_from=renamed_from, similar=similar[full], moved_from=moved_from[full])
-            recovered.append(other_names._replace(is_merged=full in merged))
+            recovered.append(one._replace(is_merged=full in merged, renamed_from=renamed_from, similar=similar[full]))
         return Outcome(recovered, [*outcome.failed, *failed])
 
     @contextmanager

@@ -45,10 +45,6 @@ class Reversals:
         """See `LaterNames.similar`. Raises: CheckoutError."""
         return self._later_names.similar(lost) if self._later_names else ""
 
-    def name_before_move(self, lost: Version) -> str:
-        """See `LaterNames.before_move`. Raises: CheckoutError."""
-        return self._later_names.before_move(lost) if self._later_names else ""
-
     def of(self, lost: Version) -> Version | None:
         """The file as it stands, with what the loss took. None if that cannot be placed. Raises: CheckoutError.
 

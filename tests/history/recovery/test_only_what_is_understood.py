@@ -122,7 +122,7 @@ def test_a_file_whose_move_a_reset_has_undone_comes_back_and_its_old_name_is_nam
     repo.run("you", "mv old new; rm unrelated; git add -A")
     repo.run("ana", "git reset -q --hard")
     said = repo.synapse("recover", "new")
-    assert "old came back with the loss" in said and "unrelated" not in said
+    assert "old appeared since and looks like it" in said and "unrelated" not in said
     assert repo.read("new") == repo.read("old")
 
 
@@ -137,3 +137,28 @@ def test_a_loss_that_cannot_be_merged_does_not_hide_an_earlier_one(box):
         assert "run this again" not in repo.synapse("recover", "f", "--beside")
     copies = {file.name: file.read_text() for file in repo.root.glob("f.*")}
     assert copies == {"f.recovered-1": "second(attempt)\n", "f.recovered-2": "first = try(1)\n"}
+
+
+@pytest.mark.parametrize(
+    "discards",
+    [["git clean -fdq", "git reset -q --hard"], ["git add -A", "git reset -q --hard"]],
+    ids=["twice", "once"],
+)
+def test_the_old_name_is_named_however_it_came_back(box, discards):
+    repo = Recorded(box, {"old": numbered(), "twin": numbered()})
+    repo.run("ana", "echo more >>twin; git commit -qam more")
+    repo.run("you", "git mv old new; git reset -q; seq 1000 1100 | sed 's/^/added line /' >>new")
+    for discard in discards:
+        repo.run("ana", discard)
+    said = repo.synapse("recover", "new")
+    assert "old appeared since and looks like it" in said and "twin" not in said
+
+
+def test_a_renamed_file_is_named_although_its_clean_filter_hides_its_lines(box):
+    repo = Recorded(box, {"unrelated": "other text\n"})
+    repo.run("you", "git config filter.sum.clean cksum; echo '* filter=sum' >.git/info/attributes")
+    repo.write("you", "old", numbered())
+    repo.run("you", "git add old; git commit -qm old")
+    repo.edit("you", "old", "line 5\n", "mine\n")
+    repo.run("ana", "sed 's/^mine$/theirs/' old >new; rm old")
+    assert "new is new and looks like it" in repo.synapse("recover", "old")
