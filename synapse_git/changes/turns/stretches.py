@@ -41,6 +41,7 @@ def shows_all(versions: FileVersions, changes: Sequence[Change], old: Blob, new:
 def divided(versions: FileVersions, changes: Sequence[Change]) -> list[list[Change]]:
     """Begin a new list at each write before which the file has lost some of the agent's work.
 
+    A deletion after others' changes begins one too: with the file's creation it would cancel out.
     ``changes``: the agent's and Git's, oldest first. The first one is the agent's.
     """
     lists: list[list[Change]] = [[]]
@@ -52,7 +53,8 @@ def divided(versions: FileVersions, changes: Sequence[Change]) -> list[list[Chan
             continue
         before = versions.load(change.before)
         meanwhile = _growth(versions.load(lists[-1][-1].after), before) if lists[-1] else Growth()
-        if any(count * own[text] < 0 for text, count in meanwhile.items()):
+        deletes_others = not change.after.mode and any(meanwhile.values())
+        if deletes_others or any(count * own[text] < 0 for text, count in meanwhile.items()):
             lists.append([change])
             own.clear()
         else:

@@ -555,3 +555,14 @@ def test_a_new_file_that_its_agent_moves_does_not_show_your_lines(box):
     patch = repo.synapse("diff", "ana", "--turn", "1")
     added = [line for line in patch.splitlines() if line.startswith("+")]
     assert added == ["+++ b/newest", "+later = too(ana)", "+first = by(ana)", "+last = by(ana)"]
+
+
+def test_a_turn_that_moves_a_file_and_later_deletes_it_shows_the_lines_that_went_with_it(box):
+    repo = Recorded(box, {"f": numbered()})
+    repo.begin_turn("ana")
+    repo.run("ana", "mv f g; git add -A; git commit -qm move")
+    repo.edit("you", "g", "line 5\n", "mine = typed_by_hand()\nline 5\n")
+    repo.run("you", "git commit -qam mine")
+    repo.run("ana", "rm g")
+    patch = repo.synapse("diff", "ana", "--turn", "1")
+    assert "-mine = typed_by_hand()" in patch and "+mine" not in patch
