@@ -9,7 +9,7 @@ from typing import Literal, NamedTuple
 from synapse_git.base import files
 from synapse_git.base.bounded import trim
 from synapse_git.merging.conflict import Kind
-from synapse_git.repo import git, git_config, settings
+from synapse_git.repo import git, git_config, lfs, settings
 
 _NAMES = ("merge", "filter", "text", "eol", "crlf")
 _PATHS_PER_CALL = 200
@@ -31,6 +31,7 @@ class FileRules(NamedTuple):
     merge: _Merge = "text"
     has_filter: bool = False
     line_ends: _LineEnds = "kept"
+    is_in_lfs: bool = False
 
     def as_committed(self, content: bytes, earlier: bytes | None) -> bytes:
         """A worktree's file with the line ends that a commit would give it. ``earlier``: its committed version."""
@@ -78,6 +79,9 @@ class Attributes:
     def has_filters(self) -> bool:
         return any(key.startswith("filter.") for key in self._config())
 
+    def uses_lfs(self) -> bool:
+        return lfs.is_used(self._common_dir)
+
     def _config(self) -> dict[str, str]:
         return {entry.key: entry.value for entry in git_config.cached(self._common_dir).entries}
 
@@ -89,7 +93,8 @@ class Attributes:
 
 def _rules(values: Mapping[str, str], config: Mapping[str, str]) -> FileRules:
     has_filter = any(config.get(f"filter.{values['filter']}.{step}") for step in ("clean", "process"))
-    return FileRules(_merge(values["merge"], config), has_filter, _line_ends(values, config))
+    is_in_lfs = has_filter and values["filter"] == "lfs"
+    return FileRules(_merge(values["merge"], config), has_filter, _line_ends(values, config), is_in_lfs)
 
 
 def _merge(value: str, config: Mapping[str, str]) -> _Merge:

@@ -6,12 +6,13 @@ import os
 import stat
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
+from functools import cache
 from typing import NamedTuple
 
 from synapse_git.base import files, repo_paths
-from synapse_git.merging.attributes import Attributes, FileRules
+from synapse_git.merging.attributes import Attributes
 from synapse_git.merging.trial_merge import Entry
-from synapse_git.repo import git, refs
+from synapse_git.repo import git, lfs, refs
 
 # A larger file is represented by its size and its first bytes, and so conflicts like a binary file.
 MAX_TRACKED_BYTES = 32 << 20
@@ -75,16 +76,21 @@ def entries(
 ) -> Iterator[Entry]:
     """Read the files of ``changes`` one at a time. Removals come first, since a file may replace a directory."""
     yield from (Entry(change.path) for change in changes if change.mode == 0)
-    rules: dict[str, FileRules] = {}
+    rules = cache(lambda: attributes.of_all(root, {change.path for change in changes}))
+    may_use_lfs = attributes.uses_lfs()
     for change in changes:
         max_bytes = MAX_UNTRACKED_BYTES if change.mode is None else MAX_TRACKED_BYTES
         entry = _read(root, change, max_bytes) if change.mode != 0 else None
-        if entry and b"\r\n" in entry.content and entry.mode != _LINK:
-            rules = rules or attributes.of_all(root, {change.path for change in changes})
-            earlier = read_blob(change.blob) if change.blob and rules[change.path].line_ends == "auto" else None
-            entry = entry._replace(content=rules[change.path].as_committed(entry.content, earlier))
-        if entry:
-            yield entry
+        if entry is None:
+            continue
+        content = entry.content
+        if entry.mode != _LINK and may_use_lfs and rules()[change.path].is_in_lfs:
+            content = lfs.pointer_to(content)  # by which Git finds a rename
+        elif entry.mode != _LINK and b"\r\n" in content:
+            own = rules()[change.path]
+            earlier = read_blob(change.blob) if change.blob and own.line_ends == "auto" else None
+            content = own.as_committed(content, earlier)
+        yield entry._replace(content=content)
 
 
 def _full_path(root: str, change: Change) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import glob
+import hashlib
 import os
 import re
 
@@ -34,6 +35,14 @@ def uploads(hook: str) -> bool:
 def is_pointer(stored: bytes) -> bool:
     """Is that what Git stores in place of a file's content?"""
     return _POINTER.fullmatch(stored) is not None
+
+
+def pointer_to(content: bytes) -> bytes:
+    """What Git LFS would store for it. Pointers and empty files stay as they are."""
+    if not content or is_pointer(content):
+        return content
+    digest = hashlib.sha256(content).hexdigest().encode()
+    return b"version https://git-lfs.github.com/spec/v1\noid sha256:%s\nsize %d\n" % (digest, len(content))
 
 
 def content(common_dir: str, pointer: bytes, most: int) -> bytes | None:

@@ -1,6 +1,7 @@
 """conflicts: which sides are compared, and what is said of those that cannot be."""
 
 import random
+import shutil
 from itertools import combinations
 
 import pytest
@@ -118,6 +119,15 @@ def test_an_uncommitted_rename_that_only_the_clean_filter_would_show_is_no_delet
     sh(repo, "git config filter.case.clean 'tr A-Z a-z'; git config filter.case.smudge 'tr a-z A-Z'; on one 5 a")
     sh(repo, change)
     assert pairs(repo, key=key) == [["main", "one"]]
+
+
+@pytest.mark.skipif(not shutil.which("git-lfs"), reason="git-lfs is not installed")
+def test_an_uncommitted_rename_of_a_file_in_lfs_does_not_merge_cleanly_with_its_deletion(repo):
+    sh(repo, "git lfs install --local; git lfs track '*.dat'; cp text a.dat; save")
+    sh(repo, "git switch -qc one; git rm -q a.dat; save; git switch -q main; mv a.dat b.dat")
+    assert pairs(repo) + pairs(repo, key="uncertain") == [["main", "one"]]
+    sh(repo, "save")
+    assert repo.git("merge-tree", "--write-tree", "main", "one").code == 1
 
 
 def test_sides_that_share_a_commit_conflict_if_one_takes_back_what_the_other_changes(repo):
