@@ -245,10 +245,19 @@ def _by_path(versions: FileVersions, agent: str, entries: Sequence[Stored]) -> d
             continue
         if is_by(agent, stored.entry) or (_is_gits(stored) and stored.path in changes):
             changes[stored.path].append(_own_part(versions.change(stored), stored.entry))
-    for of_file in changes.values():
-        while (last := of_file[-1].stored) and _is_gits(last) and last.entry.moved != "pop":
-            of_file.pop()
-    return _under_last_names(changes)
+    return _under_last_names({path: _until_last_write(of_file) for path, of_file in changes.items()})
+
+
+def _until_last_write(changes: Sequence[Change]) -> list[Change]:
+    """Without Git's later changes, unless they bring back what was stashed before the agent's last one."""
+    end = stashes = 0
+    for number, change in enumerate(changes, 1):
+        by_git = change.stored.entry if change.stored and _is_gits(change.stored) else None
+        if by_git is None or (by_git.moved == "pop" and not stashes):
+            end, stashes = number, 0
+        elif by_git.moved in ("stash", "pop"):
+            stashes += 1 if by_git.moved == "stash" else -1
+    return [*changes[:end]]
 
 
 def _under_last_names(changes: dict[str, list[Change]]) -> dict[str, list[Change]]:

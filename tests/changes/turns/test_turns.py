@@ -566,3 +566,15 @@ def test_a_turn_that_moves_a_file_and_later_deletes_it_shows_the_lines_that_went
     repo.run("ana", "rm g")
     patch = repo.synapse("diff", "ana", "--turn", "1")
     assert "-mine = typed_by_hand()" in patch and "+mine" not in patch
+
+
+def test_a_stash_and_pop_of_your_edit_leaves_the_turn_as_it_was(box):
+    repo = Recorded(box, {"f": numbered()})
+    repo.begin_turn("ana")
+    repo.write("ana", "new", "first = by(ana)\nlast = by(ana)\n")
+    repo.run("ana", "git add -A; git commit -qm new")
+    repo.edit("you", "new", "last = by(ana)", "mine = typed_by_hand()")
+    repo.run("ana", "git stash -q")
+    repo.run("ana", "git stash pop -q")
+    patch = repo.synapse("diff", "ana", "--turn", "1")
+    assert "+last = by(ana)" in patch and "mine" not in patch
