@@ -102,7 +102,7 @@ class Entries:
             removal = removal and (reset or _matters([*lost, *stashed]))
         entry = replace(entry, lost=tuple(lost), stashed=tuple(stashed), stash=stash, removal=removal)
         if lost and reset and draft.cause.unnamed:
-            entry = replace(entry, unnamed=True)
+            entry = replace(entry, unnamed=True, lost=tuple(map(_inherited_as_persons, lost)))
         return replace(entry, ownership=old.ownership) if entry.victims and not stash and old.ownership.runs else entry
 
 
@@ -119,6 +119,11 @@ def is_worth_keeping(draft: Draft, entry: Entry) -> bool:
 def _without_placeholder(copy: Copy) -> Copy:
     """The blob of a nested repository only stands for it, and must never be written back."""
     return replace(copy, blob="") if copy.mode == GITLINK else copy
+
+
+def _inherited_as_persons(hunk: Undone) -> Undone:
+    """An agent may discard what it has inherited only by name. Otherwise the person has lost it."""
+    return replace(hunk, owners=frozenset(PERSON if owner.inherited else owner for owner in hunk.owners))
 
 
 def _edits_persons_lines_away(draft: Draft) -> bool:

@@ -53,13 +53,14 @@ class LaterNames:
         return ""
 
     def similar(self, lost: Version) -> str:
-        """A file that has appeared with or since the loss, and may be the missing one under another name. '' for none.
+        """A file that may be the missing one under another name. '' for none.
 
-        That is its new name after a rename, or its old one after a reset has undone the rename.
+        For a committed file that is one which has appeared since the loss. For a new file it may be the old name,
+        which any earlier discard may have brought back.
         """
         if lost.stored is None or not lost.copy.mode or os.path.lexists(lost.full):
             return ""
-        arrivals = self._arrivals(lost.stored.worktree, lost.until - _SAME_COMMAND_S)
+        arrivals = self._arrivals(lost.stored.worktree, lost.until - _SAME_COMMAND_S if lost.base else 0.0)
         name = lost.path.rpartition("/")[2]
         paths = sorted(arrivals, key=lambda path: path.rpartition("/")[2] != name)
         others = [*islice((path for path in paths if _is_file(lost, path)), _MAX_NEW_FILES)]
@@ -127,7 +128,7 @@ class LaterNames:
         return {path: state for path, state in states.items() if not state.base}
 
     def _read_arrivals(self, worktree: int, after: float) -> list[str]:
-        """The paths at which there was no file before a change."""
+        """The paths at which there was no file before a change, newest first."""
         recent = self._store.recent_entries(worktree, after=after, among_last=_MAX_ENTRIES)
         return [*{one.path: None for one in recent if _was_missing(one.entry)}]
 

@@ -122,7 +122,7 @@ def test_a_file_whose_move_a_reset_has_undone_comes_back_and_its_old_name_is_nam
     repo.run("you", "mv old new; rm unrelated; git add -A")
     repo.run("ana", "git reset -q --hard")
     said = repo.synapse("recover", "new")
-    assert "old appeared since and looks like it" in said and "unrelated" not in said
+    assert "old looks like it" in said and "unrelated" not in said
     assert repo.read("new") == repo.read("old")
 
 
@@ -141,8 +141,12 @@ def test_a_loss_that_cannot_be_merged_does_not_hide_an_earlier_one(box):
 
 @pytest.mark.parametrize(
     "discards",
-    [["git clean -fdq", "git reset -q --hard"], ["git add -A", "git reset -q --hard"]],
-    ids=["twice", "once"],
+    [
+        ["git clean -fdq", "git reset -q --hard"],
+        ["git reset -q --hard", "sleep 2.1", "git clean -fdq"],
+        ["git add -A", "git reset -q --hard"],
+    ],
+    ids=["new name first", "old name first", "at once"],
 )
 def test_the_old_name_is_named_however_it_came_back(box, discards):
     repo = Recorded(box, {"old": numbered(), "twin": numbered()})
@@ -151,7 +155,7 @@ def test_the_old_name_is_named_however_it_came_back(box, discards):
     for discard in discards:
         repo.run("ana", discard)
     said = repo.synapse("recover", "new")
-    assert "old appeared since and looks like it" in said and "twin" not in said
+    assert "old looks like it" in said and "twin" not in said
 
 
 def test_a_renamed_file_is_named_although_its_clean_filter_hides_its_lines(box):

@@ -44,6 +44,23 @@ def test_a_script_that_discards_it_is_reported(box, morning):
     assert "src/a.py" in box.synapse("status").out
 
 
+@pytest.mark.parametrize(
+    ("discard", "is_reported"), [("""perl -e 'system "git", "clean", "-fdq"'""", True), ("rm src/scratch.py", False)]
+)
+def test_a_script_that_discards_what_a_reset_took_out_of_its_commit_is_reported(
+    box, repo, claude, discard, is_reported
+):
+    evening = claude("evening")
+    evening.append("src/scratch.py", "experiment = 1")
+    evening.run(COMMIT_ALL)
+    evening.exit()
+    morning = claude("morning")
+    morning.run("git reset -q HEAD~")
+    assert ("took away uncommitted work of the user" in morning.run(discard).text) == is_reported
+    box.done("synapse-git", "recover", "src/scratch.py")
+    assert "experiment = 1" in (box.cwd / "src/scratch.py").read_text()
+
+
 def test_it_is_not_discarded_by_way_of_the_stash(morning):
     for command in ("git stash -q && git stash drop", "git stash -q; git stash clear"):
         assert "src/a.py (left by an earlier session" in morning.dry_run(command).reason
