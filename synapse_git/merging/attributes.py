@@ -9,7 +9,7 @@ from typing import Literal, NamedTuple
 from synapse_git.base import files
 from synapse_git.base.bounded import trim
 from synapse_git.merging.conflict import Kind
-from synapse_git.repo import git, git_config, lfs, settings
+from synapse_git.repo import git, git_config, settings
 
 _NAMES = ("merge", "filter", "text", "eol", "crlf")
 _PATHS_PER_CALL = 200
@@ -78,9 +78,6 @@ class Attributes:
 
     def has_filters(self) -> bool:
         return any(key.startswith("filter.") for key in self._config())
-
-    def uses_lfs(self) -> bool:
-        return lfs.is_used(self._common_dir)
 
     def _config(self) -> dict[str, str]:
         return {entry.key: entry.value for entry in git_config.cached(self._common_dir).entries}

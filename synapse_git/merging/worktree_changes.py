@@ -77,7 +77,7 @@ def entries(
     """Read the files of ``changes`` one at a time. Removals come first, since a file may replace a directory."""
     yield from (Entry(change.path) for change in changes if change.mode == 0)
     rules = cache(lambda: attributes.of_all(root, {change.path for change in changes}))
-    may_use_lfs = attributes.uses_lfs()
+    may_use_lfs = attributes.has_filters()
     for change in changes:
         max_bytes = MAX_UNTRACKED_BYTES if change.mode is None else MAX_TRACKED_BYTES
         entry = _read(root, change, max_bytes) if change.mode != 0 else None
