@@ -147,6 +147,8 @@ class GitReturns:
                 return
 
     def _give_to_maker(self, draft: Draft, stash: Stash, change: Undone, *, is_whole: bool) -> None:
+        if not draft.popped:
+            draft.returned += self._as_recorded(draft, stash)
         maker = makers.of(self._store, "stash", stash.commit.id)
         agent = maker.agent if maker else ""
         owners = self._owners_now(frozenset({Writer((agent,))}), stash.seen, draft) if agent else _PERSONS
@@ -157,6 +159,12 @@ class GitReturns:
             draft.returned.append(Undone(owners, removed=(EXISTS,)))
         draft.popped = True
         _credit_git_for_others(draft)
+
+    def _as_recorded(self, draft: Draft, stash: Stash) -> list[Undone]:
+        """What the history saw go into the entry. `Returns` has closed that record if the entry was applied before."""
+        entries = (stored.entry for stored in self._store.entries_in_any_worktree(draft.path))
+        hunks = (hunk for entry in entries if entry.stash == stash.commit.id for hunk in entry.stashed)
+        return [replace(hunk, owners=self._owners_now(hunk.owners, stash.seen, draft)) for hunk in hunks]
 
     def _is_of_this_turn(self, stash: Stash, agent: str) -> bool:
         turn = turns.newest(self._store, agent)

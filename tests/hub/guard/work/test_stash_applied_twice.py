@@ -1,0 +1,15 @@
+"""A stash entry that was applied somewhere still gives each line back to its writer."""
+
+
+def test_your_line_stays_yours_when_the_agents_stash_is_applied_in_two_worktrees(box, repo, claude):
+    box.done("git", "worktree", "add", "-q", "--detach", "../other")
+    agent = claude("one")
+    agent.event("UserPromptSubmit", prompt="tidy up")
+    agent.append("src/b.py", "own = by(agent)")
+    box.done("sh", "-c", "echo 'mine = typed_by_hand()' >>src/a.py")
+    agent.run("git stash -q", yes=True)
+    box.done("git", "-C", "../other", "stash", "apply", "-q")
+    assert "+mine" in box.done("synapse-git", "-C", "../other", "diff", "you")
+    agent.run("git stash pop -q")
+    yours, its = (box.done("synapse-git", "diff", writer) for writer in ("you", "claude-1"))
+    assert "+mine" in yours and "+mine" not in its and "+own" in its
