@@ -76,8 +76,12 @@ def undo(day: Day) -> None:
     day.facts.ended_turns.remove(turn)
     act = day.synapse(turn.session.machine, turn.session.root, f"undo {turn.agent} --turn {turn.number}")
     true_turns.check_undo(day, act, turn)
-    if act.succeeded and (reversal := _follow_advice(day, act)):
-        true_turns.check_undo(day, reversal, turn)
+    if act.succeeded and (followed := _follow_advice(day, act)):
+        # The advice reverses this undo, or is to undo an earlier turn.
+        named = (
+            one for one in day.facts.ended_turns if f"undo {one.agent} --turn {one.number} " in f"{followed.command} "
+        )
+        true_turns.check_undo(day, followed, next(named, turn))
 
 
 @step(1, Theme.CHECKOUT)
