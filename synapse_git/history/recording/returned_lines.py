@@ -177,6 +177,8 @@ class Returns:
         Where nothing else tells, one line was typed, and several come from a copy or from an editor's undo.
         """
         entry, writer = stored.entry, draft.cause.writer
+        if not draft.reading.mode and not entry.stashed and not draft.cause.restores:
+            return bool(writer.agents and entry.victims) and all(map(writer.overlaps, entry.victims))  # deleted again
         if not _may_be_typed(draft):
             return False
         if entry.stashed:
