@@ -1,6 +1,6 @@
 """Rewrite ``slow_tests.txt`` from the times of a whole run, so that the others take a given share of it.
 
-./install.sh --test --all --junitxml times.xml && python -m tests.find_slow times.xml 0.35
+./install.sh --test --all --junitxml times.xml && python -m tests.find_slow times.xml 0.27
 
 A test that reuses what a slow one computed looks quick. Find it with ``--durations``, and add it by hand.
 """
