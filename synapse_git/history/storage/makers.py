@@ -14,12 +14,14 @@ class Maker(NamedTuple):
     """``agent``: '' for the person. ``session``: the agent's session id, since names are reused.
 
     ``at``: when it was recorded, in Unix seconds. ``name``: what the maker went by; a person may have chosen one.
+    ``has_persons_work``: an agent's commit includes changes that the person wrote, or that an ended session left.
     """
 
     agent: str
     session: str
     at: float = 0.0
     name: str = ""
+    has_persons_work: bool = False
 
 
 def record(store: Store, kind: Kind, key: str, maker: Maker) -> None:
@@ -31,4 +33,4 @@ def of(store: Store, kind: Kind, key: str) -> Maker | None:
     if raw is None:
         return None
     found = json.loads(raw)
-    return Maker(found["agent"], found["session"], found.get("at", 0.0), found.get("name", ""))
+    return Maker(**{key: found[key] for key in Maker._fields if key in found})

@@ -129,8 +129,10 @@ class AfterCommit:
         if any(move.action.merges for move in moves):
             self._end_merged(here, env, moves, author)
         agent = author.name if author and not author.person else ""
-        commits = [move.new for move in moves if move.commits]
-        self._authorship.record(here, "commit", commits, agent, name=author.name if author else "")
+        for move in moves:
+            if move.commits:
+                name = author.name if author else ""
+                self._authorship.record_commit(here, move.new, agent, old_head=move.old, name=name)
         self._notices.branch_switched(here, moves)
         self._work.checkout(here).wake()
         trees = (tree_key("", here.tree()), tree_key(here.namespace(), ""))

@@ -76,6 +76,8 @@ class ChangeChecks:
         remarks = self.check(hook, change, approval, Staged(index, root, work, giving_way))
         if scene:
             commit_lookups.note_rebase_step(scene, here, changed.paths)
+            kinds = {owner.kind for file in work.files for owner in file.owners}
+            scene.authorship.expect_commit(here, has_persons_work=not kinds.isdisjoint({"person", "inherited"}))
         named = [file.path for file in work.files if file.named and PERSON in file.owners and not file.shared]
         if named:
             remarks.append(f"This commit includes the user's edits in {stakes.paths(named)}.")

@@ -227,7 +227,7 @@ def _dropped(here: Checkout, branch: str, owners: Mapping[str, frozenset[Owner]]
 
 def _owners_of(scene: Scene, here: Checkout, reflog: list[branch_logs.Entry], commit: Commit) -> frozenset[Owner]:
     """Whose work a commit is, also after somebody else has rebased it. ``reflog``: that of its branch."""
-    return _authors(scene, here, branch_logs.originals(reflog, commit))
+    return frozenset(scene.hurt_by_dropping(here, original) for original in branch_logs.originals(reflog, commit))
 
 
 def _siblings(scene: Scene, here: Checkout, commits: Sequence[str]) -> frozenset[Owner]:

@@ -175,6 +175,11 @@ class Scene:
         is_left_over = kind == "commit" or not made.agent or self.sessions.is_left_over([made.agent], self.agent)
         return INHERITED if is_left_over else PERSON
 
+    def hurt_by_dropping(self, here: Checkout, commit: str) -> Owner:
+        """Its maker, or the person if the agent has committed the person's work."""
+        maker = self.maker(here, "commit", commit)
+        return PERSON if maker == OWN and self.authorship.author(here, "commit", commit).has_persons_work else maker
+
     def at_work(self, here: Checkout, committed: Collection[str] = ()) -> AtWork:
         """Who else works in ``here``. A person's new files, and edits older than a day, may just lie about."""
         agents: set[str] = set()

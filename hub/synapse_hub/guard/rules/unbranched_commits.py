@@ -46,7 +46,7 @@ def left_behind(scene: Scene, here: Checkout, target: str = "") -> Iterator[Fact
     alone = _on_no_ref(scene, here, *filter(None, [target]))
     log = refs.head_log(here.git_dir, _MAX_LOG_ENTRIES) if alone else []
     made = [entry.commit for entry in log if entry.commit in alone and Action.parse(entry.message).commits]
-    makers = {commit: scene.maker(here, "commit", commit) for commit in made}
+    makers = {commit: scene.hurt_by_dropping(here, commit) for commit in made}
     authors = frozenset(makers.values())
     if authors <= {OWN}:
         return

@@ -11,6 +11,7 @@ from typing import NamedTuple
 from synapse_git.agents import agent_names
 from synapse_git.history.storage import makers
 from synapse_git.history.storage.makers import Kind, Maker
+from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.sessions.registry import Sessions, top
 from synapse_hub.guard.work.git_operation import rebase_key
@@ -21,12 +22,14 @@ class Made(NamedTuple):
     """``agent``: who has it now, '' for the person. ``by_session``: a session made it, before the Unix time ``at``.
 
     ``name``: what its maker went by. A subagent's name stays when its session takes over.
+    ``has_persons_work``: as in `Maker`.
     """
 
     agent: str = ""
     by_session: bool = False
     at: float = 0.0
     name: str = ""
+    has_persons_work: bool = False
 
 
 class Authorship:
@@ -35,10 +38,24 @@ class Authorship:
     def __init__(self, histories: Histories, sessions: Sessions) -> None:
         self._histories = histories
         self._sessions = sessions
+        # By git dir: HEAD when an agent began to commit the person's work. Hooks do not learn the commit's id.
+        self._mixed_on: dict[str, str] = {}
 
-    def record(self, here: Checkout, kind: Kind, keys: Iterable[str], agent: str, *, name: str = "") -> None:
+    def expect_commit(self, here: Checkout, *, has_persons_work: bool) -> None:
+        """An agent's commit has passed its check."""
+        if has_persons_work:
+            self._mixed_on[here.git_dir] = refs.head(here.git_dir)
+        else:
+            self._mixed_on.pop(here.git_dir, None)
+
+    def record_commit(self, here: Checkout, commit: str, agent: str, *, old_head: str, name: str) -> None:
         """``name``: what its maker went by, for `log`. A person may have chosen one."""
-        maker = Maker(agent, self._sessions.id_of(agent), time.time(), name)
+        has_persons_work = self._mixed_on.get(here.git_dir) == old_head
+        maker = Maker(agent, self._sessions.id_of(agent), time.time(), name, has_persons_work)
+        makers.record(self._histories.of(here).store, "commit", commit, maker)
+
+    def record(self, here: Checkout, kind: Kind, keys: Iterable[str], agent: str) -> None:
+        maker = Maker(agent, self._sessions.id_of(agent), time.time())
         for key in keys:
             makers.record(self._histories.of(here).store, kind, key, maker)
 
@@ -48,7 +65,7 @@ class Authorship:
         if maker is None:
             return Made()
         owner = self._sessions.owner_of(maker.agent, maker.session)
-        return Made(owner, agent_names.is_session(top(maker.agent)), maker.at, maker.name)
+        return Made(owner, agent_names.is_session(top(maker.agent)), maker.at, maker.name, maker.has_persons_work)
 
     def first_made_at(self, here: Checkout, agent: str) -> float:
         """When ``agent`` made its first commit, stash entry or rebase, in Unix seconds; infinity if it has none."""

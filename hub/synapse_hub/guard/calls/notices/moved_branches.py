@@ -161,9 +161,9 @@ def _victims(
     victims = {}
     for commit in commits:
         for original in branch_logs.originals(reflog, commit):
-            maker = scene.maker(here, "commit", original)
-            if maker != OWN:
-                victims[original] = maker.name
+            hurt = scene.hurt_by_dropping(here, original)
+            if hurt != OWN:
+                victims[original] = hurt.name
             elif not is_typed:
                 victims[original] = scene.agent
     return victims

@@ -77,6 +77,18 @@ def test_a_commit_stays_the_persons_when_an_agent_rebases_it(agent):
     assert verdicts(agent, "git reset --hard HEAD~1", "git checkout -B main origin/main") == ["ask", "ask"]
 
 
+@pytest.mark.parametrize(
+    "rewrite", ["true", "git commit -q --amend -m reworded", "git rebase -q -X theirs origin/main"]
+)
+def test_its_own_commit_is_the_persons_if_it_has_their_edits(box, repo, agent, rewrite):
+    sh(box, repo, "echo 'by hand' >>src/b.py")
+    agent.run("git commit -qam sweep", yes=True)
+    assert not agent.run(rewrite).question
+    agent.run(OWN_COMMIT)
+    drops = ("git reset --hard HEAD~1", "git reset --hard HEAD~2", "git checkout -B main HEAD~2")
+    assert verdicts(agent, *drops) == ["allow", "ask", "ask"]
+
+
 def test_its_own_commit_is_lost_only_if_the_agent_has_not_typed_the_reset(agent):
     agent.run(OWN_COMMIT)
     told = agent.run_script("git reset -q --hard HEAD~1").told
