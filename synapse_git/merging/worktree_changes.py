@@ -79,12 +79,13 @@ def entries(
     rules = cache(lambda: attributes.of_all(root, {change.path for change in changes}))
     may_use_lfs = attributes.has_filters()
     for change in changes:
-        max_bytes = MAX_UNTRACKED_BYTES if change.mode is None else MAX_TRACKED_BYTES
+        is_in_lfs = may_use_lfs and rules()[change.path].is_in_lfs
+        max_bytes = MAX_UNTRACKED_BYTES if change.mode is None and not is_in_lfs else MAX_TRACKED_BYTES
         entry = _read(root, change, max_bytes) if change.mode != 0 else None
         if entry is None:
             continue
         content = entry.content
-        if entry.mode != _LINK and may_use_lfs and rules()[change.path].is_in_lfs:
+        if entry.mode != _LINK and is_in_lfs:
             content = lfs.pointer_to(content)  # by which Git finds a rename
         elif entry.mode != _LINK and b"\r\n" in content:
             own = rules()[change.path]

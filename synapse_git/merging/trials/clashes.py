@@ -40,11 +40,15 @@ def describe(merger: Merger, merges: Sequence[Stopped], attributes: Attributes, 
 
     def is_in_doubt(side: Side, path: str, kind: Kind) -> bool:
         """May the clash come from content that is not filtered yet? That may lie under the file's other name."""
-        written = {change.path for change in side.changes if change.mode != 0}
-        if path in written:
-            return kind != "deleted"
-        has_filtered = any(one.has_filter for one in attributes.of_all(root, written).values())
-        return has_filtered and merger.read_one(f"{side.commit}:{path}") is None
+        written = {change.path: change for change in side.changes if change.mode != 0}
+        if kind == "deleted":
+            is_gone = any(change.path == path and change.mode == 0 for change in side.changes)
+            other_names = [name for name, change in written.items() if is_gone and not change.blob]
+        elif path in written:
+            return True
+        else:  # the base may have renamed it
+            other_names = [*written] if written and merger.read_one(f"{side.commit}:{path}") is None else []
+        return any(one.has_filter for one in attributes.of_all(root, other_names).values())
 
     described = []
     for merge in merges:

@@ -121,9 +121,17 @@ def test_an_uncommitted_rename_that_only_the_clean_filter_would_show_is_no_delet
     assert pairs(repo, key=key) == [["main", "one"]]
 
 
+@pytest.mark.parametrize("then", ["true", "save; cp other new"])
+def test_a_deletion_conflicts_beside_other_uncommitted_files_with_a_clean_filter(repo, then):
+    repo.write(".git/info/attributes", "* filter=strip\n")
+    sh(repo, "git config filter.strip.clean 'sed s/#.*//'; echo other >other; save; on one 5 a")
+    sh(repo, f"rm text; {then}; echo more >>other")
+    assert [*map(sorted, pairs(repo))] == [["main", "one"]]
+
+
 @pytest.mark.skipif(not shutil.which("git-lfs"), reason="git-lfs is not installed")
 def test_an_uncommitted_rename_of_a_file_in_lfs_does_not_merge_cleanly_with_its_deletion(repo):
-    sh(repo, "git lfs install --local; git lfs track '*.dat'; cp text a.dat; save")
+    sh(repo, "git lfs install --local; git lfs track '*.dat'; seq 700000 >a.dat; save")
     sh(repo, "git switch -qc one; git rm -q a.dat; save; git switch -q main; mv a.dat b.dat")
     assert pairs(repo) + pairs(repo, key="uncertain") == [["main", "one"]]
     sh(repo, "save")
