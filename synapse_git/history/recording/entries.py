@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from synapse_git.history.lines.line_matching import is_significant, unwrapped
 from synapse_git.history.lines.line_owners import FRESH, Undone
-from synapse_git.history.lines.writers import PERSON
+from synapse_git.history.lines.writers import PERSON, Writer
 from synapse_git.history.recording.drafts import Draft
 from synapse_git.history.recording.other_files import OtherFiles
 from synapse_git.history.recording.rewinds import REWIND
@@ -102,7 +102,7 @@ class Entries:
             removal = removal and (reset or _matters([*lost, *stashed]))
         entry = replace(entry, lost=tuple(lost), stashed=tuple(stashed), stash=stash, removal=removal)
         if lost and reset and draft.cause.unnamed:
-            entry = replace(entry, unnamed=True, lost=tuple(map(_inherited_as_persons, lost)))
+            entry = replace(entry, unnamed=True, lost=tuple(map(_as_before_inheriting, lost)))
         return replace(entry, ownership=old.ownership) if entry.victims and not stash and old.ownership.runs else entry
 
 
@@ -121,9 +121,15 @@ def _without_placeholder(copy: Copy) -> Copy:
     return replace(copy, blob="") if copy.mode == GITLINK else copy
 
 
-def _inherited_as_persons(hunk: Undone) -> Undone:
-    """An agent may discard what it has inherited only by name. Otherwise the person has lost it."""
-    return replace(hunk, owners=frozenset(PERSON if owner.inherited else owner for owner in hunk.owners))
+def _as_before_inheriting(hunk: Undone) -> Undone:
+    """An agent may discard what it has inherited only by name. Otherwise the person, or its writer, has lost it."""
+
+    def earlier(owner: Writer) -> Writer:
+        if owner.adopted_from:
+            return Writer(owner.adopted_from, "probably")
+        return PERSON if owner.inherited else owner
+
+    return replace(hunk, owners=frozenset(map(earlier, hunk.owners)))
 
 
 def _edits_persons_lines_away(draft: Draft) -> bool:
