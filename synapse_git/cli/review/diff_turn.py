@@ -86,7 +86,7 @@ def mention_left_out(agent: str, summary: TurnSummary) -> None:
             if paths:
                 output.message(f"Not shown, since {why}: {output.listed(paths)}")
         if repeated := sorted(path for path, count in part.patch_counts.items() if count > 1):
-            why = "Git or another writer took some of the changes out in between"
+            why = "Git or another writer changed the files in between"
             output.message(f"Shown in several patches, since {why}: {output.listed(repeated)}")
     if not summary.is_complete:
         name = turn_access.called(agent, summary.turn.number)

@@ -263,7 +263,7 @@ def _other_names(one: Recovered) -> Iterator[str]:
     if one.version.base:
         yield f"  {similar} is new and looks like it. If it was renamed, move the lines there"
     else:
-        yield f"  {similar} looks like it. If that is its old name, keep only one"
+        yield f"  {similar} looks like it, and may be its old name"
 
 
 def _restore_hint(place: Opened, deleted: Sequence[str]) -> str:

@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import os
+from collections import defaultdict
 from contextlib import suppress
 from functools import cache, lru_cache
-from itertools import islice
+from itertools import chain, islice
 
 from synapse_git.base import files, repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.line_matching import RENAME_SHARE, fingerprint, kept_share
 from synapse_git.history.storage.blobs import blob_id
-from synapse_git.history.storage.records import Entry, FileState
+from synapse_git.history.storage.records import FileState
 from synapse_git.history.storage.store import FileSet, Store
 from synapse_git.history.storage.versions import Version
 from synapse_git.repo import checkout, git, refs, uncommitted
@@ -33,7 +34,7 @@ class LaterNames:
         self._objects = objects
         self._heads = cache(_heads)
         self._renames = cache(_renames)
-        self._arrivals = cache(self._read_arrivals)
+        self._undeleted = cache(self._read_undeleted)
         self._new_files = cache(self._read_new_files)
         self._lines = lru_cache(_MAX_NEW_FILES)(_read_lines)
 
@@ -53,27 +54,30 @@ class LaterNames:
         return ""
 
     def similar(self, lost: Version) -> str:
-        """A file that may be the missing one under another name. '' for none.
+        """A file that may be the missing one under another name, or other work. '' for none.
 
-        For a committed file that is one which has appeared since the loss. For a new file it may be the old name,
-        which any earlier discard may have brought back.
+        A committed file may have been renamed since the loss. A new one may have an old name, which a discard has
+        brought back.
         """
         if lost.stored is None or not lost.copy.mode or os.path.lexists(lost.full):
             return ""
-        arrivals = self._arrivals(lost.stored.worktree, lost.until - _SAME_COMMAND_S if lost.base else 0.0)
-        name = lost.path.rpartition("/")[2]
-        paths = sorted(arrivals, key=lambda path: path.rpartition("/")[2] != name)
-        others = [*islice((path for path in paths if _is_file(lost, path)), _MAX_NEW_FILES)]
+        others = [*self._new_since(lost)] if lost.base else self._possible_old_names(lost, lost.stored.worktree)
         if not others:
             return ""
         own, committed = _fingerprints(lost.load() or b""), _fingerprints(self._committed(lost))
 
         def likeness(path: str) -> float:
             other = self._lines(lost._replace(path=path).full)
-            return max(kept_share(own, other), kept_share(committed, other) if lost.base else kept_share(other, own))
+            return max(kept_share(own, other), kept_share(committed, other)) if lost.base else kept_share(other, own)
 
         best = max(others, key=likeness)
         return best if likeness(best) >= RENAME_SHARE else ""
+
+    def _possible_old_names(self, lost: Version, worktree: int) -> list[str]:
+        """Those with the same file name come first."""
+        by_name = self._undeleted(worktree)
+        paths = chain(by_name.get(os.path.basename(lost.path), ()), chain.from_iterable(by_name.values()))
+        return [*islice(paths, _MAX_NEW_FILES)]
 
     def _in_head(self, lost: Version) -> str:
         """Follow Git's renames from the last HEAD that had the file to the present one."""
@@ -127,14 +131,13 @@ class LaterNames:
         states = self._store.files(worktree.id, FileSet.NOT_IGNORED) if worktree else {}
         return {path: state for path, state in states.items() if not state.base}
 
-    def _read_arrivals(self, worktree: int, after: float) -> list[str]:
-        """The paths at which there was no file before a change, newest first."""
-        recent = self._store.recent_entries(worktree, after=after, among_last=_MAX_ENTRIES)
-        return [*{one.path: None for one in recent if _was_missing(one.entry)}]
-
-
-def _was_missing(entry: Entry) -> bool:
-    return not entry.before.mode if entry.before else entry.is_from_head and not entry.at_head
+    def _read_undeleted(self, worktree: int) -> dict[str, list[str]]:
+        """The committed files that were deleted and have come back, by their file names and newest first."""
+        by_name = defaultdict[str, list[str]](list)
+        for stored in self._store.latest_entries(worktree, _MAX_ENTRIES):
+            if stored.entry.at_head and stored.entry.before and not stored.entry.before.mode:
+                by_name[os.path.basename(stored.path)].append(stored.path)
+        return by_name
 
 
 def _fingerprints(content: bytes) -> set[bytes]:

@@ -64,7 +64,7 @@ class Recovered(NamedTuple):
 
     ``is_merged``: the file also has what came with the loss, or after it. ``sidecars``: those of a database.
     ``renamed_from``: the path at which it was lost, if that is another. ``beside``: the copy's path, for `Way.BESIDE`.
-    ``similar``: a file that has appeared since the loss, and may be this one under another name.
+    ``similar``: a file that may be this one under another name.
     ``has_earlier``: for `Way.BESIDE`, an earlier loss of the file has no copy beside it yet.
     """
 

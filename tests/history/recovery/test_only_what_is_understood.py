@@ -166,3 +166,11 @@ def test_a_renamed_file_is_named_although_its_clean_filter_hides_its_lines(box):
     repo.edit("you", "old", "line 5\n", "mine\n")
     repo.run("ana", "sed 's/^mine$/theirs/' old >new; rm old")
     assert "new is new and looks like it" in repo.synapse("recover", "old")
+
+
+def test_a_file_that_was_never_deleted_is_no_old_name(box):
+    repo = Recorded(box, {"f": numbered()})
+    repo.run("ana", "echo 'import something' >package; git add package; git commit -qm package")
+    repo.run("you", "cat package f >first; cp first second")
+    repo.run("ana", "git clean -fdq")
+    assert "looks like" not in repo.synapse("recover", "first") + repo.synapse("recover", "second")
