@@ -7,12 +7,16 @@ from __future__ import annotations
 
 import os
 from collections import Counter
-from functools import cached_property
+from collections.abc import Iterator
+from contextlib import suppress
+from functools import cached_property, lru_cache
+from itertools import islice
 
 from msgspec.structs import replace
 
 from synapse_git.agents import agent_names
 from synapse_git.agents.agent_names import AgentSession
+from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.lines import line_owners
 from synapse_git.history.lines.line_matching import fingerprint, is_significant
@@ -23,15 +27,18 @@ from synapse_git.history.recording.calls import Calls
 from synapse_git.history.recording.drafts import Draft
 from synapse_git.history.recording.head_path import HeadPath
 from synapse_git.history.recording.reading import has_content
-from synapse_git.history.recording.stashes import Stash, Stashes
+from synapse_git.history.recording.stashes import MAX_STASHES, Commit, Stash, Stashes
 from synapse_git.history.recording.working_tree import WorkingTree
 from synapse_git.history.storage import file_owners, makers, turns
 from synapse_git.history.storage.file_owners import EXISTS, Content, Owned
 from synapse_git.history.storage.records import FileState
 from synapse_git.history.storage.store import Store
+from synapse_git.repo import git, uncommitted
 from synapse_git.repo.git_objects import GITLINK, TreeEntry
 
 _PERSONS: Writers = frozenset({PERSON})
+# Of each stash entry, this many files that HEAD lacks are tried as a file's other name.
+_MAX_RENAMED = 20
 
 
 class GitReturns:
@@ -131,10 +138,8 @@ class GitReturns:
     def _follow_stash(self, draft: Draft) -> None:
         if not draft.reading.base and _has_only_new_layout(draft):
             return
-        objects = self._tree.objects
         added, removed = _fresh(draft)
-        for stash in self._stashes.recent():
-            base, stashed = objects.entry(stash.commit.parent, draft.path), stash.commit.entry(objects, draft.path)
+        for stash, base, stashed in self._stashed_versions(draft):
             if stashed in (base, draft.reading.base):  # it never changed the file, or that is committed
                 continue
             is_whole = not draft.reading.old and _is_version(draft, stashed)
@@ -145,6 +150,17 @@ class GitReturns:
                 if not returned_lines.is_typed_over_stash(self._tree, draft, [change], since=began):
                     self._give_to_maker(draft, stash, change, is_whole=is_whole)
                 return
+
+    def _stashed_versions(self, draft: Draft) -> Iterator[tuple[Stash, TreeEntry | None, TreeEntry | None]]:
+        """Each entry with the file before and after its change. Git also applies one that knew it by another name."""
+        objects = self._tree.objects
+        for stash in self._stashes.recent():
+            paths = [draft.path]
+            if draft.reading.base and not draft.popped and not objects.entry(stash.commit.parent, draft.path):
+                modified = _modified(self._tree.root, stash.commit)
+                paths += islice((path for path in modified if not objects.entry(self._head, path)), _MAX_RENAMED)
+            for path in paths:
+                yield stash, objects.entry(stash.commit.parent, path), stash.commit.entry(objects, path)
 
     def _give_to_maker(self, draft: Draft, stash: Stash, change: Undone, *, is_whole: bool) -> None:
         if not draft.popped:
@@ -207,6 +223,15 @@ class GitReturns:
     @cached_property
     def _sessions(self) -> dict[str, AgentSession]:
         return {session.name: session for session in agent_names.sessions(os.environ)}
+
+
+@lru_cache(MAX_STASHES)
+def _modified(root: str, stash: Commit) -> list[str]:
+    options = ("-r", "-z", "--name-only", "--no-renames", "--diff-filter=M")
+    with suppress(git.GitFailed):  # a partial clone may lack a tree
+        printed = uncommitted.ask(root, ["diff-tree", *options, stash.parent, stash.id, "--"])
+        return [*map(repo_paths.from_bytes, printed.split(b"\0")[:-1])]
+    return []
 
 
 def _session_of(agent: str) -> str:

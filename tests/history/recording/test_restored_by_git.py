@@ -105,6 +105,14 @@ def test_a_stash_entry_that_was_never_seen_as_files_is_the_persons(here, verb):
     assert [here.owners(path) for path in ("a", "b", "c", "image")] == [[""]] * 4
 
 
+def test_an_unseen_stash_entry_is_the_persons_also_under_the_files_other_name(here):
+    here.by_person("git switch -qc side; git mv a moved; git commit -qm move")
+    here.by_person("echo hand >>moved; git stash -q; git switch -q -")
+    begin_call(here)
+    here.by("ana", "git stash pop -q; echo ana >>b")
+    assert (here.of("", "a"), here.owners("a"), here.owners("b")) == (f"{BASE}hand\n", [""], ["ana"])
+
+
 @pytest.mark.parametrize("is_seen", [True, False])
 def test_a_pop_onto_other_work_and_before_an_edit_gives_only_the_stashed_lines_away(here, is_seen):
     if is_seen:
