@@ -178,7 +178,8 @@ class Returns:
         """
         entry, writer = stored.entry, draft.cause.writer
         if not draft.reading.mode and not entry.stashed and not draft.cause.restores:
-            return bool(writer.agents and entry.victims) and all(map(writer.overlaps, entry.victims))  # deleted again
+            # Only the agent that has brought the file back repairs something by deleting it again.
+            return bool(writer.agents and entry.victims) and not writer.overlaps(entry.writer)
         if not _may_be_typed(draft):
             return False
         if entry.stashed:

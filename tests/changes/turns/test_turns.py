@@ -580,11 +580,12 @@ def test_a_stash_and_pop_of_your_edit_leaves_the_turn_as_it_was(box):
     assert "+last = by(ana)" in patch and "mine" not in patch
 
 
-def test_a_move_that_you_discarded_and_its_agent_repeats_is_in_the_later_turn(box):
+@pytest.mark.parametrize(("mover", "resetter"), [("ana", "you"), ("you", "bob")])
+def test_a_move_that_was_discarded_and_an_agent_repeats_is_in_its_turn(box, mover, resetter):
     repo = Recorded(box, {"f": numbered()})
     repo.begin_turn("ana")
-    repo.run("ana", "git mv f first")
-    repo.run("you", "git reset -q --hard")
+    repo.run(mover, "git mv f first")
+    repo.run(resetter, "git reset -q --hard")
     repo.begin_turn("ana")
     repo.run("ana", "git mv f second")
     assert "rename from f\nrename to second" in repo.synapse("diff", "ana", "--turn", "2")
