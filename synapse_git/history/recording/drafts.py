@@ -36,6 +36,7 @@ class Draft:
     ``popped``: it brings back what was stashed, under any name, or what its writers had lost.
     ``stashed_unseen``: those of ``returned`` that the writer stashed in this turn, before they were recorded.
     ``before_credit``: if the change was credited to Git, its writer and `typed_lines`.
+    ``cuts_lfs_lines``: an edit tool took uncommitted lines out of a file in LFS, where lines have no owners.
     """
 
     reading: Reading
@@ -53,6 +54,7 @@ class Draft:
     popped: bool = False
     stashed_unseen: list[Undone] = field(default_factory=list)
     before_credit: tuple[Writer, list[Line] | None] | None = None
+    cuts_lfs_lines: bool = False
 
     @property
     def path(self) -> str:
@@ -92,6 +94,9 @@ def draft(
         step = step._replace(undone=replaced)
     result = Draft(
         one, new, cause, step.owned, changed, step.undone, returned=list(step.returned), reverted=reverted, old=old
+    )
+    result.cuts_lfs_lines = bool(
+        changed and cause.exact and reader and lfs_edits.removes_added_lines(one, blobs, reader)
     )
     if step.undone:
         result.base = Counter(line.text for line in owned.lines or () if not line.added_by)

@@ -135,6 +135,8 @@ def _as_before_inheriting(hunk: Undone) -> Undone:
 def _edits_persons_lines_away(draft: Draft) -> bool:
     if not draft.cause.exact or draft.cause.restores:
         return False
+    if draft.cuts_lfs_lines:
+        return PERSON in draft.owned.owners
     removed = (line for line in draft.owned.lines or () if line.removed_by == FRESH and is_significant(line.text))
     # A guess during a call that still waits for permission becomes the person's if the call is declined.
     return any(owner == PERSON or (owner.is_guess and owner.seen) for line in removed for owner in line.added_by)

@@ -15,14 +15,31 @@ from synapse_git.repo import lfs
 
 def undoes_nothing(one: Reading, blobs: Blobs, reader: Reader) -> bool:
     """Does the file still have all that its recorded version had changed? False unless it is a text file in LFS."""
-    if one.old is None or one.raw is None or b"\0" in one.raw or not lfs.is_pointer(one.stored or b""):
-        return False
-    recorded = blobs.get(one.old.copy.blob) if one.old.copy.blob and not one.old.pending else None
-    committed = _committed(one, reader)
+    recorded = _recorded(one, blobs)
+    committed = _committed(one, reader) if recorded is not None else None
     if recorded is None or committed is None:
         return False
-    base, old, new = (Counter(content.splitlines()) for content in (committed, recorded, one.raw))
+    base, old, new = map(_lines, (committed, recorded, one.raw or b""))
     return not (old - base) - (new - base) and not (base - old) - (base - new)
+
+
+def removes_added_lines(one: Reading, blobs: Blobs, reader: Reader) -> bool:
+    """Has a text file in LFS lost uncommitted lines? If its committed version is not at hand, any line may be one."""
+    recorded = _recorded(one, blobs)
+    if recorded is None:
+        return False
+    return bool(_lines(recorded) - _lines(one.raw or b"") - _lines(_committed(one, reader) or b""))
+
+
+def _lines(content: bytes) -> Counter[bytes]:
+    return Counter(content.splitlines())
+
+
+def _recorded(one: Reading, blobs: Blobs) -> bytes | None:
+    """None unless it is a text file in LFS with a copy."""
+    if one.old is None or one.raw is None or b"\0" in one.raw or not lfs.is_pointer(one.stored or b""):
+        return None
+    return blobs.get(one.old.copy.blob) if one.old.copy.blob and not one.old.pending else None
 
 
 def _committed(one: Reading, reader: Reader) -> bytes | None:

@@ -50,3 +50,11 @@ def test_a_script_that_may_undo_a_change_of_a_file_in_lfs_is_a_loss(in_lfs, work
     in_lfs.by("ana", work)
     in_lfs.by("ben", undoing)
     assert in_lfs.lost() == [("a", "ana")]
+
+
+@needs_lfs
+@pytest.mark.parametrize(("line", "is_kept"), [("by hand", True), ("second", False)])
+def test_an_edit_that_replaces_your_line_in_a_file_in_lfs_is_kept_for_recover(in_lfs, line, is_kept):
+    in_lfs.by_person("echo 'by hand' >>a")
+    in_lfs.by("ana", f"perl -pi -e 's/{line}/work = of(ana)/' a", exact=True)
+    assert any(stored.entry.deliberate for stored in in_lfs.driver.store.removals()) == is_kept
