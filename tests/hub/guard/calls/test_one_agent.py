@@ -69,6 +69,13 @@ def test_a_yes_to_a_switch_lasts_for_the_turn_while_the_edits_are_unchanged(box,
     assert SimulatedAgent.started(box, box.cwd).dry_run("git switch main").decision != "allow"
 
 
+def test_a_yes_does_not_excuse_a_loss_by_the_very_next_call(box, agent):
+    sh(box, "echo mine >>src/a.py")
+    agent.run("git stash", yes=True)
+    sh(box, "echo 'more = of(mine)' >>src/a.py")
+    assert "synapse-git recover" in agent.run("perl -e 'system qw(git checkout -q -- .)'").text
+
+
 def test_a_question_that_was_not_answered_covers_nothing(box, agent):
     sh(box, "echo mine >>src/a.py")
     assert [agent.dry_run(command).decision for command in ("git switch main", "git stash")] == ["ask", "ask"]

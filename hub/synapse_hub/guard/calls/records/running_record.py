@@ -27,7 +27,7 @@ class RunningRecords:
     def __init__(self, env: Mapping[str, str]) -> None:
         self._env = env
         self._lock = threading.Lock()
-        # Calls that had a yes, each with the time of its end.
+        # Calls that had a yes, each with the Unix time until which a recorded change may be theirs.
         self._approved = deque[tuple[RunningCall, float]](maxlen=_MAX_ENDED_CALLS)
 
     def open_calls(self, agent: str) -> list[RunningCall]:
@@ -36,7 +36,12 @@ class RunningRecords:
         return []
 
     def open(self, call: RunningCall) -> None:
-        """It replaces an earlier attempt that never ran."""
+        """It replaces an earlier attempt that never ran. The yes to its agent's last call does not extend to it."""
+        with self._lock:
+            for index in range(len(self._approved)):
+                ended, until = self._approved[index]
+                if ended.agent == call.agent:
+                    self._approved[index] = (ended, min(until, time.time()))
         self._replace(call.agent, call.id, [call])
 
     def end(self, agent: str, call_id: str, *, background: bool) -> RunningCall | None:
@@ -46,7 +51,7 @@ class RunningRecords:
             return None
         if call.reasons:
             with self._lock:
-                self._approved.append((call, time.time()))
+                self._approved.append((call, time.time() + _LATE_S))
             waiting = pending_calls.find(self._env, pending_calls.of_call(call))
             if waiting and not waiting.late:
                 pending_calls.remove(self._env, waiting)
@@ -81,7 +86,7 @@ class RunningRecords:
     def had_yes(self, agents: Collection[str], at: float) -> bool:
         """Was a call of one of ``agents`` running with a yes at the Unix time ``at``?"""
         with self._lock:
-            calls = [call for call, ended in self._approved if at <= ended + _LATE_S]
+            calls = [call for call, until in self._approved if at <= until]
             calls += filter(None, (running_calls.latest(self._env, agent) for agent in agents))
         return any(call.reasons and call.agent in agents and call.began <= at for call in calls)
 
