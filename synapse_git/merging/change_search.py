@@ -58,6 +58,11 @@ class ChangeSearch:
                 return position
         return None
 
+    def find_revert(self, position: int, start: int) -> int | None:
+        """The position of main's first commit from ``start`` on that undoes main's commit at ``position``."""
+        commit = self._log.commits[position]
+        return self.find(commit.id, commit.parent, max(start, position))
+
     def is_at(self, old: str, new: str, position: int, *, squashed_from: str) -> bool:
         """Does main's commit at ``position`` have the change? An empty change proves nothing.
 

@@ -61,6 +61,15 @@ def test_main_s_commits_from_before_a_merge_do_not_have_a_later_removal(box):
     assert not is_merged(box, box.init(), f"{topic}; {main}")
 
 
+def test_a_reverted_squash_is_not_merged_although_main_keeps_a_part_that_it_had_before(box):
+    root = box.init()
+    topic = "seq 9 >f; seq 9 >g; c base; git switch -qc topic; echo one >>f; c one; echo two >>g; c two"
+    main = "git switch -q main; git cherry-pick -x topic; git merge -q --squash topic; c squash"
+    assert is_merged(box, root, f"{topic}; {main}")
+    assert not is_merged(box, root, "git revert --no-edit HEAD")
+    assert is_merged(box, root, "git revert --no-edit HEAD")
+
+
 def test_an_answer_is_remembered_and_a_damaged_memory_is_ignored(project, monkeypatch):
     project.branch("one")
     project.commit("git merge -q --squash one")
