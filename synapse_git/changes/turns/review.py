@@ -294,10 +294,18 @@ def _convert(tree: WorkingTree, versions: FileVersions, changes: Sequence[Change
     mixed = [change for change in changes if change.before.in_git or change.after.in_git]
     converted = filters.with_clean_filter(tree.root, tree.may_be_converted({change.after.path for change in mixed}))
     for before, after, _ in mixed:
-        if (copy := versions.load(after if before.in_git else before)) and b"\r\n" in (copy.content or b""):
+        if _has_crlf(versions.load(after if before.in_git else before)):
             converted.add(after.path)
+    # A deleted file may be the old name of a new one, and is then compared with it line by line.
+    deleted = {change.after.path for change in mixed if not change.after.mode}
+    if deleted and any(_has_crlf(versions.load(change.after)) for change in changes if not change.before.mode):
+        converted |= deleted
     if converted:
         versions.check_out(version for change in mixed for version in change[:2] if version.path in converted)
+
+
+def _has_crlf(blob: Blob | None) -> bool:
+    return blob is not None and b"\r\n" in (blob.content or b"")
 
 
 def _summed(files: Iterable[FileStat]) -> list[FileStat]:

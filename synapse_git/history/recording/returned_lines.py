@@ -232,7 +232,8 @@ def is_typed_over_stash(tree: WorkingTree, draft: Draft, change: Sequence[Undone
         return True
     if not _may_be_typed(draft) or not draft.reading.base:  # Git restores untracked files without the index
         return False
-    return _is_one_line(change) and not tree.index_was_written(since=min(since, draft.reading.changed_at))
+    is_quickly_done = _is_one_line(change) or not draft.reading.mode
+    return is_quickly_done and not tree.index_was_written(since=min(since, draft.reading.changed_at))
 
 
 def _taken_again(draft: Draft) -> list[Undone]:
@@ -245,11 +246,13 @@ def _taken_again(draft: Draft) -> list[Undone]:
 
 def _is_typed_over_undo(draft: Draft, added: Counter[bytes], removed: Counter[bytes]) -> bool:
     change = Undone(NOBODY, tuple(added.elements()), tuple(removed.elements()))
-    return _may_be_typed(draft) and (draft.cause.exact or draft.cause.quoted or _is_one_line([change]))
+    looks_typed = draft.cause.exact or draft.cause.quoted or _is_one_line([change])
+    return bool(draft.reading.mode) and _may_be_typed(draft) and looks_typed
 
 
 def _may_be_typed(draft: Draft) -> bool:
-    return draft.new.texts is not None and not draft.cause.restores and draft.cause.reason != REWIND
+    is_text_or_gone = draft.new.texts is not None or not draft.reading.mode
+    return is_text_or_gone and not draft.cause.restores and draft.cause.reason != REWIND
 
 
 def _is_one_line(change: Sequence[Undone]) -> bool:

@@ -255,6 +255,13 @@ def test_a_turn_shows_only_its_lines_in_a_file_that_git_converts(box):
     assert shown(repo, "--last") == ["+3"]
 
 
+def test_a_turn_shows_no_lines_of_a_converted_file_that_it_only_moved(box):
+    repo = Recorded(box, {".gitattributes": "* text eol=crlf\n", "a": numbered().replace("\n", "\r\n")})
+    repo.begin_turn("ana")
+    repo.run("ana", "git mv a b")
+    assert shown(repo, "--last") == []
+
+
 def test_thinning_keeps_each_turn_whole_and_a_lack_of_room_is_shown(repo):
     for number in range(3):
         repo.edit("ana", "a", "docs\n", f"docs\nmore {number}\n")
@@ -578,6 +585,16 @@ def test_a_stash_and_pop_of_your_edit_leaves_the_turn_as_it_was(box):
     repo.run("ana", "git stash pop -q")
     patch = repo.synapse("diff", "ana", "--turn", "1")
     assert "+last = by(ana)" in patch and "mine" not in patch
+
+
+@pytest.mark.parametrize(("command", "is_own"), [("rm f", True), ("git stash apply -q", False)])
+def test_a_deletion_that_a_stash_has_too_is_the_agents_unless_git_made_it(box, command, is_own):
+    repo = Recorded(box, {"f": numbered()})
+    repo.begin_turn("ana")
+    repo.run("you", "rm f")
+    repo.run("you", "git stash -q")
+    repo.run("ana", command)
+    assert ("-line 1" in shown(repo, "--turn", "1")) == is_own
 
 
 @pytest.mark.parametrize(("mover", "resetter"), [("ana", "you"), ("you", "bob")])
