@@ -147,7 +147,8 @@ class GitReturns:
             is_applied = is_whole or (change.size and _contains(added, removed, change))
             # A newer entry holds only lines that the history knows, and those that the call itself has written.
             if is_applied and stash.seen < (began := self._call_began(draft)):
-                if not returned_lines.is_typed_over_stash(self._tree, draft, [change], since=began):
+                since = began if draft.reading.mode else stash.seen  # the time of a deletion is not known
+                if not returned_lines.is_typed_over_stash(self._tree, draft, [change], since=since):
                     self._give_to_maker(draft, stash, change, is_whole=is_whole)
                 return
 
