@@ -76,6 +76,23 @@ def test_a_yes_does_not_excuse_a_loss_by_the_very_next_call(box, agent):
     assert "synapse-git recover" in agent.run("perl -e 'system qw(git checkout -q -- .)'").text
 
 
+def test_an_open_question_does_not_excuse_a_loss_by_another_agent(box, agent):
+    other = SimulatedAgent.started(box, box.cwd)
+    sh(box, "echo 'more = of(mine)' >>src/a.py")
+    assert agent.dry_run("git reset --hard").decision == "ask"
+    other.run("perl -e 'system qw(git checkout -q -- .)'")
+    until(lambda: "synapse-git recover" in box.synapse("status").out)
+
+
+@pytest.mark.parametrize("command", ["git restore --source=stash -- .", "git stash show -p | git apply"])
+def test_your_stashed_deletion_stays_yours_when_git_applies_it_without_the_index(box, agent, command):
+    sh(box, "rm src/a.py")
+    agent.run("true")
+    sh(box, "git stash -q")
+    agent.run(command)
+    assert "Nothing to undo" in box.synapse("undo", "claude-1").text
+
+
 def test_a_question_that_was_not_answered_covers_nothing(box, agent):
     sh(box, "echo mine >>src/a.py")
     assert [agent.dry_run(command).decision for command in ("git switch main", "git stash")] == ["ask", "ask"]

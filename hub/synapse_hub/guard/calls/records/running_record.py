@@ -84,10 +84,14 @@ class RunningRecords:
             self._update(agent, is_of_agent, [])
 
     def had_yes(self, agents: Collection[str], at: float) -> bool:
-        """Was a call of one of ``agents`` running with a yes at the Unix time ``at``?"""
+        """Was a call of one of ``agents`` running with a yes at the Unix time ``at``?
+
+        A call that has not ended may still wait for its answer. It counts only if no other agent comes into question.
+        """
         with self._lock:
             calls = [call for call, until in self._approved if at <= until]
-            calls += filter(None, (running_calls.latest(self._env, agent) for agent in agents))
+            if len(agents) == 1:
+                calls += filter(None, (running_calls.latest(self._env, agent) for agent in agents))
         return any(call.reasons and call.agent in agents and call.began <= at for call in calls)
 
     def _find(self, agent: str, call_id: str) -> RunningCall | None:
