@@ -79,9 +79,10 @@ class Day:
     def perform(self, actor: Actor, root: Path, command: str, kind: Kind, do: Callable[[bool], Call]) -> Act:
         """Record and check what ``do`` does. It gets the person's answer, in case a hook asks."""
         self.note(f"{actor.name} in {root.relative_to(self.project.top)}$ {command}")
+        began = time.time()
         call = do(self.chance(_SAYS_YES))
         before, self.now = self.now, snapshot.take(self.project.machines, self.project.servers)
-        act = Act(actor, root, command, kind, call, before, self.now)
+        act = Act(actor, root, command, kind, call, before, self.now, began)
         self._note_outcome(act)
         self._name_new_branches(act)
         self._note_paths(before)

@@ -28,7 +28,7 @@ Actor = Machine | Session
 
 @dataclass(frozen=True)
 class Act:
-    """One command or tool call, with the state before and after it."""
+    """One command or tool call, with the state before and after it. ``began``: in Unix seconds."""
 
     actor: Actor
     root: Path
@@ -37,6 +37,7 @@ class Act:
     call: Call
     before: Snapshot
     after: Snapshot
+    began: float
 
     @property
     def machine(self) -> Machine:

@@ -87,7 +87,7 @@ def _check_call(day: Day, act: Act, gone: Marks) -> None:
     lost = frozenset(mark for mark in gone if marks.writer(mark) != act.actor.name)
     if not lost:
         return
-    commands = _advice_for_edit(day, act, lost) or _restoring(act.said) or _advice_in_status(day, act.machine)
+    commands = _advice_for_edit(day, act, lost) or _restoring(act.said) or _advice_in_status(day, act)
     if commands:
         day.facts.losses.append(Loss(act.machine, act.root, lost, tuple(commands)))
     else:
@@ -108,10 +108,12 @@ def _advice_for_edit(day: Day, act: Act, lost: Marks) -> list[str]:
     return [one["command"] for one in listed if one["worktree"] == str(act.root) and one["path"] in paths][:1]
 
 
-def _advice_in_status(day: Day, machine: Machine) -> list[str]:
+def _advice_in_status(day: Day, act: Act) -> list[str]:
+    """The report of an earlier loss does not count."""
     for _ in day.patiently():
-        items = day.query(machine, "status").json()["needs_you"]
-        if commands := _restoring("\n".join(item["advice_anywhere"] for item in items if item["kind"] == "loss")):
+        items = day.query(act.machine, "status").json()["needs_you"]
+        losses = [item for item in items if item["kind"] == "loss" and item["at"] >= int(act.began)]
+        if commands := _restoring("\n".join(item["advice_anywhere"] for item in losses)):
             return commands
     return []
 
