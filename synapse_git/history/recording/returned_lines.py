@@ -232,8 +232,9 @@ def is_typed_over_stash(tree: WorkingTree, draft: Draft, change: Sequence[Undone
         return True
     if not _may_be_typed(draft) or not draft.reading.base:  # Git restores untracked files without the index
         return False
-    is_quickly_done = _is_one_line(change) or not draft.reading.mode
-    return is_quickly_done and not tree.index_was_written(since=min(since, draft.reading.changed_at))
+    # `git apply` and `git restore` can delete a file without writing the index.
+    is_by_hand = _is_one_line(change) if draft.reading.mode else not draft.cause.reason.startswith("git ")
+    return is_by_hand and not tree.index_was_written(since=min(since, draft.reading.changed_at))
 
 
 def _taken_again(draft: Draft) -> list[Undone]:
