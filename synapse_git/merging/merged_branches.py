@@ -149,7 +149,7 @@ def _first_revert(search: ChangeSearch, arrivals: Sequence[_Arrival], start: int
             return index, position
         if arrival != last:
             position = search.find(arrival.new, arrival.old, max(start, arrival.position))
-        if position is None:  # main may have had a part of the change before, which a revert leaves there
+        if position is None:  # a revert leaves in place what main had of the change before
             position = search.find_revert(arrival.position, start)
         # It is no revert if the branch itself has taken that change back.
         if position is not None and search.contains(last.new, arrival.old, arrival.new):

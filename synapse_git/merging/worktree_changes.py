@@ -86,7 +86,7 @@ def entries(
             continue
         content = entry.content
         if entry.mode != _LINK and is_in_lfs:
-            content = lfs.pointer_to(content)  # by which Git finds a rename
+            content = lfs.pointer_to(content)  # Git detects a rename by comparing pointers
         elif entry.mode != _LINK and b"\r\n" in content:
             own = rules()[change.path]
             earlier = read_blob(change.blob) if change.blob and own.line_ends == "auto" else None

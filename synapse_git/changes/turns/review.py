@@ -249,7 +249,7 @@ def _by_path(versions: FileVersions, agent: str, entries: Sequence[Stored]) -> d
 
 
 def _until_last_write(changes: Sequence[Change]) -> list[Change]:
-    """Without Git's later changes, unless they bring back what was stashed before the agent's last one."""
+    """Drop Git's changes after the agent's last write, except up to the pop of a stash made before that write."""
     end = stashes = 0
     for number, change in enumerate(changes, 1):
         by_git = change.stored.entry if change.stored and _is_gits(change.stored) else None

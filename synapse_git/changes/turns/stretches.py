@@ -41,7 +41,7 @@ def shows_all(versions: FileVersions, changes: Sequence[Change], old: Blob, new:
 def divided(versions: FileVersions, changes: Sequence[Change]) -> list[list[Change]]:
     """Begin a new list at each write before which the file has lost some of the agent's work.
 
-    A deletion after others' changes begins one too: with the file's creation it would cancel out.
+    So does a deletion after others have changed the file. In one list, it would cancel out the file's creation.
     ``changes``: the agent's and Git's, oldest first. The first one is the agent's.
     """
     lists: list[list[Change]] = [[]]

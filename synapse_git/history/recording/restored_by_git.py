@@ -153,7 +153,7 @@ class GitReturns:
                 return
 
     def _stashed_versions(self, draft: Draft) -> Iterator[tuple[Stash, TreeEntry | None, TreeEntry | None]]:
-        """Each entry with the file before and after its change. Git also applies one that knew it by another name."""
+        """Each stash entry, with the file before and after its change. The entry may have it under another name."""
         objects = self._tree.objects
         for stash in self._stashes.recent():
             paths = [draft.path]

@@ -178,7 +178,7 @@ class Returns:
         """
         entry, writer = stored.entry, draft.cause.writer
         if not draft.reading.mode and not entry.stashed and not draft.cause.restores:
-            # Only the agent that has brought the file back repairs something by deleting it again.
+            # Deleting the file again is a repair only if the same agent had restored it.
             return bool(writer.agents and entry.victims) and not writer.overlaps(entry.writer)
         if not _may_be_typed(draft):
             return False

@@ -36,7 +36,7 @@ class RunningRecords:
         return []
 
     def open(self, call: RunningCall) -> None:
-        """It replaces an earlier attempt that never ran. The yes to its agent's last call does not extend to it."""
+        """Replace an earlier attempt that never ran, and end the yes to the agent's previous call."""
         with self._lock:
             for index in range(len(self._approved)):
                 ended, until = self._approved[index]
@@ -86,7 +86,7 @@ class RunningRecords:
     def had_yes(self, agents: Collection[str], at: float) -> bool:
         """Was a call of one of ``agents`` running with a yes at the Unix time ``at``?
 
-        A call that has not ended may still wait for its answer. It counts only if no other agent comes into question.
+        A call that has not ended may still be waiting for the answer, so it counts only if ``agents`` has one name.
         """
         with self._lock:
             calls = [call for call, until in self._approved if at <= until]
